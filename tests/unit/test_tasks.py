@@ -202,7 +202,7 @@ def test_a_task_names_what_it_needs_and_how_to_get_it(work: Workspace) -> None:
     project.write_text(text.replace('"boto3==', '"no-such-package==1",\n    "boto3=='), encoding="utf-8")
     ended = inv(work, "image.ami", "--image", "none.raw")
     project.write_text(text, encoding="utf-8")
-    way = "./inv image.ami installs them into .venv; or: pip install --require-hashes -r locks/aws.txt"
+    way = "./inv image.ami installs them into .venv; or: pip install --no-deps -r locks/aws.txt"
     assert (ended.returncode, ended.stdout) == (1, "")
     assert ended.stderr == f"not installed in {sys.prefix}: no-such-package\n  {way}\n"
     ended = inv(work, "image.ami", "--image", "none.raw")

@@ -126,7 +126,8 @@ def ensure(environment: Environment, group: str, *, task: str) -> None:
     if not environment.is_running():
         absent = missing(read_requirements(environment, group))
         if absent:
-            way = f"./inv {task} installs them into .venv; or: pip install --require-hashes -r locks/{group}.txt"
+            # pip checks the hashes of a lock by itself. Without --no-deps, pip 23.2 rejects extras as not pinned.
+            way = f"./inv {task} installs them into .venv; or: pip install --no-deps -r locks/{group}.txt"
             raise BuildError(f"not installed in {sys.prefix}: {', '.join(absent)}", hint=way)
         return
     if environment.has(group):

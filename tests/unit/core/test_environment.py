@@ -390,7 +390,7 @@ def test_another_environment_has_the_group_or_hears_what_is_missing(checkout: Ch
     with pytest.raises(BuildError) as raised:
         ensure(environment, "extra", task="some.task")
     assert raised.value.message == f"not installed in {sys.prefix}: no-such-package, none-such"
-    way = "./inv some.task installs them into .venv; or: pip install --require-hashes -r locks/extra.txt"
+    way = "./inv some.task installs them into .venv; or: pip install --no-deps -r locks/extra.txt"
     assert raised.value.hint == way
     assert not checkout.venv.exists()
 

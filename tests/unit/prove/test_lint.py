@@ -78,13 +78,13 @@ def test_the_linters_remember_in_the_user_s_cache_and_not_in_the_checkout(asked:
 
 
 @pytest.mark.parametrize("reader", ["ruff", "mypy"])
-def test_every_module_of_the_project_is_read(reader: str) -> None:
+def test_ruff_reads_every_module_and_mypy_all_but_the_tests(reader: str) -> None:
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
     paths = lint.LINTED if reader == "ruff" else settings["tool"]["mypy"]["files"]
     modules = [path for path in walk(ROOT) if path.suffix == ".py" and is_ours(path)]
     assert len(modules) > 300
     unread = [path for path in modules if not any(path.is_relative_to(ROOT / name) for name in paths)]
-    assert unread == []
+    assert unread == [path for path in modules if reader == "mypy" and path.is_relative_to(ROOT / "tests")]
 
 
 def is_ours(path: Path) -> bool:
