@@ -16,6 +16,8 @@ from consul_docker_host.settings.sources import Given
 
 HELP = {
     "quick": "lint, unit, package, and one host by one install",
+    "all": "run every suite, virtual machines and images included",
+    "test.strict": "fail if a test cannot run because this machine lacks a tool",
     "shard": "K/N: run the K-th of N parts of about the same time, such as 2/4",
     "junit": "directory for reports in JUnit's format, one file for each suite",
     "at_once": "number of suites that run side by side, from 1 to 8",
