@@ -452,4 +452,4 @@ def test_a_snippet_that_clouds_do_not_take_ends_no_build_and_the_table_names_tho
     rows = {line.split()[0]: line for line in done.stdout.splitlines() if line.startswith("dist/")}
     assert "fits NoCloud, LXD, Proxmox; too large for EC2, " in rows["dist/cloud-init/inline.yaml"]
     assert rows["dist/cloud-init/package.yaml"].endswith("fits every cloud")
-    assert (work.dist / "consul-docker-host_0.1.0_all.deb").exists()
+    assert (work.dist / "consul-docker-host_0.2.0_all.deb").exists()

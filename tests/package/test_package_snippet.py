@@ -23,8 +23,8 @@ from tests.unit.kit import copy_checkout, fake_program, plan_of
 
 SCRIPTS = ROOT / "packaging" / "cloud-init"
 NAMES: dict[Format, str] = {
-    "deb": "consul-docker-host_0.1.0+a_all.deb",
-    "rpm": "consul-docker-host-0.1.0+a-1.noarch.rpm",
+    "deb": "consul-docker-host_0.2.0+a_all.deb",
+    "rpm": "consul-docker-host-0.2.0+a-1.noarch.rpm",
 }
 # What the script may call on any host; curl and the package managers are each test's own.
 USUAL = ("sh", "env", "mktemp", "chmod", "cut", "sha256sum", "tail", "rm", "cat", "sleep")

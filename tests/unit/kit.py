@@ -30,7 +30,7 @@ TASK_TIMEOUT = 120.0
 # For a pytest within a test, which names the plugins that it needs: to find them all takes longer than such a run.
 OWN_PLUGINS = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
 # The version of each copy of the checkout.
-VERSION = "0.1.0"
+VERSION = "0.2.0"
 # Armoured as a public key is; no key.
 ARCHIVE_KEY = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n\nmQINBGX=\n-----END PGP PUBLIC KEY BLOCK-----\n"
 

@@ -32,7 +32,7 @@ head -c 5000 /dev/zero >"$out"
 """
 ENDS = {"exit code": "echo 'no luck' >&2; exit 1", "killed": "kill -9 $$", "interrupted": "kill -INT $$; sleep 60"}
 SLOW = HALF.replace("{end}", 'touch "$(dirname "$0")/started-$$"; sleep 60')
-DEB, RPM = "consul-docker-host_0.1.0_all.deb", "consul-docker-host-0.1.0-1.noarch.rpm"
+DEB, RPM = "consul-docker-host_0.2.0_all.deb", "consul-docker-host-0.2.0-1.noarch.rpm"
 SNIPPET = "cloud-init/inline.yaml"
 PACKAGE_SNIPPET = "cloud-init/package.yaml"
 EVERYTHING = {DEB, RPM, SNIPPET, PACKAGE_SNIPPET, "SHA256SUMS"}
@@ -215,7 +215,7 @@ def test_unchanged_inputs_are_told_and_nothing_is_written(built: Workspace) -> N
         0,
         "up to date: nothing has changed since the last build",
     )
-    assert "dist/consul-docker-host_0.1.0_all.deb" in again.stdout
+    assert "dist/consul-docker-host_0.2.0_all.deb" in again.stdout
     assert (snapshot(built.dist), snapshot(built.build)) == before
 
 
@@ -251,11 +251,11 @@ def test_another_backend_builds_again(built: Workspace, tmp_path: Path, monkeypa
 def test_the_artefacts_of_the_former_version_go_and_foreign_files_stay(built: Workspace, tmp_path: Path) -> None:
     (built.dist / "notes.txt").write_text("mine")
     (built.dist / "consul-docker-host_0.0.9_all.deb").write_text("put here by hand")
-    (tmp_path / "my.toml").write_text('[package]\nversion = "0.1.0+site1"\n')
+    (tmp_path / "my.toml").write_text('[package]\nversion = "0.2.0+site1"\n')
     build_with(built, settings=tmp_path / "my.toml")
     assert set(snapshot(built.dist)) == {
-        "consul-docker-host_0.1.0+site1_all.deb",
-        "consul-docker-host-0.1.0+site1-1.noarch.rpm",
+        "consul-docker-host_0.2.0+site1_all.deb",
+        "consul-docker-host-0.2.0+site1-1.noarch.rpm",
         SNIPPET,
         PACKAGE_SNIPPET,
         "SHA256SUMS",
@@ -314,7 +314,7 @@ def test_a_format_that_dist_lacks_is_named_in_the_table(work: Workspace, capsys:
 def test_without_a_package_of_this_version_there_is_no_package_snippet(
     built: Workspace, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (tmp_path / "my.toml").write_text('[package]\nversion = "0.1.0+site1"\n')
+    (tmp_path / "my.toml").write_text('[package]\nversion = "0.2.0+site1"\n')
     build(
         built,
         project_settings(built, tmp_path / "my.toml"),

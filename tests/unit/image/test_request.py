@@ -50,7 +50,7 @@ def work(tmp_path: Path) -> Workspace:
     (tmp_path / "packaging").mkdir()
     shutil.copytree(ROOT / "packaging" / "images", tmp_path / "packaging" / "images")
     (tmp_path / "dist").mkdir()
-    (tmp_path / "dist" / "consul-docker-host_0.1.0_all.deb").write_bytes(DEB)
+    (tmp_path / "dist" / "consul-docker-host_0.2.0_all.deb").write_bytes(DEB)
     make_deb(tmp_path / "consul_1_amd64.deb", own_architecture())
     (tmp_path / "registrator.tar").touch()
     return Workspace(root=tmp_path)
@@ -77,8 +77,8 @@ def test_an_image_has_what_the_suite_needs_and_our_package_last(
     make_deb(work.root / "consul_1_amd64.deb", "amd64")
     one = asked(work, suite="trixie", size="8G", is_bios=True)
     assert {"docker-cli", "grub-efi-amd64-signed", "grub-pc-bin", "cloud-init"} <= set(one.packages)
-    assert [path.name for path in one.debs] == ["consul_1_amd64.deb", "consul-docker-host_0.1.0_all.deb"]
-    assert (one.size, one.format, one.stem) == (8 << 30, ImageFormat.QCOW2, "consul-docker-host-0.1.0-trixie-amd64")
+    assert [path.name for path in one.debs] == ["consul_1_amd64.deb", "consul-docker-host_0.2.0_all.deb"]
+    assert (one.size, one.format, one.stem) == (8 << 30, ImageFormat.QCOW2, "consul-docker-host-0.2.0-trixie-amd64")
 
 
 @pytest.mark.parametrize(
@@ -138,7 +138,7 @@ def test_an_existing_image_grows_to_what_is_asked_for_and_never_shrinks(work: Wo
     with base.open("wb") as file:
         file.truncate(5 << 30)
     one = asked(work, suite="", base=str(base))
-    assert (one.size, one.base, one.stem) == (5 << 30, base, "consul-docker-host-0.1.0-cloud")
+    assert (one.size, one.base, one.stem) == (5 << 30, base, "consul-docker-host-0.2.0-cloud")
     assert asked(work, suite="", base=str(base), size="8G").size == 8 << 30
     with pytest.raises(BuildError, match=r"--size 4G: cloud\.raw has 5\.0 GiB, and an image can only grow"):
         asked(work, suite="", base=str(base), size="4G")
@@ -174,7 +174,7 @@ def test_a_program_is_packed_and_a_package_is_taken_as_it_is(work: Workspace) ->
 
 
 def test_without_the_package_it_is_told_how_to_make_it(work: Workspace) -> None:
-    (work.dist / "consul-docker-host_0.1.0_all.deb").unlink()
+    (work.dist / "consul-docker-host_0.2.0_all.deb").unlink()
     with pytest.raises(BuildError, match=r"inv build"):
         asked(work)
 
@@ -182,7 +182,7 @@ def test_without_the_package_it_is_told_how_to_make_it(work: Workspace) -> None:
 def test_another_architecture_has_its_own_kernel_and_boot_loader(work: Workspace) -> None:
     consul = make_deb(work.root / "consul_1_arm64.deb", "arm64")
     one = asked(work, architecture="arm64", given=f"consul={consul}")
-    assert (one.architecture, one.stem) == ("arm64", "consul-docker-host-0.1.0-bookworm-arm64")
+    assert (one.architecture, one.stem) == ("arm64", "consul-docker-host-0.2.0-bookworm-arm64")
     assert {"linux-image-cloud-arm64", "grub-efi-arm64-signed"} <= set(one.packages)
     assert not [name for name in one.packages if "amd64" in name]
 

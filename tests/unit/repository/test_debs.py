@@ -20,7 +20,7 @@ from consul_docker_host.repository.debs import read_deb
 
 
 def test_the_control_file_is_as_dpkg_reads_it(plan: Plan, tmp_path: Path) -> None:
-    path = tmp_path / "consul-docker-host_0.1.0_all.deb"
+    path = tmp_path / "consul-docker-host_0.2.0_all.deb"
     NfpmBackend().build(plan, "deb", path)
     item = read_deb(path, "pool/x.deb")
     stanza = Deb822(item.texts[0])
@@ -29,7 +29,7 @@ def test_the_control_file_is_as_dpkg_reads_it(plan: Plan, tmp_path: Path) -> Non
     digest = hashlib.sha256(path.read_bytes()).hexdigest()
     own = {"Filename": "pool/x.deb", "Size": str(path.stat().st_size), "SHA256": digest}
     assert {name: stanza[name] for name in stanza if name not in wanted} == own
-    assert (item.name, item.version, item.architecture) == ("consul-docker-host", "0.1.0", "all")
+    assert (item.name, item.version, item.architecture) == ("consul-docker-host", "0.2.0", "all")
     assert item.sha256 == item.unsigned == digest
 
 

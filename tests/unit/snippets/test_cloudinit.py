@@ -23,8 +23,8 @@ REPOSITORY = (
     '[repository]\nkey_file = "archive.asc"\nurl = "https://packages.site.example/consul/"\nchannel = "testing"\n'
 )
 DOCUMENTATION = ("usr/share/doc/", "usr/share/lintian/", "usr/share/man/")
-DEB = Download(name="consul-docker-host_0.1.0_all.deb", sha256="d" * 64)
-RPM = Download(name="consul-docker-host-0.1.0-1.noarch.rpm", sha256="e" * 64)
+DEB = Download(name="consul-docker-host_0.2.0_all.deb", sha256="d" * 64)
+RPM = Download(name="consul-docker-host-0.2.0-1.noarch.rpm", sha256="e" * 64)
 
 
 def loaded(text: str) -> dict[str, Any]:
@@ -107,7 +107,7 @@ def test_a_snippet_begins_as_cloud_init_wants_it_and_names_its_build(every_snipp
     for name, text in every_snippet.items():
         first, *rest = text.splitlines()
         assert first == "#cloud-config"
-        assert "consul-docker-host 0.1.0" in rest[0]
+        assert "consul-docker-host 0.2.0" in rest[0]
         assert f"-a {name}:cloud-config" in text
 
 
@@ -195,9 +195,9 @@ def test_a_format_that_was_not_built_has_no_name(plan: Plan) -> None:
 
 def test_a_version_with_a_plus_is_found_in_a_bucket(plan: Plan) -> None:
     """S3 reads a + in an address as a blank."""
-    download = Download(name="consul-docker-host_0.1.0+site1_all.deb", sha256="d" * 64)
+    download = Download(name="consul-docker-host_0.2.0+site1_all.deb", sha256="d" * 64)
     given = environment(cloudinit.package_snippet(plan, SCRIPTS, {"deb": download}))
-    assert given["DEB"] == "consul-docker-host_0.1.0%2Bsite1_all.deb"
+    assert given["DEB"] == "consul-docker-host_0.2.0%2Bsite1_all.deb"
 
 
 def test_the_package_snippet_stays_small(plan: Plan) -> None:
