@@ -101,14 +101,6 @@ class Folder(Description):
     mode: Annotated[str, Field(pattern=r"^0[0-7]{3}$")] = "0755"
 
 
-class Renamed(Description):
-    """A configuration file that was renamed in a version; an administrator's changes move to the new name."""
-
-    former: Annotated[str, Field(alias="from", pattern=r"^etc/[\w./-]+$")]
-    path: Annotated[str, Field(alias="to", pattern=r"^etc/[\w./-]+$")]
-    since: Annotated[str, Field(pattern=r"^\d[\w.+]*$")]
-
-
 class PackageDescription(Description):
     """One package, as packages/NAME.toml describes it."""
 
@@ -123,7 +115,6 @@ class PackageDescription(Description):
     scripts: Scripts = Scripts()
     files: tuple[FileRule, ...] = ()
     folders: tuple[Folder, ...] = ()
-    renamed: tuple[Renamed, ...] = ()
 
     @model_validator(mode="after")
     def _one_rule_a_path(self) -> Self:

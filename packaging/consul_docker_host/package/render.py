@@ -29,7 +29,7 @@ from consul_docker_host.package.description import (
     Source,
 )
 from consul_docker_host.package.plan import Entry, Plan, RepositoryPlan
-from consul_docker_host.package.scripts import refuse_lost_names, with_renames, with_shared
+from consul_docker_host.package.scripts import with_shared
 from consul_docker_host.package.templates import render_template, template_environment, template_variables
 from consul_docker_host.settings.files import archive_key
 from consul_docker_host.settings.model import Settings
@@ -194,7 +194,6 @@ def _plan(
     entries: tuple[Entry, ...],
     left_out: tuple[str, ...],
 ) -> Plan:
-    refuse_lost_names(package.name, package.renamed, {*(entry.path for entry in entries), *left_out})
     scripts = {package_format: _scripts(package, package_format, work, settings) for package_format in FORMATS}
     return Plan(
         name=package.name,
@@ -232,9 +231,7 @@ def _scripts(
     made = work.build / package.name / "scripts" / package_format
     sources = (work.packaging / "scripts", work.files / "usr/lib" / PROJECT)
     values = {"ADDRESS": str(settings.link.address)}
-    scripts = with_shared(scripts, made, sources=sources, values=values, is_short=package_format == "rpm")
-    fragments = work.packaging / "scripts" / "renamed"
-    return with_renames(package_format, scripts, package.renamed, made, fragments=fragments)
+    return with_shared(scripts, made, sources=sources, values=values, is_short=package_format == "rpm")
 
 
 def _repository(settings: Settings, work: Workspace) -> RepositoryPlan:
