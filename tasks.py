@@ -19,6 +19,7 @@ sys.path.insert(0, str(Path(__file__).absolute().parent / "packaging"))
 from consul_docker_host.commands import bench, build, deploy, docs, image, release, repository, test
 from consul_docker_host.commands.options import OptionTask, arguments_of, group_of, help_of, options_of
 from consul_docker_host.commands.program import Inv
+from consul_docker_host.commands.short_flags import accept_deprecated
 from consul_docker_host.core.environment import Environment, ensure, hold
 from consul_docker_host.core.errors import BuildError, describe, was_interrupted
 from consul_docker_host.core.workspace import ROOT
@@ -38,7 +39,7 @@ def wired(task: str, function: Callable[..., None]) -> OptionTask:
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, signal.default_int_handler)
         try:
-            arguments = arguments_of(function, options)
+            arguments = arguments_of(function, accept_deprecated(task, options, sys.argv))
             if task in test.CHECKS:
                 test.CHECKS[task](**arguments)
             if needed:
@@ -52,7 +53,7 @@ def wired(task: str, function: Callable[..., None]) -> OptionTask:
     needed, options = group_of(task), options_of(function)
     context = inspect.Parameter("context", inspect.Parameter.POSITIONAL_OR_KEYWORD)
     body.__signature__ = inspect.Signature([context, *options])  # type: ignore[attr-defined]
-    return OptionTask(body, help={option.name: help_of(task, option.name) for option in options})
+    return OptionTask(body, help={option.name: help_of(task, option.name) for option in options}, task=task)
 
 
 def group(name: str, default: Callable[..., None] | None, **members: Callable[..., None]) -> Collection:

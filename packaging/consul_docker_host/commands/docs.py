@@ -73,6 +73,7 @@ def tasks_with_help() -> Iterator[TaskHelp]:
     """Yield every task, the common ones first."""
     from consul_docker_host.commands.options import help_of
     from consul_docker_host.commands.program import COMMON
+    from consul_docker_host.commands.short_flags import hide_deprecated
     from consul_docker_host.docs.commands_page import TaskHelp
 
     # Python has loaded tasks.py as the main program, and not under its name.
@@ -83,7 +84,7 @@ def tasks_with_help() -> Iterator[TaskHelp]:
     for name in (*COMMON, *sorted(set(contexts) - set(COMMON))):
         # Invoke gives an argument its help only once, so the texts are taken from our own table.
         options = []
-        for flags, _ in contexts[name].help_tuples():
+        for flags, _ in hide_deprecated(name, contexts[name].help_tuples()):
             option = LONG.findall(flags)[-1]
             options.append((flags, help_of(name, str(contexts[name].args[option].attr_name or option))))
         yield TaskHelp(name=name, text=inspect.getdoc(main.ns[name]) or "", options=options)

@@ -24,6 +24,11 @@ def say(line: str) -> None:
     print(line, flush=True)
 
 
+def warn(line: str) -> None:
+    """Print a warning on standard error."""
+    print(f"warning: {line}", file=sys.stderr, flush=True)
+
+
 def reporting(work: Callable[[], Mapping[str, Any]], *, as_json: bool) -> None:
     """Do some work that returns a report; with ``as_json``, standard output gets the report and nothing else.
 
