@@ -17,6 +17,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.settings.deprecated import translate, warn_without_effect
 from consul_docker_host.settings.files import missing_files
 from consul_docker_host.settings.mistakes import key_location, mistake_reason
 from consul_docker_host.settings.model import WITHOUT_RULES, Fault, Service, Settings, Table
@@ -45,7 +46,7 @@ def load_settings(defaults: Path, *overrides: Path | Source, check_files: FileCh
     faults of the files that the settings name.
     """
     base = read_toml(defaults)
-    own = tuple(read_toml(each) if isinstance(each, Path) else each for each in overrides)
+    own = tuple(translate(read_toml(each) if isinstance(each, Path) else each) for each in overrides)
     merged = functools.reduce(merge, (source.tables for source in own), dict(base.tables))
     settings, mistakes = _validate(merged, base.tables)
     if settings:
@@ -58,6 +59,7 @@ def load_settings(defaults: Path, *overrides: Path | Source, check_files: FileCh
     if settings is None or mistakes:
         lines = _lines(mistakes, base, own)
         raise BuildError("\n".join(lines), hint=f"{_count(len(lines))}; {defaults} explains every key")
+    warn_without_effect(settings.registrator, base, own)
     return settings
 
 

@@ -76,7 +76,7 @@ CONSUL = {
     "initial_management": BOOTSTRAP_ACLS,
     "enable_script_checks": SCRIPTS,
     "enable_local_script_checks": SCRIPTS,
-    # The name until version 0.1.0 of this package.
+    # Deprecated, and accepted only in [consul].
     "write_access": ACCESS,
     "disable_remote_exec": REMOTE_EXEC,
     "data_dir": "is not supported; Consul's own package sets it",
