@@ -173,6 +173,10 @@ def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]
         cloudinit.write_snippet(text, folder / "cloud-init" / name)
         source = f"{len(cloudinit.inline_files(plan))} files" if name == "inline.yaml" else "repository"
         yield Artefact(name=f"cloud-init/{name}", source=source, maker=f"PyYAML; {clouds.verdict(text)}")
+        if name == "inline.yaml":
+            alias = "cloud-init/inline-full.yaml"
+            cloudinit.write_snippet(text, folder / alias)
+            yield Artefact(name=alias, source=source, maker="PyYAML; deprecated name of inline.yaml")
 
 
 def make_package_snippet(work: Workspace, plan: Plan, folder: Path, left: Collection[str]) -> Artefact | None:
