@@ -36,6 +36,40 @@ class InstalledPackage(FactBase[Installed]):
         return Installed(family=output[0], version=output[1] if len(output) > 1 else "")
 
 
+class Content(FactBase[dict[str, str]]):
+    """The digest of our installed package's content, by family."""
+
+    def command(self, offered: tuple[str, ...] = ()) -> str:
+        """Print the digests; ``offered`` are the script's arguments for a version in the repository instead."""
+        return script.command("content.sh", NAME, *offered)
+
+    def process(self, output: list[str]) -> dict[str, str]:
+        """Return the lines as a mapping."""
+        return {family: digest for family, _, digest in (line.partition(" ") for line in output)}
+
+    @staticmethod
+    def default() -> dict[str, str]:
+        """Return the value for a host without the package."""
+        return {}
+
+
+class MissingPackages(FactBase[list[str]]):
+    """Those of some packages that the host lacks."""
+
+    def command(self, family: str, packages: tuple[str, ...]) -> str:
+        """Print each such package."""
+        return script.command("missing.sh", family, *packages)
+
+    def process(self, output: list[str]) -> list[str]:
+        """Return the packages."""
+        return output
+
+    @staticmethod
+    def default() -> list[str]:
+        """Return the value for a host that has all of them."""
+        return []
+
+
 class PlacedFiles(FactBase[dict[str, str]]):
     """Files by path as ``MODE OWNER DIGEST``; the key "group" is present if the host has Consul's group."""
 

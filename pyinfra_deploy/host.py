@@ -25,6 +25,7 @@ from pyinfra_deploy.facts import (
     SETTINGS_FILE,
     Check,
     ConsulProgram,
+    Content,
     HostSettings,
     InstalledPackage,
     IsApplied,
@@ -98,6 +99,7 @@ def questions(data: dict[str, Any], secrets: Iterable[str]) -> Iterator[Question
         yield RunsServer, {}
     packages = (NAME, "consul") if data["cdh_consul"] else (NAME,)
     yield from ((InstalledPackage, {"manager": data["cdh_manager"], "package": package}) for package in packages)
+    yield Content, {}
     yield PlacedFiles, {"paths": operations.WRITTEN}
     yield HostSettings, {}
     yield IsApplied, {"paths": (SETTINGS_FILE, *secrets)}

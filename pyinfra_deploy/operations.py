@@ -20,6 +20,7 @@ from pyinfra.context import host
 
 from pyinfra_deploy import script
 from pyinfra_deploy.comparison import known
+from pyinfra_deploy.content import content_digest
 from pyinfra_deploy.data import (
     CONSUL_LATER,
     SECRETS,
@@ -29,13 +30,16 @@ from pyinfra_deploy.data import (
     secret_target,
     secret_text,
 )
+from pyinfra_deploy.deprecated import warn_deprecated
 from pyinfra_deploy.facts import (
     SETTINGS_FILE,
     Check,
+    Content,
     HostSettings,
     Installed,
     InstalledPackage,
     IsApplied,
+    MissingPackages,
     PackagedFiles,
     PlacedFiles,
 )
@@ -110,6 +114,18 @@ def run_script(name: str, *arguments: str, **options: Any) -> StringCommand:
     return StringCommand(script.command(name, *arguments), **options)
 
 
+def install_command(family: str, targets: Iterable[str]) -> str:
+    """Return the command that installs exactly these packages (deprecated)."""
+    warn_deprecated("operations.install_command", 'script.command("install.sh", family, *targets)')
+    return script.command("install.sh", family, *targets)
+
+
+def room_command(size: int) -> str:
+    """Return the command that creates CACHE, and fails without space for ``size`` bytes (deprecated)."""
+    warn_deprecated("operations.room_command", 'script.command("room.sh", directory, kib)')
+    return script.command("room.sh", CACHE, str(size // 1024 + SPARE_KIB))
+
+
 def package_version(path: Path, family: str) -> str:
     """Return the version in a package's file name."""
     if family == "rpm":
@@ -131,20 +147,39 @@ def install_local(package: str, version: str, extra: tuple[str, ...] = (), manag
     """Install exactly this package file, with its dependencies."""
     have = installed(manager)
     if have.version == version:
-        host.noop(f"{NAME} {version} is installed")
+        yield from installing_missing(have.family, extra)
+        if has_other_content(have, content_digest(Path(package), have.family)):
+            yield from installing_file(package, have.family, options=("--reinstall",))
         return
     note_difference("package", f"{have.version or 'not installed'} -> {version}")
     yield from installing_file(package, have.family, extra)
 
 
-def installing_file(package: str, family: str, extra: tuple[str, ...] = ()) -> Commands:
+def has_other_content(have: Installed, digest: str) -> bool:
+    """Return whether the installed package differs from the wanted one of the same version, and report it."""
+    if known(Content).get(have.family) == digest:
+        host.noop(f"{NAME} {have.version} is installed")
+        return False
+    note_difference("package", f"{have.version} -> {have.version} with other content")
+    return True
+
+
+def installing_missing(family: str, extra: tuple[str, ...]) -> Commands:
+    """Yield the command that installs the extra packages that the host lacks."""
+    answer = known(MissingPackages, family=family, packages=extra) if extra else []
+    if missing := [package for package in extra if package in answer]:
+        note_difference("extra packages", *missing)
+        yield run_script("install.sh", family, *missing, _timeout=INSTALL_SECONDS)
+
+
+def installing_file(package: str, family: str, extra: tuple[str, ...] = (), options: tuple[str, ...] = ()) -> Commands:
     """Yield the commands that install a local package file, with its dependencies."""
     target = f"{CACHE}/{Path(package).name}"
     digest = hashlib.sha256(Path(package).read_bytes()).hexdigest()
     yield run_script("room.sh", CACHE, str(Path(package).stat().st_size // 1024 + SPARE_KIB))
     yield FileUploadCommand(package, target)
     yield run_script("received.sh", target, digest)
-    yield run_script("install.sh", family, target, *extra, _timeout=INSTALL_SECONDS)
+    yield run_script("install.sh", family, *options, target, *extra, _timeout=INSTALL_SECONDS)
     yield StringCommand("rm", "-f", target)
 
 
@@ -185,11 +220,18 @@ def is_version(have: Installed, version: str) -> bool:
 def install_version(version: str, extra: tuple[str, ...] = (), manager: str = "") -> Commands:
     """Install exactly this version from the repository."""
     have = installed(manager)
+    name = f"{NAME}-{version}" if have.family == "rpm" else f"{NAME}={version}"
     if is_version(have, version):
-        host.noop(f"{NAME} {version} is installed")
+        yield from installing_missing(have.family, extra)
+        # A published version never changes, but the host's package may have come from a file or another repository.
+        refresh = ("refresh",) if host.state.is_executing and host_changed() else ()
+        digest = known(Content, offered=(have.family, have.version, *refresh)).get(have.family)
+        if not digest:
+            host.noop(f"{NAME} {version} is installed; it cannot be downloaded to compare its content")
+        elif has_other_content(have, digest):
+            yield run_script("install.sh", have.family, "--reinstall", name, _timeout=INSTALL_SECONDS)
         return
     note_difference("package", f"{have.version or 'not installed'} -> {version}")
-    name = f"{NAME}-{version}" if have.family == "rpm" else f"{NAME}={version}"
     yield run_script("install.sh", have.family, name, *extra, _timeout=INSTALL_SECONDS)
 
 

@@ -10,6 +10,7 @@ Without a token the agent's own is used.
     renew KEY NAME SECONDS WHO SESSION
                                 renew the session, or acquire the key with a new one if it has ended; print as "lock"
     forget KEY NAME VALUE       end the session that holds the key, if a deploy wrote this value; print "forgotten"
+    extend SESSION              renew only the session; print the HTTP status of the answer
     destroy SESSION             print the HTTP status of the answer
     membership                  print "alone" if the agent knows neither a leader nor another member, else "member"
     itself                      print node, address, datacenter, role and Consul's version as JSON, and whether the
@@ -203,6 +204,11 @@ def node_of(agent: Agent, leader: str) -> dict[str, str]:
     return {}
 
 
+def extend_session(agent: Agent, session: str) -> None:
+    """Renew a session, and print the HTTP status of the answer."""
+    say(str(agent.send("PUT", f"session/renew/{quote(session, safe='')}")[0]))
+
+
 def destroy_session(agent: Agent, session: str) -> None:
     """Destroy a session, and print the HTTP status of the answer."""
     say(str(agent.send("PUT", f"session/destroy/{quote(session, safe='')}")[0]))
@@ -367,6 +373,7 @@ COMMANDS: dict[str, Callable[..., None]] = {
     "lock": acquire_lock,
     "renew": renew_lock,
     "forget": forget_lock,
+    "extend": extend_session,
     "destroy": destroy_session,
     "membership": look_at_members,
     "itself": describe,

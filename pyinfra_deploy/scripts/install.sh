@@ -1,10 +1,15 @@
 #!/bin/sh
-# install.sh FAMILY TARGET...: installs exactly these packages, newer or older ones; the package
-# lists are refreshed only if they are not sufficient.
+# install.sh FAMILY [--reinstall] TARGET...: installs exactly these packages, newer or older ones;
+# the package lists are refreshed only if they are not sufficient.
 family=$1
 shift
 if [ "$family" = rpm ]; then
-    dnf --assumeyes install "$@" || dnf --assumeyes --refresh install "$@"
+    action=install
+    if [ "$1" = --reinstall ]; then
+        action=reinstall
+        shift
+    fi
+    dnf --assumeyes $action "$@" || dnf --assumeyes --refresh $action "$@"
     exit
 fi
 export DEBIAN_FRONTEND=noninteractive

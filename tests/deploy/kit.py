@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import shutil
 import sys
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -16,7 +17,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.prove.distributions import Family, read_distributions
 from tests.support.containers.bed import Bed
 from tests.support.containers.host import Host
-from tests.support.containers.images import base_image, system_recipe
+from tests.support.containers.images import base_image, put_file, system_recipe
 from tests.support.containers.settled import ready_image
 from tests.support.inventory import new_key, write_inventory
 from tests.support.packages import Installer, built_package
@@ -24,6 +25,7 @@ from tests.support.programs.consul import consul_image
 from tests.support.rpm.system import rpm_image
 from tests.support.speed import scaled
 from tests.support.tested import DIST
+from tests.support.variants import build_variant
 
 SSHD = ("openssh-server", "sudo")
 USER = "ops"  # has no rights of its own, and may use sudo
@@ -122,6 +124,29 @@ def trouble(report: Mapping[str, Any]) -> str:
     return "\n".join(
         [report["stopped"], *(f"{each['host']} {each['state']}: {each['reason']}" for each in report["hosts"])]
     )
+
+
+def changes(fleet: Fleet, *words: str) -> list[list[str]]:
+    """Run a task that must succeed, and return the changed steps of each host."""
+    report = fleet.report(*words)
+    assert report["ok"], trouble(report)
+    return [each["changed"] for each in report["hosts"]]
+
+
+def rebuilt(folder: Path, settings: str) -> Path:
+    """Build the deb and the rpm with these settings into a directory, and return it."""
+    for package_format in ("deb", "rpm"):
+        shutil.copy(build_variant(folder / package_format, package_format, settings=settings), folder)
+    return folder
+
+
+def install_by_hand(fleet: Fleet, folder: Path) -> None:
+    """Install a directory's packages without a deploy; hosts with rpm in their name get the rpm."""
+    for host in fleet.hosts:
+        suffix, command = ("rpm", "rpm --reinstall") if "rpm" in host.name else ("deb", "dpkg -i")
+        (package,) = folder.glob(f"*.{suffix}")
+        put_file(host.container, f"/root/{package.name}", package)
+        host.run(f"{command} /root/{package.name}")
 
 
 def pids(host: Host) -> dict[str, str]:

@@ -9,12 +9,13 @@ import pytest
 
 from consul_docker_host.prove.distributions import Family
 from pyinfra_deploy.repository import KEY_FILES, source_file
-from tests.deploy.kit import Fleet, fleet_of, of, ready_ssh_image, trouble
+from tests.deploy.kit import Fleet, changes, fleet_of, install_by_hand, of, ready_ssh_image, rebuilt, trouble
 from tests.repository.client import Client
 from tests.repository.site import NEW_VERSION, OLD_VERSION, URL, Site, make_keys, published_site
 from tests.support.containers.bed import Bed
 from tests.support.containers.host import Host
 from tests.support.packages import NAME
+from tests.support.variants import OLD_UNIT
 
 pytestmark = pytest.mark.sequence
 
@@ -88,6 +89,16 @@ def test_a_fleet_is_installed_from_the_repository_and_a_second_run_changes_nothi
     again = fleet.report("deploy")
     assert again["ok"], trouble(again)
     assert [each["changed"] for each in again["hosts"]] == [[], []]
+
+
+def test_a_package_of_the_same_version_from_elsewhere_is_replaced(fleet, key, tmp_path):
+    install_by_hand(fleet, rebuilt(tmp_path, f'[package]\nversion = "{OLD_VERSION}"\n'))
+    fleet.write(wanted(key, OLD_VERSION))
+    for words in (("deploy", "--dry"), ("deploy",)):
+        assert not any(host.file(f"/usr/lib/systemd/system/{OLD_UNIT}").exists for host in fleet.hosts)
+        assert [steps[:1] for steps in changes(fleet, *words)] == [["Install the package"]] * 2
+    assert all(host.file(f"/usr/lib/systemd/system/{OLD_UNIT}").exists for host in fleet.hosts)
+    assert changes(fleet, "deploy") == [[], []]
 
 
 def test_the_version_is_the_one_that_is_named_newer_or_older(fleet: Fleet, site: Site, key: Path) -> None:

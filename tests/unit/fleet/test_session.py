@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
+import io
 import json
+import tarfile
 from pathlib import Path
 from typing import Any
 
@@ -15,10 +18,21 @@ from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 
 FINE = json.dumps({"version": 1, "ok": True, "state": "ok", "links": [{"name": "joined", "state": "ok"}]})
 BLOCK = '# BEGIN deploy: set from the inventory, changed at the next deploy\nDATACENTER="dc1"\n# END deploy\n'
+SUMS = b"d41d8cd98f00b204e9800998ecf8427e  etc/empty\n"
+
+
+def small_deb() -> bytes:
+    """Return a deb up to the end of its control archive, which has only SUMS."""
+    control, member = io.BytesIO(), tarfile.TarInfo("./md5sums")
+    member.size = len(SUMS)
+    with tarfile.open(fileobj=control, mode="w") as archive:
+        archive.addfile(member, io.BytesIO(SUMS))
+    members = {"debian-binary": b"2.0\n", "control.tar": control.getvalue()}
+    return b"!<arch>\n" + b"".join(f"{name:48}{len(data):<10}`\n".encode() + data for name, data in members.items())
 
 
 def fake(tmp_path: Path, responses: dict[str, Any], **data: Any) -> dict[str, Any]:
-    (tmp_path / "consul-docker-host_0.1.0_all.deb").write_bytes(b"deb")
+    (tmp_path / "consul-docker-host_0.1.0_all.deb").write_bytes(small_deb())
     base = {"fake_delay": 0, "fake_delay_jitter": 0, "cdh_packages": str(tmp_path), "cdh_patience": 1}
     base["cdh_datacenter"] = "dc1"
     return {**base, "fake_responses": responses, **data}
@@ -27,6 +41,7 @@ def fake(tmp_path: Path, responses: dict[str, Any], **data: Any) -> dict[str, An
 def as_it_should_be() -> dict[str, Any]:
     return {
         "installed.sh": ["deb", "0.1.0"],
+        "content.sh": f"deb {hashlib.sha256(SUMS).hexdigest()}",
         "settings-read.sh": BLOCK.splitlines(),
         "applied.sh": "asked",
         "check.sh": FINE,
@@ -45,6 +60,19 @@ def plan(hosts: dict[str, dict[str, Any]], *, dry: bool = True) -> dict[str, Out
 def test_a_host_that_is_right_has_nothing_to_change(tmp_path: Path) -> None:
     one = plan({"@fake/a": fake(tmp_path, as_it_should_be())})["@fake/a"]
     assert (one.state, one.before, one.changed) == (State.PLANNED, "0.1.0", ())
+
+
+@pytest.mark.parametrize("answer", [{"content.sh": f"deb {'0' * 64}"}, {"content.sh": []}, {"missing.sh": "jq"}])
+def test_the_same_version_is_not_enough(tmp_path, answer):
+    host = fake(tmp_path, as_it_should_be() | answer, cdh_extra_packages=["jq"])
+    assert "Install the package" in plan({"@fake/a": host})["@fake/a"].changed
+
+
+def test_a_damaged_package_is_named(tmp_path):
+    host = fake(tmp_path, as_it_should_be())
+    (package,) = tmp_path.glob("*.deb")
+    package.write_bytes(small_deb()[:200])
+    assert f"{package} is not a valid deb; ./inv build" in plan({"@fake/a": host})["@fake/a"].reason
 
 
 def test_an_older_host_is_installed_and_a_setting_is_only_applied(tmp_path: Path) -> None:
