@@ -49,7 +49,7 @@ def docker_recipe(distribution: Distribution) -> Recipe:
     hooks = (
         *PREPARE[:-1],
         clean,
-        download.replace(DEPENDENCIES[0], f"bind9-dnsutils curl docker.io {DEPENDENCIES[0]}"),
+        download.replace(DEPENDENCIES[0], f"bind9-dnsutils curl docker.io jq {DEPENDENCIES[0]}"),
     )
     return Recipe(name=f"{distribution.name}-docker", suite=distribution.suite, include=SYSTEM, hooks=hooks)
 
