@@ -1,8 +1,7 @@
-"""The time of `check` and `status` on a host on which all is well, beside the former ones in shell, in one run.
+"""The time of `check` and `status` on a healthy host.
 
-`inv bench.check` runs this file. Both are the commands of a rendered tree in the same network namespace, with the same
-servers and the same fakes for what only a whole host has; they are taken in turn. The former tree is that of the last
-commit with the shell version, from the checkout's own history.
+`inv bench.check` runs this file. The commands of a rendered tree run in a network namespace, with fakes for Consul,
+Docker and systemd.
 """
 
 from __future__ import annotations
@@ -18,16 +17,12 @@ from pathlib import Path
 import pytest
 
 from tests.host.conftest import COMMAND, FakeHost
-from tests.host.former import SHELL, render_former
-from tests.host.healthy import ADDRESS, PROCESS, HealthyHost, make_healthy
+from tests.host.healthy import PROCESS, HealthyHost, make_healthy
 from tests.host.network import ENGINE, Network
 from tests.support.figures import tell
 
-GOAL = 1.2
-# What the former version called beside the fakes, and what it asked Docker.
-FORMER_TOOLS = ("awk", "bash", "curl", "cut", "dd", "jq", "od", "sed", "tail")
-ENTER = 'pid=$2; shift 3; exec {nsenter} --net="$CONSUL_DOCKER_HOST_ROOT/proc/$pid/ns/net" "$@"'
-INSPECT = f'case "$1 $2" in "inspect -f") echo "/web {PROCESS} [{ADDRESS}]"; exit ;; esac\n'
+GOAL_MS = 1000
+CPU_GOAL_MS = 500
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,28 +34,9 @@ class Timed:
 
 
 @pytest.fixture(scope="module")
-def former(tmp_path_factory: pytest.TempPathFactory, network: Network) -> HealthyHost:
-    """Give the host as it was."""
-    folder = tmp_path_factory.mktemp("former")
-    shutil.copytree(render_former(SHELL, folder / "checkout"), folder / "root", symlinks=True)
-    host = FakeHost(root=folder / "root", fakes=folder / "fakes")
-    healthy = make_connected(host, network)
-    host.write(f"proc/{PROCESS}/root/etc/resolv.conf", f"nameserver {ADDRESS}\n")
-    for name in FORMER_TOOLS:
-        if not (tool := host.fakes / "tools" / name).exists():
-            tool.symlink_to(str(shutil.which(name)))
-    host.replace("nsenter", ENTER.format(nsenter=shutil.which("nsenter")))
-    # It asked for `hosts`, and the fake knows `ahosts` alone.
-    host.replace("getent", "exit 0")
-    docker = (host.fakes / "docker").read_text().partition("\n")[2]
-    (host.fakes / "docker").write_text(f"#!/bin/sh\n{INSPECT}{docker}")
-    return healthy
-
-
-@pytest.fixture(scope="module")
-def today(rendered: Path, tmp_path_factory: pytest.TempPathFactory, network: Network) -> HealthyHost:
-    """Give the host as it is."""
-    folder = tmp_path_factory.mktemp("today")
+def measured(rendered: Path, tmp_path_factory: pytest.TempPathFactory, network: Network) -> HealthyHost:
+    """Return a healthy host."""
+    folder = tmp_path_factory.mktemp("measured")
     shutil.copytree(rendered, folder / "root", symlinks=True)
     return make_connected(FakeHost(root=folder / "root", fakes=folder / "fakes"), network)
 
@@ -77,9 +53,9 @@ def make_connected(host: FakeHost, network: Network) -> HealthyHost:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def served(network: Network, today: HealthyHost) -> Iterator[None]:
-    """Let agent and DNS answer, for both hosts."""
-    with network.serve(today.data, engine=today.host.root / ENGINE):
+def served(network: Network, measured: HealthyHost) -> Iterator[None]:
+    """Let agent and DNS answer."""
+    with network.serve(measured.data, engine=measured.host.root / ENGINE):
         yield
 
 
@@ -93,12 +69,8 @@ def timed(healthy: HealthyHost, command: str) -> Timed:
 
 
 @pytest.mark.parametrize("command", ["check", "status"])
-def test_the_time_of_a_command(former: HealthyHost, today: HealthyHost, rounds: int, command: str) -> None:
-    taken: dict[str, list[Timed]] = {"former": [], "today": []}
-    for _ in range(rounds):
-        taken["former"].append(timed(former, command))
-        taken["today"].append(timed(today, command))
-    for name in ("clock", "processors"):
-        before, after = (statistics.median(getattr(run, name) for run in runs) for runs in taken.values())
-        text = f"{command} by the {name}: {after * 1000:.0f} ms / {before * 1000:.0f} ms in shell (medians of {rounds})"
-        tell(text, f"{after / before:.2f}", f"<= {GOAL:.2f}")
+def test_the_time_of_a_command(measured: HealthyHost, rounds: int, command: str) -> None:
+    runs = [timed(measured, command) for _ in range(rounds)]
+    clock, cpu = statistics.median(run.clock for run in runs), statistics.median(run.processors for run in runs)
+    tell(f"{command}: elapsed time (median of {rounds})", f"{clock * 1000:.0f} ms", f"<= {GOAL_MS} ms")
+    tell(f"{command}: CPU time (median of {rounds})", f"{cpu * 1000:.0f} ms", f"<= {CPU_GOAL_MS} ms")

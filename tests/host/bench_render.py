@@ -1,26 +1,18 @@
-"""The time that Consul's rendering adds to each of its starts, beside the former one in shell, in one run.
-
-Both are the scripts of a rendered tree, taken in turn, on a host whose rendering
-changes nothing, as at most starts. The former tree is that of the last commit with the shell version, from the
-checkout's own history.
-"""
+"""The time that rendering adds to each start of Consul when the settings are unchanged, as at most starts."""
 
 from __future__ import annotations
 
 import base64
-import shutil
 import statistics
 import subprocess
 import time
-from pathlib import Path
 
 import pytest
 
 from tests.host.conftest import FakeHost
-from tests.host.former import SHELL, render_former
 from tests.support.figures import tell
 
-GOAL = 1.5
+GOAL_MS = 500
 KEY = base64.b64encode(bytes(range(32))).decode()
 FILES = {"gossip": KEY, "agent": "agent-token", "dns": "dns-token", "services.token": "services-token"}
 SECRETS = (
@@ -29,15 +21,6 @@ SECRETS = (
     "CA_FILE=/etc/tls.cert\nCERT_FILE=/etc/tls.cert\nKEY_FILE=/etc/tls.key\n"
 )
 HOSTS = {"a client": "RETRY_JOIN=10.0.0.1\n", "a client with secrets and certificates": SECRETS}
-
-
-@pytest.fixture
-def former(tmp_path: Path) -> FakeHost:
-    """Give the host as it was."""
-    root = tmp_path / "former"
-    shutil.copytree(render_former(SHELL, tmp_path / "checkout"), root, symlinks=True)
-    (tmp_path / "no-fakes").mkdir()
-    return FakeHost(root=root, fakes=tmp_path / "no-fakes")
 
 
 def configure(host: FakeHost, text: str) -> None:
@@ -61,13 +44,7 @@ def timed(host: FakeHost) -> float:
 
 
 @pytest.mark.parametrize("name", HOSTS)
-def test_the_time_of_a_rendering(former: FakeHost, host: FakeHost, rounds: int, name: str) -> None:
-    for each in (former, host):
-        configure(each, HOSTS[name])
-    taken: dict[str, list[float]] = {"former": [], "today": []}
-    for _ in range(rounds):
-        taken["former"].append(timed(former))
-        taken["today"].append(timed(host))
-    before, after = (statistics.median(runs) for runs in taken.values())
-    text = f"rendering of {name}: {after * 1000:.0f} ms / {before * 1000:.0f} ms in shell (medians of {rounds})"
-    tell(text, f"{after / before:.2f}", f"<= {GOAL:.2f}")
+def test_the_time_of_a_rendering(host: FakeHost, rounds: int, name: str) -> None:
+    configure(host, HOSTS[name])
+    seconds = statistics.median(timed(host) for _ in range(rounds))
+    tell(f"rendering of {name} (median of {rounds})", f"{seconds * 1000:.0f} ms", f"<= {GOAL_MS} ms")

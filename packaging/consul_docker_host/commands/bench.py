@@ -53,7 +53,7 @@ def bench_deploy(*, rounds: str = "3") -> None:
 
 
 def bench_check(*, rounds: str = "9") -> None:
-    """Benchmark check, status and Consul's rendering on a host, compared with the same in shell."""
+    """Benchmark check, status and Consul's rendering on a host."""
     _figures("check", "unit", "host/bench_check.py", "host/bench_render.py", rounds=rounds)
 
 
