@@ -17,7 +17,6 @@ import shutil
 import signal
 import sys
 import sysconfig
-import tempfile
 import tomllib
 import venv
 import zipfile
@@ -28,7 +27,7 @@ from pathlib import Path
 from consul_docker_host.core.errors import BuildError, describe
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.run import network_environment, run
-from consul_docker_host.core.workspace import ROOT, cache_folder, cache_path, content_key, write_text
+from consul_docker_host.core.workspace import ROOT, write_text
 
 BUILD = "build"
 INSTALL_SECONDS = 3600.0
@@ -200,31 +199,6 @@ def bundled_pip() -> Path | None:
     return wheels[0] if wheels else None
 
 
-def cached_pip() -> Path | None:
-    """Return the interpreter's own pip in the user's cache, where it is compiled once for all checkouts.
-
-    None without a writable cache, or if the interpreter has no wheel of pip.
-    """
-    wheel = bundled_pip()
-    if wheel is None:
-        return None
-    status = wheel.stat()
-    key = content_key([str(wheel), str(status.st_size), str(status.st_mtime_ns)])[:16]
-    folder = cache_path("pip", f"{wheel.name.partition('-py')[0]}-{key}")
-    with contextlib.suppress(OSError):
-        if not folder.exists():
-            cache_folder("pip")
-            with (
-                tempfile.TemporaryDirectory(prefix=".new-", dir=folder.parent) as new,
-                zipfile.ZipFile(wheel) as archive,
-            ):
-                archive.extractall(Path(new, "pip"))
-                # Another process may have been quicker.
-                with contextlib.suppress(OSError):
-                    Path(new, "pip").rename(folder)
-    return folder / "pip" if (folder / "pip" / "__main__.py").is_file() else None
-
-
 def site_packages(environment: Environment) -> Path:
     """Return the environment's site-packages directory, by the layout of this interpreter."""
     base = str(environment.path)
@@ -238,9 +212,7 @@ def pip_command(environment: Environment, group: str) -> list[str]:
     """
     options = ["--quiet", "--disable-pip-version-check", "--no-input", "--no-user"]
     locked = ["--require-hashes", "--no-deps", "--no-compile", "--requirement", str(environment.lock(group))]
-    pip = cached_pip()
-    program = ["-I", str(pip)] if pip else ["-Im", "pip"]
-    return [str(environment.python), *program, "install", *options, *locked]
+    return [str(environment.python), "-Im", "pip", "install", *options, *locked]
 
 
 def fetching_environment(prefix: str, settings: Sequence[str]) -> dict[str, str]:

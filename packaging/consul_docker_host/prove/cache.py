@@ -102,6 +102,7 @@ def builder_answers(work: Workspace) -> dict[str, Answer]:
         **dict.fromkeys(lint.REMEMBERING, linters),
         "fpm": Answer(current=frozenset({cached_fpm_folder().name})),
         "consul": Answer(current=frozenset(consul_folder(machine=name).name for name in ARCHITECTURES.values())),
+        "pip": Answer(current=frozenset()),  # only 0.1.0 wrote it
         "go": Answer(current=frozenset(kept_names())),
     }
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.core.environment import Environment, ensure, pip_command, read_requirements
+from consul_docker_host.core.environment import Environment, ensure, read_requirements
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT
@@ -127,8 +127,9 @@ def make_checkout(parent: Path, name: str = "checkout") -> Checkout:
     root, index = parent / name, parent / "index"
     (root / "locks").mkdir(parents=True)
     index.mkdir()
-    builder = Path("packaging", "consul_docker_host")
+    builder = Path("packaging", "consul_docker_host", "core")
     shutil.copytree(ROOT / builder, root / builder, ignore=shutil.ignore_patterns("__pycache__"))
+    shutil.copy(ROOT / builder.parent / "__init__.py", root / builder.parent)
     shutil.copy(ROOT / "inv", root / "inv")
     (root / "pyproject.toml").write_text(PROJECT, encoding="utf-8")
     (root / "tasks.py").write_text(TASKS, encoding="utf-8")
@@ -143,6 +144,23 @@ def checkout(tmp_path: Path) -> Checkout:
     return make_checkout(tmp_path)
 
 
+@pytest.fixture(scope="module")
+def template(tmp_path_factory):
+    checkout = make_checkout(tmp_path_factory.mktemp("template"))
+    ended = checkout.inv("--list")
+    assert (ended.returncode, ended.stderr) == (0, CREATED)
+    return checkout
+
+
+@pytest.fixture
+def installed(template, checkout):
+    """Give the checkout a current .venv without running pip."""
+    shutil.copytree(template.root.parent, checkout.root.parent, symlinks=True, dirs_exist_ok=True)
+    environment = Environment(root=checkout.root)
+    environment.marker.write_text(environment.maker())
+    assert environment.is_current()
+
+
 def answer(checkout: Checkout, *arguments: str) -> str:
     """Return what the fake tasks print."""
     return f"invoke{''.join(' ' + argument for argument in arguments)}\n"
@@ -155,7 +173,14 @@ def test_the_first_start_makes_the_environment_and_the_second_does_nothing(check
     (elsewhere / ".venv" / "precious").touch()
     (elsewhere / "inv").symlink_to("inv-link")
     (elsewhere / "inv-link").symlink_to(checkout.root / "inv")
-    first = checkout.inv("build", "--settings", "my file.toml", program=elsewhere / "inv")
+    # python3 is too old, and a newer one is beside it.
+    fakes = tmp_path / "fakes"
+    fake_program(fakes, "python3", "exit 1")
+    fake_program(fakes, "python3.14", "exit 1")
+    fake_program(fakes, "python3.13", f'exec {sys.executable} "$@"')
+    first = checkout.inv(
+        "build", "--settings", "my file.toml", program=elsewhere / "inv", env={"PATH": path_with(fakes)}
+    )
     assert (first.returncode, first.stdout) == (0, answer(checkout, "build", "--settings", "my file.toml"))
     assert first.stderr == CREATED
     installed = {path.name for path in (checkout.venv / "lib").glob("python*/site-packages/*")}
@@ -213,18 +238,8 @@ def test_an_environment_of_somebody_else_is_left_alone(checkout: Checkout) -> No
     assert (checkout.venv / "bin" / "precious").exists()
 
 
-def test_a_link_to_a_directory_on_another_disk_stays_one(checkout: Checkout, tmp_path: Path) -> None:
-    (tmp_path / "disk").mkdir()
-    checkout.venv.symlink_to(tmp_path / "disk")
-    assert checkout.inv("--list").returncode == 0
-    checkout.lock("build", "invoke", INVOKE, version="1.1")
-    assert checkout.inv("--list").stderr == CREATED
-    assert checkout.venv.is_symlink()
-    assert (tmp_path / "disk" / "made-by").is_file()
-
-
+@pytest.mark.usefixtures("installed")
 def test_another_lock_or_another_python_makes_it_again(checkout: Checkout) -> None:
-    assert checkout.inv("--list").stderr == CREATED
     assert checkout.python(ENSURE).stderr == ADDED
     stray = checkout.venv / "stray"
     stray.touch()
@@ -243,13 +258,8 @@ def test_another_lock_or_another_python_makes_it_again(checkout: Checkout) -> No
     assert run([str(moved / "inv")], env=checkout.environment()).stderr == CREATED, "its scripts name its old place"
 
 
-def test_an_install_that_failed_is_repeated(checkout: Checkout) -> None:
-    failed = checkout.inv("--list", env={"PIP_FIND_LINKS": "/nonexistent"})
-    assert failed.returncode == 1
-    assert failed.stderr.startswith(CREATED)
-    assert "if it is the network, run the same command again" in failed.stderr
-    assert "Traceback" not in failed.stderr
-    assert checkout.inv("--list").stderr == CREATED
+@pytest.mark.usefixtures("installed")
+def test_a_group_that_failed_is_installed_again(checkout: Checkout) -> None:
     failed = checkout.python(ENSURE, env={"PIP_FIND_LINKS": "/nonexistent"})
     assert failed.stderr.startswith(ADDED)
     assert "BuildError" in failed.stderr
@@ -257,16 +267,17 @@ def test_an_install_that_failed_is_repeated(checkout: Checkout) -> None:
     assert checkout.python(ENSURE).stderr == ADDED
 
 
-def test_a_hash_that_differs_is_refused(checkout: Checkout) -> None:
-    make_wheel(checkout.index, "invoke", "1.0", "print('not what was locked')")
-    ended = checkout.inv("--list")
-    assert ended.returncode == 1
-    assert "THESE PACKAGES DO NOT MATCH THE HASHES" in ended.stderr
-
-
-def test_an_interrupted_start_is_repeated(checkout: Checkout) -> None:
+def test_a_wrong_hash_is_refused_and_a_failed_or_interrupted_start_is_repeated(checkout: Checkout) -> None:
     fifo = checkout.index / "invoke-1.0-py3-none-any.whl"
     wheel = fifo.read_bytes()
+    make_wheel(checkout.index, "invoke", "1.0", "print('not what was locked')")
+    failed = checkout.inv("--list")
+    assert failed.returncode == 1
+    assert failed.stderr.startswith(CREATED)
+    assert "THESE PACKAGES DO NOT MATCH THE HASHES" in failed.stderr
+    assert "if it is the network, run the same command again" in failed.stderr
+    assert "Traceback" not in failed.stderr
+
     fifo.unlink()
     os.mkfifo(fifo)  # pip waits for ever for what nobody writes
     with checkout.start("--list") as started:
@@ -297,15 +308,6 @@ def test_a_configuration_that_leads_elsewhere_is_named(checkout: Checkout, tmp_p
     ended = checkout.inv("--list", env={"PIP_CONFIG_FILE": str(tmp_path / "pip.conf")})
     assert ended.returncode == 1
     assert f"pip did not install into {checkout.venv}: invoke\n  see pip config list" in ended.stderr
-
-
-def test_a_newer_python_beside_an_old_one_is_found(checkout: Checkout, tmp_path: Path) -> None:
-    fakes = tmp_path / "fakes"
-    fake_program(fakes, "python3", "exit 1")
-    fake_program(fakes, "python3.14", "exit 1")
-    fake_program(fakes, "python3.13", f'exec {sys.executable} "$@"')
-    ended = checkout.inv("--list", env={"PATH": path_with(fakes)})
-    assert (ended.returncode, ended.stderr) == (0, CREATED)
 
 
 # What a fake Python answers: whether it is 3.11 or later, and whether it has venv and ensurepip.
@@ -347,7 +349,9 @@ def test_two_first_starts_at_once_share_one_environment(checkout: Checkout) -> N
     assert "".join(error for _, error in ended).count(CREATED) == 1
 
 
-def test_an_environment_in_use_is_not_replaced(checkout: Checkout) -> None:
+def test_an_environment_is_replaced_only_after_its_use_and_stays_a_symlink(checkout: Checkout, tmp_path: Path) -> None:
+    (tmp_path / "disk").mkdir()
+    checkout.venv.symlink_to(tmp_path / "disk")
     assert checkout.inv("--list").returncode == 0
     first = checkout.start("--stay")
     assert first.stdout
@@ -361,10 +365,12 @@ def test_an_environment_in_use_is_not_replaced(checkout: Checkout) -> None:
     first.communicate(timeout=scaled(30))
     out, error = second.communicate(timeout=scaled(120))
     assert (second.returncode, out, error) == (0, answer(checkout, "--list"), CREATED)
+    assert checkout.venv.is_symlink()
+    assert (tmp_path / "disk" / "made-by").is_file()
 
 
+@pytest.mark.usefixtures("installed")
 def test_a_group_is_added_on_first_use_and_can_be_imported_at_once(checkout: Checkout) -> None:
-    checkout.inv("--list")
     lock = checkout.root / "locks" / "build.txt"
     current = lock.read_bytes()
     checkout.lock("build", "invoke", INVOKE, version="1.1")
@@ -393,18 +399,6 @@ def test_another_environment_has_the_group_or_hears_what_is_missing(checkout: Ch
     way = "./inv some.task installs them into .venv; or: pip install --no-deps -r locks/extra.txt"
     assert raised.value.hint == way
     assert not checkout.venv.exists()
-
-
-def test_pip_is_compiled_once_for_all_checkouts_unless_the_cache_cannot_be_written(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    commands = [pip_command(Environment(root=tmp_path / name), "build") for name in ("one", "two")]
-    assert {command[1] for command in commands} == {"-I"}
-    (program,) = {command[2] for command in commands}
-    assert program.startswith(os.environ["XDG_CACHE_HOME"])
-    assert run([sys.executable, "-I", program, "--version"]).stdout.startswith("pip ")
-    monkeypatch.setenv("XDG_CACHE_HOME", "/dev/null")
-    assert pip_command(Environment(root=tmp_path), "build")[1:3] == ["-Im", "pip"]
 
 
 def test_included_groups_count(checkout: Checkout) -> None:
