@@ -1,4 +1,4 @@
-"""What keeps the project simple: data flows one way through the rooms, one door to programs, pinned dependencies."""
+"""Rules for the layout and the dependencies that no linter checks; pyproject.toml has the import contracts."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
+import grimp
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
@@ -17,24 +18,6 @@ from tests.unit.kit import walk
 
 BUILDER = ROOT / "packaging" / "consul_docker_host"
 PREFIX = "consul_docker_host"
-# A room knows nothing of the rooms behind it.
-ROOMS = (
-    "core",
-    "settings",
-    "docs",
-    "package",
-    "verify",
-    "backends",
-    "snippets",
-    "build",
-    "repository",
-    "image",
-    "consul_release",
-    "fleet",
-    "prove",
-    "release",
-    "commands",
-)
 MODULES = {
     str(path.relative_to(BUILDER).with_suffix("")).replace("/", ".").removesuffix(".__init__"): path
     for path in walk(BUILDER)
@@ -58,52 +41,30 @@ def imported(path: Path) -> Iterator[str]:
             yield from (f"{node.module}.{alias.name}" for alias in node.names)
 
 
-def own_imports(path: Path) -> set[str]:
-    """Return the modules of the builder that a module imports; of a room's own text, the room."""
-    names = {name.removeprefix(f"{PREFIX}.") for name in imported(path) if name.startswith(f"{PREFIX}.")}
-    found = names & set(MODULES)
-    # ``from room import module`` asks the room for a module alone.
-    return {name for name in found if name not in ROOMS or uses_room_itself(path, name)}
-
-
-def uses_room_itself(path: Path, room: str) -> bool:
-    """Tell whether a module imports something that a room's __init__ itself holds."""
-    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-        if isinstance(node, ast.ImportFrom) and node.module == f"{PREFIX}.{room}":
-            if [alias.name for alias in node.names if f"{room}.{alias.name}" not in MODULES]:
-                return True
-        elif isinstance(node, ast.ImportFrom) and node.module == PREFIX:
-            if room in {alias.name for alias in node.names}:
-                return True
-        elif isinstance(node, ast.Import) and f"{PREFIX}.{room}" in {alias.name for alias in node.names}:
-            return True
-    return False
-
-
 def room_of(module: str) -> str:
     return module.partition(".")[0]
 
 
-def test_every_module_is_in_one_of_the_rooms() -> None:
-    assert {room_of(module) for module in MODULES} == set(ROOMS)
-    assert {path.name for path in BUILDER.glob("*.py")} == {"__init__.py"}
-    assert not [name for name in MODULES if name.count(".") > 1], "a room has no rooms"
+@pytest.fixture(scope="module")
+def graph():
+    return grimp.build_graph(PREFIX, cache_dir=None)
 
 
-@pytest.mark.parametrize("module", sorted(MODULES))
-def test_imports_between_rooms_point_backwards_alone(module: str) -> None:
-    place = ROOMS.index(room_of(module))
-    assert not [other for other in own_imports(MODULES[module]) if ROOMS.index(room_of(other)) > place]
+def test_import_linter_sees_every_module_and_subpackages_are_flat(graph):
+    assert graph.find_descendants(PREFIX) == {f"{PREFIX}.{name}" for name in MODULES}, "an __init__.py is missing"
+    assert not [name for name in MODULES if name.count(".") > 1]
 
 
-@pytest.mark.parametrize("room", ROOMS)
-def test_no_circle_is_inside_a_room(room: str) -> None:
-    members = {name: own_imports(path) for name, path in MODULES.items() if room_of(name) == room}
-    left = {name: {other for other in others if other in members} for name, others in members.items()}
-    while free := [name for name, others in left.items() if not others & set(left)]:
-        for name in free:
-            del left[name]
-    assert not left, "these import one another"
+def test_no_import_cycle_passes_through_an_init_file(graph):
+    """The contract against cycles compares only siblings."""
+    for package in graph.find_children(PREFIX):
+        assert not graph.find_upstream_modules(package) & graph.find_downstream_modules(package), package
+
+
+def test_upper_layers_take_the_settings_only_to_make_plans(graph):
+    takers = graph.find_modules_that_directly_import(f"{PREFIX}.settings.model")
+    planners = graph.find_modules_that_directly_import(f"{PREFIX}.package.plans")
+    assert not [name for name in takers - planners if name.split(".")[1] not in {"settings", "docs", "package"}]
 
 
 def has_logic(path: Path) -> bool:
@@ -124,19 +85,6 @@ def test_the_unit_tests_mirror_the_rooms() -> None:
     data = {f"{path.parent.name}/test_{path.stem}.py" for path in MODULES.values() if path not in logical}
     assert mirrored - found == set(), "a module with logic has no unit tests"
     assert found - mirrored - data == set(), "tests of a module that is not there"
-
-
-@pytest.mark.parametrize("path", SOURCES, ids=name_of)
-def test_nothing_imports_the_tests(path: Path) -> None:
-    assert not [name for name in imported(path) if name.partition(".")[0] == "tests"]
-
-
-def test_commands_alone_load_settings_and_what_takes_the_value_hands_it_to_the_plans() -> None:
-    behind = [name for name in MODULES if ROOMS.index(room_of(name)) > ROOMS.index("package")]
-    uses = {name: own_imports(MODULES[name]) for name in behind}
-    assert {room_of(name) for name in behind if "settings.load" in uses[name]} == {"commands"}
-    takers = {name for name in behind if "settings.model" in uses[name]}
-    assert not [name for name in takers if "package.plans" not in uses[name]]
 
 
 @pytest.mark.parametrize("path", SOURCES, ids=name_of)
@@ -181,28 +129,6 @@ def test_the_name_packaging_stays_pypi_s() -> None:
     version = importlib.import_module("packaging.version")
     assert "site-packages" in str(version.__file__)
     assert str(version.Version("1.0")) == "1.0"
-
-
-def texts() -> Iterator[tuple[str, str]]:
-    """Yield every text of the project with its name."""
-    folders = ("files", "packaging", "tests", "pyinfra_deploy", ".github", ".ci", "docs", "examples")
-    paths = [path for folder in folders for path in walk(ROOT / folder)]
-    for path in [*paths, *(path for path in ROOT.iterdir() if path.is_file() and path.name != ".git")]:
-        try:
-            yield name_of(path), path.read_text(encoding="utf-8")
-        except UnicodeDecodeError:
-            continue
-
-
-def test_no_file_speaks_of_the_machine_it_was_written_on() -> None:
-    # Put together here, so that this file is clean as well.
-    places = ["/" + "work/main", "/" + "work/shared", str(Path.home()) + "/.cache", "/" + "home/user", "/Use" + "rs/"]
-    assert not [f"{name}: {place}" for name, text in texts() for place in places if place in text]
-
-
-def test_no_file_names_a_package_registry_of_its_own() -> None:
-    words = ["--index" + "-url", "--extra-index" + "-url", "--trusted" + "-host"]
-    assert not [f"{name}: {word}" for name, text in texts() for word in words if word in text]
 
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))

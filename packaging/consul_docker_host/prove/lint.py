@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import sys
+from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from consul_docker_host.core.checkout import project_files
@@ -40,23 +42,31 @@ SCHEMAS = {
 }
 
 
-def lint(work: Workspace) -> dict[str, str]:
-    """Run all linters over the project; return what each complains about, empty if nothing."""
+def lint(work: Workspace, *, without: Collection[str] = ()) -> dict[str, str]:
+    """Run the linters, except those named in ``without``; return what each complains about, empty if nothing."""
     scripts = [str(path.relative_to(work.root)) for path in shell_scripts(work)]
-    styled = [script for script in scripts if script.startswith(STYLED)]
-    say("== lint: ruff, mypy --strict, shellcheck, shfmt, codespell, zizmor, actionlint, check-jsonschema")
+    linters: dict[str, Callable[[], str]] = {
+        "shellcheck": lambda: complaint_of(ask_shellcheck(scripts, work)),
+        **{name: partial(_run_linter, argv, work) for name, argv in commands(work, without=without).items()},
+        "shfmt": lambda: _check_style(scripts, work),
+    }
+    names = [name for name in linters if name not in without]
+    shown = dict.fromkeys("check-jsonschema" if name in SCHEMAS else name for name in names)
+    say(f"== lint: {', '.join(shown)}")
     with ThreadPoolExecutor() as pool:
-        # mypy takes as long as all others together, so it starts first and they run beside it.
-        mypy, *others = commands(work).items()
-        asked = {mypy[0]: pool.submit(ask, mypy[1], work), "shellcheck": pool.submit(ask_shellcheck, scripts, work)}
-        asked |= {name: pool.submit(ask, argv, work) for name, argv in others}
-        styles = list(pool.map(lambda script: list(style_faults(work.root / script)), styled))
-    complaints = {name: complaint_of(future.result()) for name, future in asked.items()}
-    faults = [f"{script}:{fault}" for script, faults in zip(styled, styles, strict=True) for fault in faults]
-    complaints["shfmt"] = "\n".join(faults)
+        complaints = dict(zip(names, pool.map(lambda name: linters[name](), names), strict=True))
     for complaint in filter(None, complaints.values()):
         say(complaint)
     return complaints
+
+
+def _run_linter(argv: list[str], work: Workspace) -> str:
+    return complaint_of(ask(argv, work))
+
+
+def _check_style(scripts: list[str], work: Workspace) -> str:
+    styled = [script for script in scripts if script.startswith(STYLED)]
+    return "\n".join(f"{script}:{fault}" for script in styled for fault in style_faults(work.root / script))
 
 
 def complaint_of(result: Result) -> str:
@@ -64,20 +74,21 @@ def complaint_of(result: Result) -> str:
     return (result.output.rstrip("\n") or f"exited with {result.returncode}") if result.returncode else ""
 
 
-def commands(work: Workspace) -> dict[str, list[str]]:
-    """Return each linter's command, the longest first."""
+def commands(work: Workspace, *, without: Collection[str] = ()) -> dict[str, list[str]]:
+    """Return each linter's command, the longest first; actionlint is built unless ``without`` names it."""
     present = [name for name in LINTED if (work.root / name).exists()]
     mypy, ruff = (str(cache_folder(name, memory_name(work))) for name in REMEMBERING)
     return {
         "mypy": [sys.executable, "-m", "mypy", "--cache-dir", mypy],
         "ruff check": [python_program("ruff"), "check", "--cache-dir", ruff, *present],
         "ruff format": [python_program("ruff"), "format", "--check", "--quiet", "--cache-dir", ruff, *present],
+        "import-linter": [python_program("lint-imports"), "--no-cache", "--no-logo"],
         "codespell": [python_program("codespell"), *(name for name in SPELLED if (work.root / name).exists())],
-        **workflow_commands(work),
+        **workflow_commands(work, without=without),
     }
 
 
-def workflow_commands(work: Workspace) -> dict[str, list[str]]:
+def workflow_commands(work: Workspace, *, without: Collection[str] = ()) -> dict[str, list[str]]:
     """Return the commands that look for security faults in workflows, and for keys that a service does not know."""
     files_by_schema = {
         schema: [str(path.relative_to(work.root)) for pattern in patterns for path in sorted(work.root.glob(pattern))]
@@ -95,6 +106,8 @@ def workflow_commands(work: Workspace) -> dict[str, list[str]]:
         schema: [python_program("check-jsonschema"), "--builtin-schema", schema, *files]
         for schema, files in files_by_schema.items()
     }
+    if "actionlint" in without:
+        return {"zizmor": zizmor, **schemas}
     # It also runs shellcheck over the workflows' own lines of shell.
     actionlint = [str(actionlint_program()), "-shellcheck", python_program("shellcheck"), "-pyflakes="]
     return {"zizmor": zizmor, "actionlint": [*actionlint, *files_by_schema["vendor.github-workflows"]], **schemas}
@@ -110,8 +123,8 @@ def memory_name(work: Workspace) -> str:
 
 
 def ask(argv: list[str], work: Workspace) -> Result:
-    """Run one linter."""
-    return run(argv, cwd=work.root, timeout=LINT_SECONDS, check=False)
+    """Run one linter; import-linter finds the builder through PYTHONPATH."""
+    return run(argv, cwd=work.root, env={"PYTHONPATH": str(work.packaging)}, timeout=LINT_SECONDS, check=False)
 
 
 def ask_shellcheck(scripts: list[str], work: Workspace) -> Result:

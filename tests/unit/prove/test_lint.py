@@ -17,15 +17,9 @@ from tests.unit.kit import walk
 
 
 @pytest.fixture(scope="session")
-def program() -> Path:
+def actionlint() -> Path:
     """Return the program of actionlint in the user's own cache, which no single test has."""
     return actionlint_program()
-
-
-@pytest.fixture(autouse=True)
-def built(monkeypatch: pytest.MonkeyPatch, program: Path) -> None:
-    """Let no test build it anew."""
-    monkeypatch.setattr(lint, "actionlint_program", lambda: program)
 
 
 @pytest.fixture
@@ -38,6 +32,8 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
         is_wrong = argv[1] == "format"
         return Result(argv=tuple(argv), returncode=int(is_wrong), stdout="would reformat\n" * is_wrong, stderr="")
 
+    monkeypatch.setattr(lint, "actionlint_program", lambda: Path("actionlint"))
+    monkeypatch.setattr(lint, "shell_scripts", lambda _: [ROOT / "inv"])
     monkeypatch.setattr(lint, "ask", ask)
     monkeypatch.setattr(lint, "ask_shellcheck", lambda scripts, work: ask(["shellcheck", *scripts], work))
     return commands
@@ -46,7 +42,6 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 def test_every_linter_is_asked_and_each_complaint_is_returned(
     asked: list[str], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(lint, "shell_scripts", lambda _: [ROOT / "inv"])
     monkeypatch.setattr(lint, "style_faults", lambda _: ["1: too wide"])
     complaints = lint.lint(Workspace())
     assert complaints == {
@@ -54,6 +49,7 @@ def test_every_linter_is_asked_and_each_complaint_is_returned(
         "shellcheck": "",
         "ruff check": "",
         "ruff format": "would reformat",
+        "import-linter": "",
         "codespell": "",
         "zizmor": "",
         "actionlint": "",
@@ -67,6 +63,32 @@ def test_every_linter_is_asked_and_each_complaint_is_returned(
     text = "\n".join(asked)
     assert all(name in text for name in ("ruff check", "ruff format --check", "mypy", "shellcheck", "zizmor"))
     assert capsys.readouterr().out.splitlines()[-2:] == ["would reformat", "inv:1: too wide"]
+
+
+def test_a_linter_that_is_left_out_is_not_built_run_or_reported(asked, monkeypatch, capsys):
+    everything, without = set(lint.lint(Workspace())), {"actionlint", "mypy", "shellcheck", "shfmt"}
+    asked.clear()
+    capsys.readouterr()
+    monkeypatch.setattr(lint, "actionlint_program", lambda: pytest.fail("actionlint is built"))
+    assert set(lint.lint(Workspace(), without=without)) == everything - without
+    assert len(asked) == len(everything - without)
+    heading = capsys.readouterr().out.splitlines()[0]
+    assert heading == "== lint: ruff check, ruff format, import-linter, codespell, zizmor, check-jsonschema"
+
+
+@pytest.mark.parametrize(
+    ("module", "imported", "linter", "fault"),
+    [
+        ("core/new.py", "consul_docker_host.fleet.waves", "import-linter", "only lower layers BROKEN"),
+        ("new.py", "os", "import-linter", "only lower layers BROKEN"),
+        ("core/errors.py", "consul_docker_host.core.run", "import-linter", "no import cycles BROKEN"),
+        ("image/new.py", "consul_docker_host.settings.load", "import-linter", "load settings BROKEN"),
+        ("core/new.py", "tests.support.speed", "ruff check", "`tests` is banned"),
+    ],
+)
+def test_a_violation_of_the_import_rules_is_found(work, module, imported, linter, fault):
+    (work.packaging / "consul_docker_host" / module).write_text(f"def late():\n    import {imported}\n")
+    assert fault in lint.complaint_of(lint.ask(lint.commands(work, without={"actionlint"})[linter], work))
 
 
 def test_the_linters_remember_in_the_user_s_cache_and_not_in_the_checkout(asked: list[str]) -> None:
@@ -133,13 +155,21 @@ jobs:
     ("linter", "text", "fault"),
     [
         ("zizmor", UNSAFE, "template-injection"),
-        ("actionlint", UNSAFE.replace("ubuntu-", "ubunto-"), "ubunto-"),
         ("vendor.github-workflows", UNSAFE.replace("runs-on", "run-on"), "run-on"),
     ],
 )
 def test_a_fault_of_a_workflow_is_found(tmp_path: Path, linter: str, text: str, fault: str) -> None:
+    assert fault in check_workflow(tmp_path, linter, text, without={"actionlint"})
+
+
+def test_actionlint_finds_an_unknown_runner(tmp_path, monkeypatch, actionlint):
+    monkeypatch.setattr(lint, "actionlint_program", lambda: actionlint)
+    assert "ubunto-" in check_workflow(tmp_path, "actionlint", UNSAFE.replace("ubuntu-", "ubunto-"))
+
+
+def check_workflow(tmp_path, linter, text, without=()):
     path = tmp_path / ".github/workflows/greet.yml"
     path.parent.mkdir(parents=True)
     path.write_text(text, encoding="utf-8")
     work = Workspace(root=tmp_path)
-    assert fault in lint.complaint_of(lint.ask(lint.workflow_commands(work)[linter], work))
+    return lint.complaint_of(lint.ask(lint.workflow_commands(work, without=without)[linter], work))
