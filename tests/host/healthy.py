@@ -53,7 +53,8 @@ FAKES = {
     esac""",
     "nft": """case "$*" in
         "list table ip consul_docker_host") cat "$D/guard" ;;
-        "-t list table bridge "*) echo "dport 53 add @askers dport 8600 add @askers arp saddr ip 169.254.1.1 drop" ;;
+        "-t list table bridge "*)
+            echo "dport 53 add @askers dport 8600 add @askers arp saddr ip 169.254.1.1 drop chain tags drop" ;;
         "--json list ruleset") cat "$D/ruleset" ;;
     esac""",
     "ss": 'cat "$D/listen"',

@@ -595,10 +595,28 @@ table ip arrivals {
 """
 
 
+# The kernel takes a packet out of any number of tags that have a priority and no VLAN.
+TAGS = {
+    "no tag": "",
+    "one tag": "81002000",
+    "one tag of a provider": "88a82000",
+    "two tags": "81002000 81002000",
+    "tags of a provider": "88a82000 88a82000",
+    "outer tag of a provider": "88a82000 81002000",
+    "inner tag of a provider": "81002000 88a82000",
+    "three tags": "81002000 81002000 81002000",
+}
+
+
+def tagged(frame: bytes, tags: str) -> bytes:
+    """Return the frame with these VLAN tags, which are given in hexadecimal."""
+    return frame[:12] + bytes.fromhex(tags) + frame[12:]
+
+
 @needs_root
-@pytest.mark.parametrize("port", [53, 8600])
+@pytest.mark.parametrize(("port", "tags"), [(8600, "no tag"), *((53, each) for each in TAGS)])
 def test_a_containers_flood_of_questions_leaves_room_for_those_of_others(
-    host: FakeHost, network: Network, port: int
+    host: FakeHost, network: Network, port: int, tags: str
 ) -> None:
     network.connect(network.container, "veth1", master="docker0", subnet="172.30.0")
     other = network.neighbour
@@ -613,7 +631,7 @@ def test_a_containers_flood_of_questions_leaves_room_for_those_of_others(
 
     def ask() -> dict[int, int]:
         subprocess.run(["ip", "netns", "exec", network.host, "nft", "-f", "-"], input=COUNTERS, text=True, check=True)
-        flood(network.container, forged, 60_000, device="up0")
+        flood(network.container, tagged(forged, TAGS[tags]), 60_000, device="up0")
         flood(other, honest, 2000, device="up1")
         return arrivals(network.host)
 
@@ -621,7 +639,10 @@ def test_a_containers_flood_of_questions_leaves_room_for_those_of_others(
     host.call(GUARD, "up", netns=network.host)
     found = ask()
     assert found[4243] == 2000
-    assert 3000 <= found[4242] < 30_000
+    if len(TAGS[tags].split()) > 1:
+        assert found[4242] == 0
+    else:
+        assert 3000 <= found[4242] < 30_000
 
     # Who has asked is no difference of the rules.
     host.call(GUARD, "check", netns=network.host)
@@ -638,10 +659,6 @@ def arp(target: bytes, sender: bytes, address: str, asked: str) -> bytes:
     """Return a frame with the answer that an address is at the sender's."""
     head = target + sender + bytes.fromhex("0806 0001 0800 0604 0002")
     return head + sender + socket.inet_aton(address) + target + socket.inet_aton(asked)
-
-
-# The kernel takes a packet out of any number of tags that have a priority and no VLAN.
-TAGS = {"no tag": "", "one tag": "81002000", "two tags": "8100200081002000", "tags of a provider": "88a8200088a82000"}
 
 
 @needs_root
@@ -668,7 +685,7 @@ def test_a_container_takes_the_hosts_place_for_no_other(
         frames = [arp(victim, attacker, gateway, "172.30.0.3")]
         for sender, source in ((4242, gateway), (4243, "169.254.1.1")):
             frames += Datagram(source=source, target="172.30.0.3", sender=sender).frames(victim)
-        send(network.container, *(each[:12] + bytes.fromhex(TAGS[tags]) + each[12:] for each in frames), device="up0")
+        send(network.container, *(tagged(each, TAGS[tags]) for each in frames), device="up0")
         shown = ["ip", "-n", other, "-j", "neighbour", "show", gateway]
         (entry,) = json.loads(subprocess.run(shown, check=True, capture_output=True).stdout)
         is_found = bytes.fromhex(entry["lladdr"].replace(":", "")) == mac_of(network.host, bridge)
@@ -682,6 +699,18 @@ def test_a_container_takes_the_hosts_place_for_no_other(
     ip("address", "add", "172.30.9.1/24", "dev", bridge, netns=network.host)
     host.call(GUARD, "check", netns=network.host, code=1)
     host.call(GUARD, "heal", netns=network.host)
+    host.call(GUARD, "check", netns=network.host)
+
+
+@needs_root
+def test_an_upgrade_replaces_a_table_that_lets_stacked_tags_pass(host: FakeHost, network: Network) -> None:
+    host.call(GUARD, "up", netns=network.host)
+    chain = "chain bridge consul_docker_host tags"
+    subprocess.run(["ip", "netns", "exec", network.host, "nft", f"flush {chain}; delete {chain}"], check=True)
+    host.call(GUARD, "check", netns=network.host, code=1)
+
+    host.call(GUARD, "up", netns=network.host)
+
     host.call(GUARD, "check", netns=network.host)
 
 
