@@ -197,7 +197,8 @@ class PodmanPublishing(Publishing):
     @property
     def podman(self) -> tuple[str, ...]:
         """The beginning of Podman's command."""
-        return ("podman",)
+        # crun, the default, refuses a machine with hybrid cgroups (v1 and v2). runc comes with Docker.
+        return ("podman", "--runtime=runc") if Path("/sys/fs/cgroup/unified").is_dir() else ("podman",)
 
     @property
     def gateway(self) -> str:
