@@ -221,7 +221,10 @@ def test_what_is_killed_finds_the_truth_again(world: World, name: str) -> None:
 def test_a_project_of_compose_is_published_by_its_names(world: World, tmp_path: Path) -> None:
     project = {"version": "3", "services": {"web": {"image": IMAGE, "ports": ["80"]}, "inner": {"image": IMAGE}}}
     (tmp_path / "compose.json").write_text(json.dumps(project))
-    client, environment = ["docker-compose", "--file=compose.json"], {"DOCKER_HOST": f"unix://{world.host.socket}"}
+    # Compose 2 is a plugin of the docker command. Debian 12 has only Compose 1, which is a command of its own.
+    has_plugin = run.run(["docker", "compose", "version"], check=False).returncode == 0
+    compose = ["docker", "compose"] if has_plugin else ["docker-compose"]
+    client, environment = [*compose, "--file=compose.json"], {"DOCKER_HOST": f"unix://{world.host.socket}"}
     environment["COMPOSE_PROJECT_NAME"] = "shop"
     run.run([*client, "up", "--detach", "--scale", "web=2"], cwd=tmp_path, env=environment, timeout=scaled(60))
     world.host.wait_until(lambda: len(world.services()) == 2, "both containers are published", SOON)
