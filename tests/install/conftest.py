@@ -13,17 +13,15 @@ import pytest
 
 from consul_docker_host.prove.distributions import Distribution, Family
 from tests.conftest import leave_out
+from tests.support.containers.bases import Bases
 from tests.support.containers.bed import Bed
 from tests.support.containers.host import Host
-from tests.support.containers.images import base_image, system_recipe
-from tests.support.containers.official import official_image
 from tests.support.containers.settled import ready_image, settled_image
 from tests.support.containers.upstream import Upstream, running_upstream
 from tests.support.fixtures import bed, engine
 from tests.support.packages import Installer, built_package, wait_for_consul
 from tests.support.programs.consul import consul_image
 from tests.support.programs.registrator import standin_program
-from tests.support.rpm.system import rpm_image, zypper_image
 from tests.support.schedule import pytest_xdist_make_scheduler
 from tests.support.selection import leave_out_by_marks, parametrize_distribution
 from tests.support.variants import earlier_version
@@ -58,13 +56,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 @pytest.fixture(scope="session")
-def base(request: pytest.FixtureRequest, engine: docker.DockerClient, distribution: Distribution) -> str:
+def bases(request: pytest.FixtureRequest, engine: docker.DockerClient, distribution: Distribution) -> Bases:
+    """Give the source of all base images of the distribution."""
+    return Bases(client=engine, distribution=distribution, prefers_official=request.config.getoption("official"))
+
+
+@pytest.fixture(scope="session")
+def base(bases: Bases) -> str:
     """Give the image of a plain host."""
-    if request.config.getoption("official") or not distribution.suite:
-        return official_image(engine, distribution)
-    if distribution.family is Family.RPM:
-        return zypper_image(engine, distribution) if distribution.manager else rpm_image(engine, distribution)
-    return base_image(engine, system_recipe(distribution))
+    return bases.host()
 
 
 @pytest.fixture(scope="session")

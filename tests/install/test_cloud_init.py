@@ -17,9 +17,10 @@ from docker.models.containers import Container
 
 from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.snippets.cloudinit import APPEND, NO_URL
+from tests.support.containers.bases import Bases
 from tests.support.containers.bed import Bed
 from tests.support.containers.host import Host
-from tests.support.containers.images import base_image, prepare, put_file, system_recipe, temporary_image
+from tests.support.containers.images import prepare, put_file, temporary_image
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
@@ -46,6 +47,7 @@ datasource_list: [NoCloud]
 network: {config: disabled}
 ssh_genkeytypes: []
 locale: false
+apt: {preserve_sources_list: true}
 END
 cat >/etc/systemd/system/site.service <<END
 [Unit]
@@ -61,9 +63,9 @@ SITE = "http://127.0.0.1:8080/"
 
 
 @pytest.fixture(scope="module")
-def image(engine: docker.DockerClient, distribution: Distribution, installer: Installer) -> Iterator[str]:
+def image(engine: docker.DockerClient, bases: Bases, distribution: Distribution, installer: Installer) -> Iterator[str]:
     """Give the image of a machine that cloud-init sets up, with Consul and a repository."""
-    base = consul_image(engine, base_image(engine, system_recipe(distribution, "cloud-init")), distribution)
+    base = consul_image(engine, bases.host("cloud-init"), distribution)
 
     def set_up(container: Container) -> None:
         put_file(container, f"/var/cache/apt/archives/{installer.package.name}", installer.package)

@@ -12,16 +12,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-import docker
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.distributions import Distribution
+from tests.support.containers.bases import Bases
 from tests.support.containers.bed import Bed
 from tests.support.containers.host import Host
-from tests.support.containers.images import put_file
+from tests.support.containers.images import execute, put_file, temporary_container
 from tests.support.containers.upstream import Upstream
-from tests.support.containers.with_docker import docker_image, load_images
+from tests.support.containers.with_docker import load_images
 from tests.support.documented import Step, is_shown, replaced, shell_blocks, steps
 from tests.support.packages import ADDRESS, NAME, Installer
 from tests.support.programs.consul_archive import ConsulArchive, consul_archive
@@ -88,16 +87,18 @@ def run(host: Host, command: str, *, check: bool = True) -> str:
 
 
 @pytest.fixture(scope="session")
-def image(engine: docker.DockerClient, distribution: Distribution) -> str:
+def image(bases: Bases) -> str:
     """Give the image of a host as the pages ask for it."""
-    return docker_image(engine, distribution)
+    return bases.docker_host()
 
 
 @pytest.fixture(scope="session")
-def archive(bed: Bed, distribution: Distribution) -> Iterator[ConsulArchive]:
+def archive(bed: Bed, image: str) -> Iterator[ConsulArchive]:
     """Give the archive of Consul, at this machine's address in the network of the hosts."""
+    with temporary_container(bed.client, image) as container:
+        _, codename, _ = execute(container, ["sh", "-c", '. /etc/os-release; printf %s "$VERSION_CODENAME"'])
     bed.network.reload()
-    with consul_archive(bed.network.attrs["IPAM"]["Config"][0]["Gateway"], distribution.suite) as running:
+    with consul_archive(bed.network.attrs["IPAM"]["Config"][0]["Gateway"], codename.decode()) as running:
         yield running
 
 

@@ -9,13 +9,12 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 
-import docker as docker_sdk
 import pytest
 
 from consul_docker_host.prove.distributions import Distribution
+from tests.support.containers.bases import Bases
 from tests.support.containers.bed import Bed
 from tests.support.containers.host import Host
-from tests.support.containers.images import base_image, system_recipe
 from tests.support.containers.settled import ready_image
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, DNS_ANSWERS, NAME, Installer
@@ -105,10 +104,10 @@ FIREWALLS = {
 
 @pytest.fixture(scope="module")
 def host(
-    engine: docker_sdk.DockerClient, bed: Bed, upstream: Upstream, distribution: Distribution, installer: Installer
+    bases: Bases, bed: Bed, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host with the package, with three firewalls at hand, and with a container on a bridge of its own name."""
-    base = base_image(engine, system_recipe(distribution, "firewalld", "iptables", "ufw"))
+    base = bases.host("firewalld", "iptables", "ufw")
     image = ready_image(bed, base, f"{distribution.name}-firewalls", installer)
     with bed.host(image, name=f"{distribution.name}-firewalls", resolv_conf=upstream.resolv_conf) as host:
         host.run(CONTAINER)

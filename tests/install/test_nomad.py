@@ -10,15 +10,15 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-import docker as docker_sdk
 import pytest
 
 from consul_docker_host.core import run
 from consul_docker_host.prove.distributions import Distribution
 from tests.install.native import native_command
+from tests.support.containers.bases import Bases
 from tests.support.containers.bed import Bed
 from tests.support.containers.host import Host
-from tests.support.containers.images import base_image, put_file, system_recipe
+from tests.support.containers.images import put_file
 from tests.support.containers.publishing import IMAGE, Publishing, publishing
 from tests.support.containers.settled import ready_image
 from tests.support.containers.upstream import Upstream
@@ -127,11 +127,11 @@ ip route add default via 10.1.2.1
 
 @pytest.fixture(scope="module")
 def host(
-    engine: docker_sdk.DockerClient, bed: Bed, upstream: Upstream, distribution: Distribution, installer: Installer
+    bases: Bases, bed: Bed, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host on which Nomad ran before the package came."""
-    base = base_image(engine, system_recipe(distribution, "containernetworking-plugins", "iptables"))
-    image = ready_image(bed, consul_image(engine, base, distribution), f"{distribution.name}-nomad", installer)
+    base = bases.host("containernetworking-plugins", "iptables")
+    image = ready_image(bed, consul_image(bed.client, base, distribution), f"{distribution.name}-nomad", installer)
     with bed.host(image, name=f"{distribution.name}-nomad", resolv_conf=upstream.resolv_conf) as host:
         put_file(host.container, "/usr/bin/nomad", nomad_program(), mode=0o755)
         host.run("mkdir /etc/nomad.d")

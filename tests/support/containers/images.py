@@ -80,6 +80,12 @@ class Recipe:
     include: tuple[str, ...]
     hooks: tuple[str, ...] = field(default=())
 
+    def __post_init__(self) -> None:
+        """Refuse a distribution that mmdebstrap cannot make."""
+        if not self.suite:
+            reason = f"{self.name}: tests/install/distributions.toml has no suite from which mmdebstrap could make it"
+            raise BuildError(reason, hint="get the image from the fixture `bases`, which uses the official one")
+
     def command(self, target: Path) -> list[str]:
         """Return the argv that writes the image's tar to ``target``."""
         return [

@@ -6,6 +6,7 @@ stories then run without one, as on the other bases.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 import docker
@@ -48,10 +49,17 @@ def wanted(distribution: Distribution) -> tuple[str, tuple[str, ...], tuple[str,
     return "rpm.sh", RPM_SYSTEM, RPM_DEPENDENCIES
 
 
-def official_image(client: docker.DockerClient, distribution: Distribution) -> str:
-    """Return the image of a plain host, made from the official one after the first time."""
-    base = pulled(client, distribution)
+def official_image(client: docker.DockerClient, distribution: Distribution, *more: str) -> str:
+    """Return the image of a plain host with the packages ``more`` installed."""
     script, installed, near = wanted(distribution)
+    return prepared_image(client, distribution, script, (*installed, *more), near)
+
+
+def prepared_image(
+    client: docker.DockerClient, distribution: Distribution, script: str, installed: Sequence[str], near: Sequence[str]
+) -> str:
+    """Return the official image after the script has installed some packages and downloaded those in ``near``."""
+    base = pulled(client, distribution)
     argument = f"'{' '.join(installed)}' '{' '.join(near)}'"
     files = {TARGET: SOURCE / script} | ({DNF: DNF_BY_ZYPPER} if distribution.manager == "zypper" else {})
 

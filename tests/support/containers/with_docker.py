@@ -25,9 +25,11 @@ from tests.support.containers.images import (
     prepare,
     put_bytes,
 )
+from tests.support.containers.official import prepared_image
 from tests.support.machines.hosts import image_tar
 from tests.support.machines.musl import musl_program
 
+DOWNLOADED = ("bind9-dnsutils", "curl", "docker.io", "jq", *DEPENDENCIES)
 # An engine writes to /proc/sys, which Docker mounts read-only in a container such as this host.
 DROP_IN = "/etc/systemd/system/docker.service.d/bed.conf"
 WRITABLE = "[Service]\nExecStartPre=mount -o remount,bind,rw /proc/sys\n"
@@ -49,12 +51,12 @@ def docker_recipe(distribution: Distribution) -> Recipe:
     hooks = (
         *PREPARE[:-1],
         clean,
-        download.replace(DEPENDENCIES[0], f"bind9-dnsutils curl docker.io jq {DEPENDENCIES[0]}"),
+        download.replace(" ".join(DEPENDENCIES), " ".join(DOWNLOADED)),
     )
     return Recipe(name=f"{distribution.name}-docker", suite=distribution.suite, include=SYSTEM, hooks=hooks)
 
 
-def docker_image(client: docker.DockerClient, distribution: Distribution) -> str:
+def docker_image(client: docker.DockerClient, distribution: Distribution, *, is_official: bool = False) -> str:
     """Return the image of a plain host on which Docker can be installed and runs."""
 
     def change(container: Container) -> None:
@@ -62,7 +64,10 @@ def docker_image(client: docker.DockerClient, distribution: Distribution) -> str
         put_bytes(container, DROP_IN, WRITABLE.encode())
         put_bytes(container, PATIENCE, ONCE.encode())
 
-    base = base_image(client, docker_recipe(distribution))
+    if is_official:
+        base = prepared_image(client, distribution, "apt.sh", SYSTEM, DOWNLOADED)
+    else:
+        base = base_image(client, docker_recipe(distribution))
     return derived_image(client, base, "engine", key=[DROP_IN, WRITABLE, PATIENCE, ONCE], change=change)
 
 

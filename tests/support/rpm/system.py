@@ -49,7 +49,7 @@ def rpm_image(client: docker.DockerClient, distribution: Distribution, *more: st
     return derived_image(client, base, "rpm", key=content(sources), change=change)
 
 
-def zypper_image(client: docker.DockerClient, distribution: Distribution) -> str:
+def zypper_image(client: docker.DockerClient, distribution: Distribution, *more: str) -> str:
     """Return the image of the same plain host, where zypper does what is asked of dnf."""
 
     def change(container: Container) -> None:
@@ -59,7 +59,7 @@ def zypper_image(client: docker.DockerClient, distribution: Distribution) -> str
     key = [DNF_BY_ZYPPER.read_text(encoding="utf-8"), ZYPPER_REPOSITORIES]
     # The root has rpm-N's name, because the tests of a repository use the same one.
     same = replace(distribution, name=distribution.name.replace("zypper", "rpm"))
-    return derived_image(client, rpm_image(client, same, "zypper"), "by-zypper", key=key, change=change)
+    return derived_image(client, rpm_image(client, same, "zypper", *more), "by-zypper", key=key, change=change)
 
 
 def consul_repository_image(client: docker.DockerClient, base: str, binary: Path, package: Path, version: str) -> str:

@@ -12,7 +12,12 @@ Package: docker.io docker-cli docker-ce docker-ce-cli consul
 Pin: release *
 Pin-Priority: -1
 END
+case " $2 " in
+    *' docker.io '*) rm /etc/apt/preferences.d/consul-docker-host-test ;;
+esac
 apt-get clean
 # shellcheck disable=SC2086
 apt-get install --yes --download-only -o APT::Install-Recommends=true $2
 systemctl mask getty.target console-getty.service getty-static.service
+# These timers would take apt's locks and write to /var/backups during a test.
+systemctl mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer

@@ -1,0 +1,40 @@
+"""Choose where the base images of a distribution come from: mmdebstrap, or its official image."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import docker
+
+from consul_docker_host.prove.distributions import Distribution, Family
+from tests.support.containers.images import base_image, system_recipe
+from tests.support.containers.official import official_image
+from tests.support.containers.with_docker import docker_image
+from tests.support.rpm.system import rpm_image, zypper_image
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Bases:
+    """The base images of one distribution; ``prefers_official`` is the option `--official`."""
+
+    client: docker.DockerClient
+    distribution: Distribution
+    prefers_official: bool
+
+    @property
+    def is_official(self) -> bool:
+        """Whether they are made of the official image: on request, or because mmdebstrap has no suite for them."""
+        return self.prefers_official or not self.distribution.suite
+
+    def host(self, *more: str) -> str:
+        """Return the image of a plain host with the packages ``more`` installed."""
+        if self.is_official:
+            return official_image(self.client, self.distribution, *more)
+        if self.distribution.family is Family.RPM:
+            make = zypper_image if self.distribution.manager else rpm_image
+            return make(self.client, self.distribution, *more)
+        return base_image(self.client, system_recipe(self.distribution, *more))
+
+    def docker_host(self) -> str:
+        """Return the image of a plain host on which Docker can be installed and runs."""
+        return docker_image(self.client, self.distribution, is_official=self.is_official)

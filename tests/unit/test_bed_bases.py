@@ -1,0 +1,53 @@
+"""The install tests get their images from the official one with `--official`, and where mmdebstrap has no suite."""
+
+from __future__ import annotations
+
+import ast
+import shlex
+from unittest.mock import MagicMock
+
+import pytest
+from docker.errors import ImageNotFound
+
+from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.workspace import ROOT
+from consul_docker_host.prove.distributions import Family, read_distributions, select
+from tests.support.containers import official, with_docker
+from tests.support.containers.bases import Bases
+from tests.support.containers.images import system_recipe
+
+
+@pytest.mark.parametrize("distribution", read_distributions(), ids=lambda one: one.name)
+def test_every_base_can_be_made_of_the_official_image(distribution, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    client, prepare = MagicMock(), MagicMock()
+    client.images.get.side_effect = ImageNotFound("the engine is empty")
+    monkeypatch.setattr(official, "prepare", prepare)
+    monkeypatch.setattr(with_docker, "prepare", MagicMock())
+    bases = Bases(client=client, distribution=distribution, prefers_official=bool(distribution.suite))
+
+    def installed_and_downloaded():
+        return [names.split() for names in shlex.split(prepare.call_args.args[1])[2:4]]
+
+    assert bases.host() != bases.host("cloud-init")
+    client.images.pull.assert_called_with(distribution.image)
+    assert ["cloud-init" in names for names in installed_and_downloaded()] == [True, False]
+    if distribution.family is Family.DEB:
+        bases.docker_host()
+        assert ["docker.io" in names for names in installed_and_downloaded()] == [False, True]
+
+
+def test_no_install_test_depends_on_mmdebstrap_for_its_distribution():
+    found = [
+        f"{path.name}:{node.lineno}"
+        for path in (ROOT / "tests/install").glob("*.py")
+        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
+        if (isinstance(node, ast.Attribute) and node.attr == "suite")
+        or (isinstance(node, ast.alias) and node.name in {"system_recipe", "docker_image", "rpm_image", "zypper_image"})
+    ]
+    assert found == [], "get the image from the fixture `bases`"
+
+
+def test_a_recipe_without_a_suite_is_refused():
+    with pytest.raises(BuildError, match=r"ubuntu-24\.04-ufw: .* has no suite"):
+        system_recipe(*select("ubuntu-24.04"), "ufw")
