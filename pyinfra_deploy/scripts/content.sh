@@ -29,7 +29,8 @@ if [ "$2" = rpm ]; then
     rpm_digest --nosignature --package ./*.rpm
 else
     {
-        apt-get download "$1=$3" || { [ -n "${4:-}" ] && apt-get update && apt-get download "$1=$3"; }
+        apt-get download "$1=$3" ||
+            { [ -n "${4:-}" ] && apt-get update && apt-get download "$1=$3"; }
     } >/dev/null 2>&1
     deb_digest dpkg-deb --info ./*.deb
 fi

@@ -43,6 +43,7 @@ MADE = re.compile(
 )
 # What a build, a test run or a user makes in a checkout.
 PRODUCTS = re.compile(r"tests/golden/.*|packaging/images/(mkosi|bootc)/packages.*")
+DEPRECATED = {"consul.write_access"}
 
 
 def name_of(path: Path) -> str:
@@ -130,7 +131,7 @@ def test_every_setting_exists(path: Path) -> None:
     if path.name in {"check.md", "commands.md"}:  # they have keys of Consul's own files, and of JSON
         return
     for line in code_of(path.read_text(encoding="utf-8")):
-        assert not [word for word in dotted.findall(line) if word not in names | NOT_SETTINGS], line
+        assert not [word for word in dotted.findall(line) if word not in names | NOT_SETTINGS | DEPRECATED], line
 
 
 @pages
