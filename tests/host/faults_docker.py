@@ -390,13 +390,6 @@ FAULTS = {
         remedy="systemctl start consul-docker-host-registrator.service",
         answers=(NO_REGISTRATOR, ("units", units(registrator="loaded inactive dead"))),
     ),
-    "the registrar is masked": Fault(
-        link="registrator",
-        state="broken",
-        text="is masked",
-        remedy="systemctl unmask consul-docker-host-registrator.service",
-        answers=(NO_REGISTRATOR, ("image", ""), ("units", units(registrator="masked inactive dead"))),
-    ),
     "the registrar keeps crashing": Fault(
         link="registrator",
         state="broken",

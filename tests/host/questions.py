@@ -148,7 +148,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "disable --now dnsmasq.service",
         "is-active *.service",
         "kill --kill-who=main --signal=HUP dnsmasq.service",
-        "list-units --all --plain --no-legend consul-docker-host[*]",
+        "list-units --all --plain --no-legend consul-docker-host[*] registrator.service",
         "list-units --type=service --state=active --no-legend --plain",
         "reset-failed consul-docker-host[*]",
         "set-environment CONSUL_HTTP_ADDR=169.254.1.1:8500 CONSUL_RPC_ADDR=169.254.1.1:8400",

@@ -20,8 +20,8 @@ from host_program.finding import STATES
 from tests.host import faults_consul, faults_docker, faults_living
 from tests.host.check_page import PAGE, assert_documented, text_of
 from tests.host.conftest import REPOSITORY
-from tests.host.faults import LOOPING, held
-from tests.host.faults_docker import engine_info
+from tests.host.faults import LOOPING, NO_REGISTRATOR, Fault, held
+from tests.host.faults_docker import THE_IMAGE, engine_info
 from tests.host.healthy import ADDRESS, DATA, RESOLV_CONF, UNKNOWN, HealthyHost, build, in_process, inspected, units
 
 SCHEMA = json.loads((REPOSITORY / "tests/host/check.schema.json").read_text())
@@ -73,6 +73,14 @@ def test_a_fault_is_named_with_its_reason_and_its_remedy(
     others = {link["name"] for link in report["links"] if link["state"] != "ok"} - {fault.link}
     assert others == set(fault.also_not_ok.split())
     assert_documented(name, line, FAULTS, rewrite=pytestconfig.getoption("rewrite_golden"))
+
+
+@pytest.mark.parametrize("files", [(), THE_IMAGE], ids=["native", "image"])
+def test_a_masked_registrar_is_switched_off_and_not_broken(healthy, check, files):
+    answers = (NO_REGISTRATOR, ("image", ""), ("units", units(registrator="masked inactive dead")))
+    Fault(link="registrator", state="ok", text="", remedy="", answers=answers, files=files).inject(healthy)
+    (line,) = [link for link in check("ok")["links"] if link["name"] == "registrator"]
+    assert line["text"] == "is switched off: consul-docker-host-registrator.service is masked"
 
 
 def test_the_page_of_the_check_has_these_faults_and_no_others() -> None:

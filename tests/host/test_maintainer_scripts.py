@@ -107,6 +107,23 @@ def test_consuls_files_of_an_earlier_version_are_removed_unless_somebody_has_cha
     assert [(root / name[1:]).exists() for name in names] == [False, True, True]
 
 
+@pytest.mark.parametrize("is_masked", [True, False])
+@pytest.mark.parametrize("is_ours", [True, False])
+def test_only_a_mask_of_our_own_former_registrar_is_copied(tmp_path, is_ours, is_masked):
+    shipped, own = tmp_path / "usr/lib/systemd/system", tmp_path / "etc/systemd/system"
+    for directory in (shipped, own):
+        directory.mkdir(parents=True)
+    program = "/usr/lib/consul-docker-host/registrator" if is_ours else "/usr/bin/registrator"
+    (shipped / "registrator.service").write_text(f"[Service]\nExecStart={program} run\n")
+    if is_masked:
+        (own / "registrator.service").symlink_to("/dev/null")
+    # An interrupted upgrade is repeated.
+    for _ in range(2):
+        output = call(tmp_path, "lifecycle/before-installation.sh", "follow_former_registrar").output
+    assert (own / "consul-docker-host-registrator.service").is_char_device() is (is_ours and is_masked)
+    assert bool(output.strip()) is is_ours
+
+
 def test_a_link_of_the_administrators_is_kept_and_restored(root: Path) -> None:
     (root / BEFORE / FILE).unlink()
     (root / BEFORE / FILE).symlink_to("/srv/site/service.json")

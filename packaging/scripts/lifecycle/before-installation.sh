@@ -113,6 +113,29 @@ note_other_registrar() {
     echo "$other" >/var/lib/consul-docker-host/other-registrar
 }
 
+# follow_former_registrar: the first release calls our registrar registrator.service. Its mask is
+# copied to the new name; other changes were written for Registrator's image, so they are only
+# reported. On any other host a unit of that name is the administrator's own.
+follow_former_registrar() {
+    grep -qs /consul-docker-host/registrator "$root/usr/lib/systemd/system/registrator.service" ||
+        return 0
+    unit=consul-docker-host-registrator.service
+    echo "consul-docker-host: registrator.service is now $unit; use that name in scripts and units"
+    for directory in "$root/etc/systemd/system" "$root/run/systemd/system"; do
+        former=$directory/registrator.service
+        if [ "$(readlink "$former")" = /dev/null ]; then
+            [ -L "$directory/$unit" ] || [ -e "$directory/$unit" ] ||
+                ln -s /dev/null "$directory/$unit"
+            echo "consul-docker-host: it stays masked; to undo that: systemctl unmask $unit"
+        fi
+        for file in "$former" "$former.d"/*.conf; do
+            [ ! -f "$file" ] ||
+                echo "consul-docker-host: $file does not apply to the new unit; to repeat your" \
+                    "changes there: systemctl edit $unit" >&2
+        done
+    done
+}
+
 is_living_consul() {
     command -v systemctl >/dev/null || return 1
     if [ -z "$root" ] && [ -d /run/systemd/system ]; then

@@ -37,7 +37,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     if os.path.exists(facts.host.path(OTHER_REGISTRAR)):
         yield _left(facts)
     elif is_native and not is_active:
-        yield reasons.stopped(facts, units.REGISTRATOR)
+        yield _stopped(facts)
     elif not is_native and REGISTRATOR not in names and facts.docker_unit.name == units.SNAP_DOCKER:
         yield warn(
             "does not run with Docker's snap, whose command no unit with a sandbox can call: "
@@ -62,6 +62,13 @@ def check(facts: Facts) -> Iterator[Finding]:
         )
     else:
         yield _heard(facts)
+
+
+def _stopped(facts: Facts) -> Finding:
+    """Return why the registrar does not run; masking it is the documented way to switch it off."""
+    if facts.unit(units.REGISTRATOR).is_masked:
+        return ok(f"is switched off: {units.REGISTRATOR} is masked")
+    return reasons.stopped(facts, units.REGISTRATOR)
 
 
 def _heard(facts: Facts) -> Finding:
@@ -116,7 +123,7 @@ def _is_lost(ident: str, address: str) -> bool:
 def _missing(facts: Facts) -> Finding:
     unit, image = facts.unit(units.REGISTRATOR), facts.host.values["REGISTRATOR_IMAGE"]
     if unit.is_masked or unit.is_stopped or facts.docker.has_registrator_image:
-        return reasons.stopped(facts, units.REGISTRATOR)
+        return _stopped(facts)
     return broken(
         f"its image is not on this host: {image}", f"docker pull {image} && systemctl restart {units.REGISTRATOR}"
     )
