@@ -97,7 +97,7 @@ def registrator(request: pytest.FixtureRequest) -> Path:
 
 @pytest.fixture(scope="session")
 def old(tmp_path_factory: pytest.TempPathFactory, distribution: Distribution) -> Path:
-    """Give an earlier version of the package, which differs in files, units and conffiles."""
+    """Give today's package with a lower version, and with a unit and a conffile that an upgrade takes away."""
     return earlier_version(
         tmp_path_factory.mktemp("old") / "checkout", "deb" if distribution.family is Family.DEB else "rpm"
     )

@@ -30,6 +30,7 @@ from tests.support.machines.musl import program_name
 from tests.support.machines.snapshot import current_keys
 from tests.support.programs import docker_release, nomad, podman_release, tailscale
 from tests.support.programs.registrator import standin_name
+from tests.support.releases import RELEASES
 from tests.support.rpm.system import rpm_recipe
 
 # What stories have in their hosts beside the system; a recipe that is missing here is listed as unknown, and kept.
@@ -71,6 +72,7 @@ def rooms() -> dict[str, dict[str, Any]]:
         "packer-source": {"current": [source_key("packer-source")], "is_all": True},
         "podman": {"current": [*map(podman_release.folder_name, podman_release.SUITES)], "is_all": True},
         "registrator": {"current": [*map(standin_name, ("", *ARCHITECTURES.values()))], "is_all": True},
+        "releases": {"current": [*RELEASES], "is_all": True},
         "selinux": {"current": ["unpacked"], "is_all": True},
         "tailscale-source": {"current": [tailscale.program_name()], "is_all": True},
         "repository-keys": {"current": [KEYS_VERSION], "is_all": True},

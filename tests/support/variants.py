@@ -1,4 +1,4 @@
-"""Our package in other forms than dist/ has it: by each backend, and as earlier versions with other files."""
+"""Our package in other forms than dist/ has it: by each backend, and with a lower version and other files."""
 
 from __future__ import annotations
 
@@ -48,7 +48,11 @@ def build_variant(
 
 
 def earlier_version(folder: Path, package_format: Format) -> Path:
-    """Build version 0.0.9: other scripts and conffiles, and a unit and a conffile that later versions do not have."""
+    """Build today's code as version 0.0.9, with one more unit and conffile and two changed files.
+
+    It shows only what an upgrade does with units and conffiles that change or go away. It says nothing about upgrades
+    from a real release: releases.py has those packages.
+    """
 
     def change(work: Workspace) -> None:
         units = work.files / "usr/lib/systemd/system"

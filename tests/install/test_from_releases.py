@@ -1,0 +1,114 @@
+"""A host that the real package of a release has set up is upgraded to today's package, and keeps all that it had."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+
+import pytest
+
+from consul_docker_host.prove.distributions import Family
+from tests.install.deb_kit import Deb
+from tests.install.release_kit import FORMER_REGISTRAR, REGISTRAR, install_release, wait_for_upgrade
+from tests.install.rpm_kit import Rpm
+from tests.support.containers.bed import reboot
+from tests.support.containers.host import Host
+from tests.support.packages import ADDRESS, DIG, NAME, NEXT
+from tests.support.releases import FIRST, RELEASES
+
+pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
+SETTINGS, KEY, DAEMON = f"/etc/default/{NAME}", f"/etc/{NAME}/gossip.key", "/etc/docker/daemon.json"
+OWN_DAEMON = '{"log-level": "warn"}\n'
+CONFIGURE = f"""set -e
+consul keygen | install -m 0640 -g consul /dev/stdin {KEY}
+printf '%s\\n' DATACENTER=eu-1 NODE_NAME=kept GOSSIP_KEY_FILE={KEY} >>{SETTINGS}
+echo host-record=own.example,192.0.2.7 >>/etc/dnsmasq.d/consul.conf
+echo '{{"service": {{"name": "web", "port": 80}}}}' >/etc/consul.d/web.json
+mkdir -p /etc/docker
+printf %s '{OWN_DAEMON}' >{DAEMON}
+{NAME} docker-dns on
+"""
+
+
+@dataclass(frozen=True)
+class Upgrade:
+    """An upgraded host, and its state under the release."""
+
+    host: Host
+    before: dict[str, object]
+
+
+def state_of(host):
+    """Return what an upgrade must keep."""
+    agent = json.loads(host.output(f"curl --silent --fail http://{ADDRESS}:8500/v1/agent/self"))
+    files = f"{SETTINGS} {KEY} {DAEMON} /etc/dnsmasq.d/consul.conf"
+    return {
+        "files": host.output(f"sha256sum {files} && stat -c '%n %a %U:%G' {files}").splitlines(),
+        **{key: agent["Config"][key] for key in ("Datacenter", "NodeName", "NodeID", "Server")},
+        "encrypted": agent["Stats"]["serf_lan"]["encrypted"],
+        "is given the key": host.run(f"grep -rqFf {KEY} /run/{NAME}/*.d", check=False).returncode == 0,
+        "kv": host.output("consul kv get site/motto"),
+        "service": host.output(f"{DIG} web.service.eu-1.consul"),
+        "own name": host.output(f"{DIG} own.example"),
+        "docker-dns": host.output(f"{NAME} docker-dns status"),
+    }
+
+
+@pytest.fixture(scope="module", params=RELEASES)
+def upgrade(request, bed, ready, upstream, distribution, installer):
+    with bed.host(ready, name=f"{distribution.name}-{request.param}", resolv_conf=upstream.resolv_conf) as host:
+        install_release(host, request.param, distribution.family)
+        host.run(CONFIGURE)
+        host.run(["systemctl", "mask", "--now", FORMER_REGISTRAR if request.param == FIRST else REGISTRAR])
+        installer.become_server(host)
+        host.run("consul kv put site/motto kept")
+        host.wait_until(f"{DIG} web.service.eu-1.consul | grep -qFx {host.address()}", 30)
+        before = state_of(host)
+        assert (before["NodeName"], before["encrypted"], before["own name"]) == ("kept", "true", "192.0.2.7")
+        assert before["is given the key"]
+        if (request.param, distribution.family) == (FIRST, Family.DEB):
+            # The documented step: only the installed version's postrm can prevent dpkg's prompt for an edited file.
+            installer.bring(host)
+            Deb(host).apt("install", "-o", "Dpkg::Options::=--force-confold", installer.target)
+        else:
+            installer.install(host)
+        assert RELEASES[request.param] not in host.output([NAME, "--version"]).split()
+        wait_for_upgrade(host)
+        yield Upgrade(host, before)
+
+
+@pytest.mark.parametrize("moment", ["after the upgrade", "after a reboot"])
+def test_settings_key_data_and_mask_are_kept_and_the_check_passes(upgrade, moment):
+    host = upgrade.host
+    if moment == "after a reboot":
+        reboot(host)
+        wait_for_upgrade(host)
+    assert state_of(host) == upgrade.before
+    report = json.loads(host.run([NAME, "check", "--json"], check=False).stdout)
+    not_ok = [(item["state"], item["text"]) for item in report["links"] if item["state"] != "ok"]
+    assert not_ok == [("warn", "there is no docker command")]
+    assert host.failed_units() == ""
+    assert host.output(f"systemctl show --value --property=LoadState {REGISTRAR}") == "masked"
+
+
+def test_a_removal_undoes_what_the_release_has_changed(upgrade, installer, upstream):
+    host = upgrade.host
+    installer.remove(host)
+    assert host.file(DAEMON).text == OWN_DAEMON
+    assert host.file("/etc/resolv.conf").text == upstream.resolv_conf
+    assert host.run(["grep", "-rsl", "169.*254", "/etc/environment", "/etc/consul.d"], check=False).stdout == ""
+
+
+@pytest.mark.family("rpm")
+def test_the_settings_are_kept_where_rpm_calls_posttrans_as_for_an_installation(bed, ready, upstream, installer):
+    """Older versions of rpm do: https://github.com/rpm-software-management/rpm/pull/2176."""
+    with bed.host(ready, name="older-rpm", resolv_conf=upstream.resolv_conf) as host:
+        install_release(host, FIRST, Family.RPM)
+        settings = host.file(SETTINGS).text + "DATACENTER=eu-1\n"
+        host.put(SETTINGS, settings)
+        installer.bring(host)
+        Rpm(host).run("--upgrade", "--noposttrans", installer.target)
+        script = host.output(["rpm", "--query", "--queryformat", "%{POSTTRANS}", NAME])
+        output = host.run(["sh", "-c", script, "posttrans", "1"], seconds=180).output
+        assert host.file(SETTINGS).text == settings
+        assert NEXT not in output
