@@ -21,6 +21,7 @@ from consul_docker_host.core.workspace import ROOT, cache_path, file_digest
 FPM_VERSION = "1.18.0"
 # A directory with fpm's gem and its dependencies, for machines that cannot reach RubyGems.
 GEMS_VARIABLE = "FPM_GEMS"
+GEMS_HINT = f"without RubyGems, set {GEMS_VARIABLE} to a directory with the gems of locks/fpm.sha256"
 # The digest of each gem, as sha256sum prints it.
 GEMS_LOCK = ROOT / "locks" / "fpm.sha256"
 
@@ -90,9 +91,11 @@ def verified_gems(program: Path, scratch: Path) -> Path:
             shutil.copy(gem, fetched)
         else:
             title, _, version = name.removesuffix(".gem").rpartition("-")
-            hint = f"without RubyGems: put the gems of locks/fpm.sha256 into a directory and set {GEMS_VARIABLE} to it"
             argv = [str(program), "fetch", title, "--version", version]
-            run(argv, cwd=fetched, hint=hint, env=network_environment())
+            result = run(argv, cwd=fetched, env=network_environment(), check=False)
+            # `gem fetch` may exit with 0 although it got nothing.
+            if result.returncode or not (fetched / name).is_file():
+                raise BuildError(f"{name}: download failed: {' '.join(result.output.split())}", hint=GEMS_HINT)
         actual = file_digest(fetched / name)
         if actual != digest:
             raise BuildError(
@@ -106,6 +109,6 @@ def python_program(name: str) -> str:
     """Return the path of a program that a Python package of this environment provides."""
     program = find_program(name, first=[Path(sys.executable).parent])
     if not program:
-        hint = "use ./inv, or: pip install -r locks/build.txt -r locks/test.txt"
+        hint = "use ./inv, or: pip install --no-deps -r locks/build.txt -r locks/test.txt"
         raise BuildError(f"{name} is missing from this environment", hint=hint)
     return str(program)

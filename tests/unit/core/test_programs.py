@@ -138,6 +138,13 @@ def test_a_folder_of_gems_without_fpm_s_own_is_told(
         install_fpm()
 
 
+@pytest.mark.parametrize("code", [0, 2])
+def test_a_failed_download_is_not_called_a_changed_gem(programs, code):
+    fake_program(programs, "gem", f"echo no such name >&2; exit {code}")
+    with pytest.raises(BuildError, match=r"^clamp-1\.0\.gem: download failed: no such name\n.*set FPM_GEMS"):
+        install_fpm()
+
+
 def test_a_failed_installation_leaves_the_former_one(programs: Path) -> None:
     cached = cache_an_fpm()
     fake_program(programs, "gem", "echo no network >&2; exit 1")
