@@ -113,7 +113,9 @@ def build_program(
         "GOPATH": str(folder / "path"),
         "GOENV": "off",
         "GOTOOLCHAIN": "local",
-        "GOFLAGS": "-buildvcs=false",
+        "GOFLAGS": "-buildvcs=false -gcflags=all=-dwarf=false",
+        # The compiler spends much of its time collecting garbage otherwise.
+        "GOGC": "400",
         "CGO_ENABLED": "0",
         **({"GOARCH": architecture} if architecture else {}),
     }

@@ -65,5 +65,5 @@ def test_a_build_depends_on_the_module_s_pins_and_not_on_the_user_s_go(
     assert "-s -w -X main.version=7" in seen["argv"]
     assert {"-mod=readonly", "-trimpath"} <= set(seen["argv"])
     assert seen["cwd"] == tmp_path
-    assert (seen["env"]["GOFLAGS"], seen["env"]["GOENV"]) == ("-buildvcs=false", "off")
+    assert (seen["env"]["GOFLAGS"], seen["env"]["GOENV"]) == ("-buildvcs=false -gcflags=all=-dwarf=false", "off")
     assert seen["env"]["GOPROXY"] == "https://proxy.example"
