@@ -26,7 +26,7 @@ def names_in(text):
 def today():
     """Give this checkout's names, from a process of its own because pyinfra patches the one that imports it."""
     paths = {"PYTHONPATH": ".:packaging:files/usr/lib/consul-docker-host"}
-    return names_in(run([sys.executable, "-m", "tests.support.surface"], cwd=ROOT, env=paths).stdout)
+    return names_in(run([sys.executable, "-B", "-m", "tests.support.surface"], cwd=ROOT, env=paths).stdout)
 
 
 @pytest.mark.parametrize("record", RECORDS)
