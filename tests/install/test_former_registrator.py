@@ -6,7 +6,7 @@ import pytest
 
 from tests.install.deb_kit import Deb
 from tests.install.release_kit import FORMER_REGISTRAR, REGISTRAR, install_release, wait_for_upgrade
-from tests.support.containers.with_docker import docker_image, load_images
+from tests.support.containers.with_docker import load_images
 from tests.support.machines.hosts import registrator_tar
 from tests.support.packages import NAME, READY_SECONDS
 from tests.support.programs.consul import consul_image
@@ -19,9 +19,9 @@ REGISTERED = "consul catalog services | grep -qx nginx"
 
 
 @pytest.fixture
-def host(engine, bed, distribution, upstream, installer, registrator):
+def host(bases, bed, distribution, upstream, installer, registrator):
     """Give a server with the first release, Docker and Registrator's image."""
-    image = consul_image(engine, docker_image(engine, distribution), distribution)
+    image = consul_image(bed.client, bases.docker_host(), distribution)
     with bed.host(image, name="former-registrator", resolv_conf=upstream.resolv_conf) as host:
         Deb(host).apt("install", "bind9-dnsutils", "curl", "docker.io", "dnsmasq", "nftables")
         load_images(host)

@@ -21,6 +21,7 @@ from consul_docker_host.core.workspace import ROOT, content_key
 from consul_docker_host.prove.distributions import Family, read_distributions
 from tests.deploy.kit import SSHD
 from tests.repository.client import client_recipe
+from tests.smoke.conftest import WITH_DOCKER
 from tests.support.containers.engine import answering, own_engine, running_engine
 from tests.support.containers.images import KEPT, REPOSITORY, Recipe, bare_recipe, last_use, name_of, system_recipe
 from tests.support.containers.settled import is_committed
@@ -43,6 +44,7 @@ DAY = 86400.0
 
 def recipes() -> Iterator[Recipe]:
     """Yield every recipe that mmdebstrap makes a base of."""
+    yield WITH_DOCKER
     for distribution in read_distributions():
         if not distribution.suite:
             continue

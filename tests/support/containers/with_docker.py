@@ -58,16 +58,19 @@ def docker_recipe(distribution: Distribution) -> Recipe:
 
 def docker_image(client: docker.DockerClient, distribution: Distribution, *, is_official: bool = False) -> str:
     """Return the image of a plain host on which Docker can be installed and runs."""
+    if is_official:
+        return with_engine(client, prepared_image(client, distribution, "apt.sh", SYSTEM, DOWNLOADED))
+    return with_engine(client, base_image(client, docker_recipe(distribution)))
+
+
+def with_engine(client: docker.DockerClient, base: str) -> str:
+    """Return the base, changed so that Docker runs in it."""
 
     def change(container: Container) -> None:
         prepare(container, f"mkdir -p {DROP_IN.rpartition('/')[0]}")
         put_bytes(container, DROP_IN, WRITABLE.encode())
         put_bytes(container, PATIENCE, ONCE.encode())
 
-    if is_official:
-        base = prepared_image(client, distribution, "apt.sh", SYSTEM, DOWNLOADED)
-    else:
-        base = base_image(client, docker_recipe(distribution))
     return derived_image(client, base, "engine", key=[DROP_IN, WRITABLE, PATIENCE, ONCE], change=change)
 
 

@@ -1,0 +1,48 @@
+"""One deploy makes a cluster of two hosts, in which a container is registered and resolved."""
+
+import pytest
+
+from tests.deploy.kit import fleet_of, trouble
+from tests.smoke.conftest import DEB, RPM, image_of
+from tests.support.packages import DIG, NAME
+
+pytestmark = pytest.mark.sequence
+IMPORT = """
+mkdir /root/image && cd /root/image && cp /usr/bin/busybox . && echo 'the page' >index.html
+tar -c . | docker import --change 'ENTRYPOINT ["/busybox"]' - web
+"""
+SERVICE = "web.service.consul"
+
+
+@pytest.fixture(scope="module")
+def fleet(bed, tmp_path_factory):
+    images = ("server", image_of(bed, RPM)), ("client", image_of(bed, DEB))
+    with fleet_of(bed, tmp_path_factory.mktemp("fleet"), *images) as running:
+        yield running
+
+
+def test_a_deploy_makes_a_cluster(fleet):
+    fleet.write()
+    report = fleet.report("deploy")
+    assert report["ok"], trouble(report)
+    assert fleet.server.output("consul members").count(" alive ") == 2
+
+
+def test_a_container_resolves_on_the_other_host(fleet):
+    (client,) = fleet.clients
+    client.run(IMPORT)
+    client.run("docker run --detach --name web --publish 8080:80 web httpd -f")
+    fleet.server.wait_until(f"getent hosts {SERVICE}", 30)
+    assert fleet.server.output(f"{DIG} {SERVICE}") == client.address()
+    assert fleet.server.output(f"{DIG} SRV {SERVICE}").split()[2] == "8080"
+    assert fleet.server.output(f"curl -fsS http://{SERVICE}:8080") == "the page"
+
+
+def test_another_container_reaches_it_by_name(fleet):
+    command = f"docker run --rm $({NAME} env --docker) web wget -q -O - http://{SERVICE}:8080"
+    assert fleet.clients[0].output(command) == "the page"
+
+
+def test_a_removed_container_leaves_dns(fleet):
+    fleet.clients[0].run("docker rm --force web")
+    fleet.server.wait_until(f"dig {SERVICE} | grep -q NXDOMAIN", 30)
