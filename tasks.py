@@ -80,6 +80,7 @@ ns = Collection(
         test.run_all_tests,
         unit=test.run_unit_tests,
         package=test.run_package_tests,
+        smoke=test.run_smoke_tests,
         install=test.run_install_tests,
         attack=test.run_attack_tests,
         repository=test.run_repository_tests,

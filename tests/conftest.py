@@ -4,22 +4,30 @@ from __future__ import annotations
 
 import os
 import signal
+import sys
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import cast
 
 import pytest
 
+from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.prove.shards import group_of, read_part
 from tests.support import speed
 from tests.support.machine import Machine
 
+# The host's program is imported from where it is shipped: no bytecode may be left there.
+if not (sys.pycache_prefix or sys.dont_write_bytecode):
+    sys.pycache_prefix = Workspace().bytecode["PYTHONPYCACHEPREFIX"]
 # A caller's own value would be a second time stamp for everything that is built.
 os.environ.pop("SOURCE_DATE_EPOCH", None)
 # A run in the background starts with Ctrl-C ignored, and so would the programs whose Ctrl-C is tested.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 # Their assertions tell what was compared, as those of the tests do.
 pytest.register_assert_rewrite("tests.unit.kit", "tests.unit.shipped", "tests.package.readers")
-pytest_plugins = ("tests.support.sequence", "tests.support.record", "tests.support.keep")
+pytest_plugins = ("tests.support.sequence", "tests.support.needs", "tests.support.keep")
 MARKS = (
+    "slow: a unit or package test that plain ./inv test and plain pytest leave out",
     "long: takes minutes or needs more than the bed; runs with --long",
     "family(name): is about distributions that install this format, deb or rpm",
     "short_form_on(*names): these distributions are enough for the short form; --long and --distro run the others",
@@ -32,6 +40,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     text = "write what the code makes now into tests/golden and docs/reference/check.md"
     group.addoption("--rewrite-golden", action="store_true", help=text)
     group.addoption("--long", action="store_true", help="the long form: more rounds, more cases")
+    group.addoption("--part", default="", metavar="FILE", help="run only the groups of a shard, as FILE has them")
     group.addoption("--rounds", type=int, default=5, metavar="N", help="of each measurement in a bench_*.py")
 
 
@@ -52,6 +61,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     """Leave out long tests where they were not asked for; pytest counts them as deselected, so nothing is silent."""
     if not config.getoption("long"):
         leave_out(config, items, lambda item: item.get_closest_marker("long") is not None)
+        if config.args_source is config.ArgsSource.TESTPATHS and not (config.option.markexpr or config.option.keyword):
+            leave_out(config, items, lambda item: item.get_closest_marker("slow") is not None)
+    if path := config.getoption("part"):
+        part = read_part(Path(path))
+        leave_out(config, items, lambda item: not part.has(group_of(item.nodeid)))
     if not config.getoption("collectonly"):
         for item in items:
             scale_timeout(item)
@@ -69,7 +83,7 @@ def leave_out(config: pytest.Config, items: list[pytest.Item], is_unwanted: Call
     unwanted = [item for item in items if is_unwanted(item)]
     if unwanted:
         config.hook.pytest_deselected(items=unwanted)
-        items[:] = [item for item in items if item not in unwanted]
+        items[:] = [item for item in items if not is_unwanted(item)]
 
 
 @pytest.fixture(scope="session")
@@ -93,5 +107,10 @@ def pytest_runtest_makereport(item: pytest.Item) -> Iterator[None]:
     if report.failed and isinstance(item, pytest.Function):
         for name, value in item.funcargs.items():
             if isinstance(value, Machine):
-                report.sections.append((f"{value.name} (fixture {name})", words_of(value)))
+                section = (f"{value.name} (fixture {name})", words_of(value))
+                # Only a section of the error itself gets into a JUnit report.
+                if hasattr(report.longrepr, "addsection"):
+                    report.longrepr.addsection(*section)
+                else:
+                    report.sections.append(section)
     return report  # type: ignore[return-value]

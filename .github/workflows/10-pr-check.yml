@@ -1,4 +1,4 @@
-# What `./inv test` shows on a developer's machine, a job for each part, for every pull request.
+# What `./inv test --all` runs, a job for each suite, for every pull request.
 name: check
 
 on:
@@ -21,13 +21,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        task: [lint, verify, test.unit, test.package, test.install, test.attack, test.repository, test.deploy, test.vm, test.image]
+        task: [lint, verify, test.unit, test.package, test.smoke, test.install, test.attack, test.repository, test.deploy, test.vm, test.image]
     env:
       XDG_CACHE_HOME: /var/tmp/cache
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # The upgrade tests build earlier releases from their commits.
+          fetch-depth: 0
       # Base images, fpm and Consul are keyed by content in this directory; this key only decides when it is saved again.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
@@ -35,7 +37,9 @@ jobs:
           key: ${{ matrix.task }}-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/prove/**', 'tests/install/distributions.toml') }}
           restore-keys: ${{ matrix.task }}-
       # Root: the tests install system packages and make namespaces and base images. Linting needs none of that.
-      - run: ${{ matrix.task != 'lint' && 'sudo --preserve-env=XDG_CACHE_HOME' || '' }} ./inv ${{ matrix.task }}
+      - run: ${{ matrix.task != 'lint' && 'sudo --preserve-env=XDG_CACHE_HOME' || '' }} ./inv test --strict --suite "${TASK#test.}"
+        env:
+          TASK: ${{ matrix.task }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
         if: always()
 
@@ -57,9 +61,9 @@ jobs:
         with:
           persist-credentials: false
       # No key of the package's configuration is unknown to this release, or deprecated.
-      - run: sudo --preserve-env="$KEPT" ./inv test.unit --args='tests/unit/verify/test_parsers.py -k deprecated'
-      - run: sudo --preserve-env="$KEPT" ./inv test.install --distro debian-13 --story host
-      - run: sudo --preserve-env="$KEPT" ./inv test.attack --args=tests/attack/test_api.py
+      - run: sudo --preserve-env="$KEPT" ./inv test.unit --strict --args='tests/unit/verify/test_parsers.py -k deprecated'
+      - run: sudo --preserve-env="$KEPT" ./inv test.install --strict --distro debian-13 --story host
+      - run: sudo --preserve-env="$KEPT" ./inv test.attack --strict --args=tests/attack/test_api.py
 
   # The other Pythons that a builder's machine may have. The jobs above have Ubuntu's own, which is 3.12.
   python:
@@ -80,7 +84,7 @@ jobs:
         with:
           python-version: ${{ matrix.version }}
       # sudo has a PATH of its own, on which ./inv would find Ubuntu's.
-      - run: sudo --preserve-env=XDG_CACHE_HOME env "PATH=$PATH" ./inv test.unit
+      - run: sudo --preserve-env=XDG_CACHE_HOME env "PATH=$PATH" ./inv test.unit --strict
 
   build:
     name: build

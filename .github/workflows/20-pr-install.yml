@@ -40,13 +40,15 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # The upgrade tests build earlier releases from their commits.
+          fetch-depth: 0
       # fpm and Consul are keyed by content in this directory; this key only decides when it is saved again.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
           key: install-${{ matrix.architecture }}-${{ hashFiles('locks/test.txt', 'tests/support/**', 'packaging/consul_docker_host/prove/**') }}
           restore-keys: install-${{ matrix.architecture }}-
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test.install --distro "$DISTRO" --args=--official
+      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test.install --strict --distro "$DISTRO" --args=--official
         env:
           DISTRO: ${{ matrix.distro }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache

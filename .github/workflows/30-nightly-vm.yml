@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        task: [test.vm --long, bench.host]
+        task: [test.vm --strict --long, bench.host]
     env:
       XDG_CACHE_HOME: /var/tmp/cache
     steps:
@@ -53,14 +53,20 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # The upgrade tests build earlier releases from their commits.
+          fetch-depth: 0
       # Images and Consul are keyed by content in this directory; this key only decides when it is saved again.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
           key: long-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/prove/**') }}
           restore-keys: long-
+      # The tests get Nomad with micromamba, which has to be on sudo's PATH.
+      - run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       # Root: images are made by mmdebstrap, and system packages are installed.
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test --long --suite "$SUITES" --shard "$SHARD"
+      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test --strict --long --suite "$SUITES" --shard "$SHARD"
         env:
           SUITES: unit,package,install,attack,repository,deploy
           SHARD: ${{ matrix.shard }}

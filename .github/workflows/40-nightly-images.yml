@@ -93,4 +93,4 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test.image --long --args=--suite=${{ matrix.suite }}
+      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test.image --strict --long --args=--suite=${{ matrix.suite }}

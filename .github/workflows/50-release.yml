@@ -104,6 +104,7 @@ jobs:
     permissions:
       id-token: write
       pages: write
+    # This environment needs a rule that admits the tags v*: see Releases in CONTRIBUTING.md.
     environment:
       name: github-pages
       url: ${{ steps.deploy.outputs.page_url }}

@@ -24,7 +24,7 @@ jobs:
           path: /var/tmp/cache/consul-docker-host
           key: quick-${{ hashFiles('locks/test.txt', 'tests/support/**') }}
           restore-keys: quick-
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test --quick --junit reports
+      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test --strict --quick --junit reports
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: always()
         with:
@@ -49,12 +49,14 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # The upgrade tests build earlier releases from their commits.
+          fetch-depth: 0
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
           key: shard-${{ matrix.shard }}-${{ hashFiles('locks/test.txt', 'tests/support/**', 'tests/times.toml') }}
           restore-keys: shard-${{ matrix.shard }}-
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test --shard ${{ matrix.shard }}/4 --junit reports
+      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test --strict --shard ${{ matrix.shard }}/4 --junit reports
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: always()
         with:

@@ -11,12 +11,14 @@ default:
 
 variables:
   XDG_CACHE_HOME: $CI_PROJECT_DIR/.cache
+  # The upgrade tests build earlier releases from their commits.
+  GIT_DEPTH: "0"
 
 quick:
   stage: quick
   timeout: 30 minutes
   script:
-    - ./inv test --quick --junit reports
+    - ./inv test --strict --quick --junit reports
   cache:
     key: quick
     paths:
@@ -34,7 +36,7 @@ shard:
   # GitLab numbers the jobs: CI_NODE_INDEX is 1 to CI_NODE_TOTAL.
   parallel: 4
   script:
-    - ./inv test --shard $CI_NODE_INDEX/$CI_NODE_TOTAL --junit reports
+    - ./inv test --strict --shard $CI_NODE_INDEX/$CI_NODE_TOTAL --junit reports
     - ./inv cache --prune
   cache:
     key: shard-$CI_NODE_INDEX

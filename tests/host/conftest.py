@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,15 +18,12 @@ from consul_docker_host.package.render import render_files
 from consul_docker_host.settings.load import load_settings
 from tests.host.questions import fake_program, unknown_questions
 from tests.support.machine import COMMAND_SECONDS, File, Machine
+from tests.support.needs import need
 from tests.support.speed import scaled
 
 if TYPE_CHECKING:
     from tests.host.healthy import HealthyHost
     from tests.host.network import Network
-
-# The host's program is imported from where it is shipped: no bytecode may be left there.
-if sys.pycache_prefix is None:
-    sys.dont_write_bytecode = True
 
 REPOSITORY = Path(__file__).parents[2]
 SCRIPTS = "usr/lib/consul-docker-host"
@@ -218,7 +214,7 @@ def network() -> Iterator[Network]:
     """Give the networks of a host and of a container."""
     from tests.host.network import make_network  # noqa: PLC0415
 
-    fail_without_root()
+    need("root", "iproute2", "nftables", "dnsmasq-base")
     with make_network() as network:
         yield network
 
@@ -236,14 +232,8 @@ def connected(healthy: HealthyHost, network: Network) -> HealthyHost:
 
 @pytest.fixture
 def root() -> None:
-    """Fail, and do not skip, where nobody may make namespaces and mounts."""
-    fail_without_root()
-
-
-def fail_without_root() -> None:
-    """Fail where nobody may make namespaces and mounts."""
-    if os.geteuid() != 0:
-        pytest.fail("only root makes network namespaces and mounts: sudo ./inv test.unit")
+    """Require the right to make namespaces and mounts."""
+    need("root", "iproute2", "nftables", "dnsmasq-base")
 
 
 needs_root = pytest.mark.usefixtures("root")

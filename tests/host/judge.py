@@ -15,6 +15,7 @@ from typing import Any
 from consul_docker_host.core.run import find_program
 from consul_docker_host.core.workspace import cache_folder
 from host_program.facts import namespace
+from tests.support.needs import need
 from tests.support.speed import scaled
 
 
@@ -67,9 +68,8 @@ class Judge:
 
 def consul_program() -> Path:
     """Return Consul's program."""
-    program = find_program("consul", first=[cache_folder("bin")])
-    assert program, "consul is not here: ./inv setup.system"
-    return program
+    need("consul")
+    return find_program("consul", first=[cache_folder("bin")])
 
 
 def start_judge(

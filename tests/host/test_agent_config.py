@@ -17,9 +17,10 @@ import pytest
 from host_program import agent_config, agent_flags, consul_validation, json_files
 from host_program.agent_config import AgentConfig
 from host_program.settings import Host, load_host
-from tests.host.conftest import FakeHost, fail_without_root
+from tests.host.conftest import FakeHost
 from tests.host.judge import Judge, start_judge
 from tests.host.layouts import LAYOUTS, UNIT, VENDOR, unit
+from tests.support.needs import need
 
 NETWORK = "ip link set lo up && ip address add 10.0.0.5/24 dev lo"
 # Directories of the layouts, which lie below a prefix.
@@ -54,7 +55,7 @@ def below(prefix: Path, text: str) -> str:
 @pytest.fixture(scope="module")
 def judges(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Judge]]:
     """Start an agent for each layout, all at once."""
-    fail_without_root()
+    need("root", "iproute2")
     started = {}
     try:
         for name, files in LAYOUTS.items():
@@ -286,6 +287,7 @@ def test_an_older_consul_gets_no_key_that_it_refuses(host: FakeHost, version: st
     assert "grpc_tls" not in host.read("run/consul-docker-host/base.d/grpc.json")
 
 
+@pytest.mark.slow
 def test_the_validation_of_a_development_agent_gets_the_data_that_it_does_not_need(host: FakeHost) -> None:
     host.replace("consul", 'cat "$2"')
     done = consul_validation.validate(

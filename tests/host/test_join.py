@@ -14,8 +14,8 @@ import pytest
 
 from host_program.facts import join
 from host_program.facts.join import JoinError
-from tests.host.conftest import fail_without_root
 from tests.host.judge import consul_program
+from tests.support.needs import need
 from tests.support.speed import scaled
 
 KEY, OTHER_KEY = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=", "YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODk="
@@ -51,7 +51,7 @@ REASONS = {
 @pytest.fixture(scope="module")
 def logs(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Path]]:
     """Run the servers and the agents, and give their logs by cause."""
-    fail_without_root()
+    need("root", "iproute2")
     program = consul_program()
     folder = tmp_path_factory.mktemp("agents")
     addresses = " && ".join(f"ip address add 10.0.0.{number}/32 dev lo" for number in (*range(1, 20), 99))

@@ -13,9 +13,10 @@ from typing import Any
 import pytest
 
 from host_program import consul_layers
-from tests.host.conftest import SCRIPTS, FakeHost, fail_without_root, needs_root, render
+from tests.host.conftest import SCRIPTS, FakeHost, needs_root, render
 from tests.host.inplace import run_in_place
 from tests.host.judge import Judge, start_judge
+from tests.support.needs import need
 
 BUILT_IN = """
 [consul]
@@ -103,7 +104,7 @@ TABLE: dict[str, tuple[tuple[Any, Any, Any, Any], tuple[Any, Any, Any, Any]]] = 
 @pytest.fixture(scope="module")
 def judges(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[tuple[str, bool], Judge]]:
     """Start an agent for each host, all at once; by what the host has, and whether Consul ran before the package."""
-    fail_without_root()
+    need("root", "iproute2")
     started: dict[tuple[str, bool], Judge] = {}
     try:
         for is_living in (False, True):
@@ -175,6 +176,7 @@ def test_an_agent_is_at_its_ipv6_address(host: FakeHost, line: str) -> None:
     assert found["AdvertiseAddrLAN"] == "fd00:16::5"
 
 
+@pytest.mark.slow
 @needs_root
 def test_consul_looks_for_the_default_route_only_if_there_is_one(host: FakeHost) -> None:
     show = f"/{SCRIPTS}/render consul --now >/dev/null; cat /run/consul-docker-host/base.d/address.json"

@@ -11,9 +11,10 @@ from collections.abc import Iterator
 import pytest
 
 from host_program import consul_layers
-from tests.host.conftest import FakeHost, fail_without_root, needs_root, render
+from tests.host.conftest import FakeHost, needs_root, render
 from tests.host.judge import Judge, start_judge
 from tests.host.layouts import UNIT, VENDOR, unit
+from tests.support.needs import need
 
 OURS, THEIRS, LOOPBACK = "169.254.1.1", "10.0.0.5", "127.0.0.1"
 # Our address is on an interface of its own, where Consul counts it as one of the host's private addresses.
@@ -45,7 +46,7 @@ FILES: dict[str, tuple[str, list[str]]] = {
 @pytest.fixture(scope="module")
 def judges(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Judge]]:
     """Start an agent for each file, all at once."""
-    fail_without_root()
+    need("root", "iproute2")
     started: dict[str, Judge] = {}
     try:
         for name, (text, _) in FILES.items():

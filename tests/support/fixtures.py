@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterator
 
 import docker
 import pytest
 
+from consul_docker_host.core.errors import BuildError
+from consul_docker_host.prove.results import needs_reason
 from tests.support.containers.bed import Bed, allow_many_hosts, test_network
 from tests.support.containers.engine import running_engine
 
@@ -14,7 +17,11 @@ from tests.support.containers.engine import running_engine
 @pytest.fixture(scope="session")
 def engine() -> Iterator[docker.DockerClient]:
     """Give the engine of the run."""
-    with running_engine() as client:
+    with contextlib.ExitStack() as stack:
+        try:
+            client = stack.enter_context(running_engine())
+        except BuildError as error:
+            pytest.skip(f"{needs_reason(['engine'])}: {error}")
         yield client
 
 

@@ -7,13 +7,12 @@ test would go to any worker. This is the only place for the remedy.
 from __future__ import annotations
 
 import functools
-import re
 
 import pytest
 from xdist.scheduler import LoadScopeScheduling  # type: ignore[import-untyped]
 
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.prove.distributions import read_distributions
+from consul_docker_host.prove.shards import group_of
 from consul_docker_host.prove.times import read_times, times_file
 
 
@@ -29,19 +28,6 @@ class DistributionScheduling(LoadScopeScheduling):  # type: ignore[misc]
         longest = max(self.workqueue, key=lambda group: seconds_of(group, len(self.workqueue[group]), times))
         self.workqueue.move_to_end(longest, last=False)
         super()._assign_work_unit(node)
-
-
-def group_of(nodeid: str) -> str:
-    """Return the group of a test: its file, after its distribution where it has one."""
-    file, _, name = nodeid.partition("::")
-    match = re.search(rf"\[(?:.*-)?({distribution_names()})(?:-.*)?\]$", name)
-    return f"{match.group(1)} {file}" if match else file
-
-
-@functools.cache
-def distribution_names() -> str:
-    """Return a pattern that matches every distribution's name."""
-    return "|".join(re.escape(distribution.name) for distribution in read_distributions())
 
 
 @functools.cache

@@ -24,8 +24,3 @@ def make_once(factory: pytest.TempPathFactory, name: str, make: Callable[[Path],
             make(folder)
             finished.touch()
     return folder
-
-
-def worker_number() -> int:
-    """Return the number of this worker, so that workers can begin with different things."""
-    return int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))

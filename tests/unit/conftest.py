@@ -16,6 +16,7 @@ from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.plans import make_keyring_plan
 from consul_docker_host.repository import signing
 from consul_docker_host.settings.load import project_settings
+from tests.support.needs import need
 from tests.unit.kit import copy_checkout, plan_of
 
 # The same examples in every run: a pipeline that fails by chance teaches nobody.
@@ -30,19 +31,15 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture(scope="session")
 def compiled(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return the rooms of the cache that tests share: each saves only the time of compiling the same again."""
-    folder = tmp_path_factory.mktemp("compiled")
-    for room in ("pip", "templates"):
-        (folder / room).mkdir()
-    return folder
+    """Return the cache of compiled templates, which all tests share."""
+    return tmp_path_factory.mktemp("compiled")
 
 
 @pytest.fixture(autouse=True)
 def _own_cache(tmp_path_factory: pytest.TempPathFactory, compiled: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     cache = tmp_path_factory.mktemp("cache")
     (cache / PROJECT).mkdir()
-    for room in compiled.iterdir():
-        (cache / PROJECT / room.name).symlink_to(room)
+    (cache / PROJECT / "templates").symlink_to(compiled)
     monkeypatch.setenv("XDG_CACHE_HOME", str(cache))
 
 
@@ -72,6 +69,7 @@ def plan(shared_work: Workspace) -> Plan:
 @pytest.fixture(scope="session")
 def archive_key(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """Give a folder with an archive's key, as ``inv repo.key`` makes it."""
+    need("gpg", "gpg-agent", "gpgconf")
     folder = tmp_path_factory.mktemp("keys") / "key"
     signing.make_key(Workspace(), folder, add=False)
     yield folder

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import sys
@@ -151,3 +152,10 @@ def read_unit(text: str) -> list[Directive]:
         assert section, f"before the first section: {logical!r}"
         found.append(Directive(section=section, name=name.strip(), value=value.strip()))
     return found
+
+
+def report_line(name, outcome, when):
+    """Return a line of pytest-reportlog for one phase of a test."""
+    error = {"reprcrash": {"message": "assert 1 == 2"}} if outcome == "failed" else None
+    report = {"nodeid": name, "when": when, "outcome": outcome, "duration": 1.5, "longrepr": error}
+    return json.dumps({"$report_type": "TestReport", **report})

@@ -76,10 +76,10 @@ def bench_guard(*, rounds: str = "15") -> None:
 
 
 def bench_test() -> None:
-    """Compare the last complete run of each test suite with tests/budget.toml."""
-    from consul_docker_host.prove import budget, suites
+    """Compare the last runs of ./inv test with its time budget, for a warm and a cold cache."""
+    from consul_docker_host.prove import budget
 
-    budget.compare(Workspace(), suites.EVERYTHING)
+    budget.compare(Workspace())
 
 
 def record_figures() -> None:

@@ -16,9 +16,9 @@ from consul_docker_host.commands.short_flags import DEPRECATED
 from consul_docker_host.settings.sources import Given
 
 HELP = {
-    "quick": "lint, unit, package, and one host by one install",
+    "quick": "lint, all unit and package tests, and one installation on Debian 13",
     "all": "run every suite, virtual machines and images included",
-    "test.strict": "fail if a test cannot run because this machine lacks a tool",
+    "strict": "fail if a test cannot run because this machine lacks a tool",
     "shard": "K/N: run the K-th of N parts of about the same time, such as 2/4",
     "junit": "directory for reports in JUnit's format, one file for each suite",
     "at_once": "number of suites that run side by side, from 1 to 8",
@@ -32,7 +32,7 @@ HELP = {
     "set": "KEY=VALUE: a single key of the settings, such as consul.datacenter=eu-1; may be repeated",
     "out": "directory for the artefacts (default: dist)",
     "distro": "run only on this distribution of tests/install/distributions.toml",
-    "strict": "a validator that is missing is a fault; as root, install all of them first",
+    "verify.strict": "a validator that is missing is a fault; as root, install all of them first",
     "shell": "bash, zsh or fish (default: the one in $SHELL)",
     "story": "run only stories with this word in their name, such as upgrade",
     "long": "run the long form: more repetitions, more cases",

@@ -14,6 +14,7 @@ from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 
 if TYPE_CHECKING:
     from consul_docker_host.prove.choices import Choice
+    from consul_docker_host.prove.results import SuiteResult
 
 
 def verify(*, settings: Given = NOTHING_GIVEN, strict: bool = False) -> None:
@@ -36,12 +37,14 @@ def verify(*, settings: Given = NOTHING_GIVEN, strict: bool = False) -> None:
 
 
 def lint() -> None:
-    """Check style and types with ruff, mypy, shellcheck, shfmt and rules for shell."""
+    """Check style, types and imports with ruff, mypy, import-linter, shellcheck and shfmt."""
     _test("lint")
 
 
 def run_all_tests(  # noqa: PLR0913 - one for each option
     *,
+    all: bool = False,  # noqa: A002 - the option's name
+    strict: bool = False,
     quick: bool = False,
     shard: str = "",
     suite: str = "",
@@ -52,11 +55,12 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
     long: bool = False,
     settings: Given = NOTHING_GIVEN,
 ) -> None:
-    """Lint, verify and run all test suites.
+    """Run lint, the unit and package tests, and a smoke test in containers; --all runs every suite.
 
     As root, missing tools are installed first. With settings, the package that they make is validated and installed.
     """
-    from consul_docker_host.prove import choices
+    from consul_docker_host.prove import budget
+    from consul_docker_host.prove.consul_binary import consul_folder
 
     names, choice = _choose_tests(
         settings=settings,
@@ -68,9 +72,14 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
         keep=keep,
         long=long,
         quick=quick,
+        all=all,
+        strict=strict,
     )
-    args = choices.FLAVOUR_ARGS if choice.is_flavour else choices.QUICK_ARGS if quick else None
-    _test(*names, choice=choice, args=args, settings=settings)
+    kind = budget.WHOLE if all else budget.WARM if (consul_folder() / "consul").exists() else budget.COLD
+    results = _test(*names, choice=choice, args=choice.args, settings=settings)
+    if choice.is_default or (all and choice.is_complete and not suite):
+        not_run = sum(result.not_run for result in results)
+        budget.record(Workspace(), kind, seconds=budget.seconds_since_start(), not_run=not_run)
 
 
 def _choose_tests(*, settings: Given = NOTHING_GIVEN, **options: Any) -> tuple[tuple[str, ...], Choice]:
@@ -92,55 +101,60 @@ def _choose_tests(*, settings: Given = NOTHING_GIVEN, **options: Any) -> tuple[t
 CHECKS: Mapping[str, Callable[..., object]] = {"test": _choose_tests}
 
 
-def run_unit_tests(*, long: bool = False, args: str = "") -> None:
+def run_unit_tests(*, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Run the unit tests of the builder and of the host's programs."""
-    _test_suite("unit", long=long, args=args)
+    _test_suite("unit", long=long, strict=strict, args=args)
 
 
-def run_package_tests(*, long: bool = False, args: str = "") -> None:
+def run_package_tests(*, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Test that the packages are valid, reproducible and the same from both backends."""
-    _test_suite("package", long=long, args=args)
+    _test_suite("package", long=long, strict=strict, args=args)
+
+
+def run_smoke_tests(*, keep: bool = False, strict: bool = False, args: str = "") -> None:
+    """Install, use, upgrade and remove the deb and the rpm in systemd containers, and deploy once."""
+    _test_suite("smoke", keep=keep, long=False, strict=strict, args=args)
 
 
 def run_install_tests(
-    *, distro: str = "", story: str = "", keep: bool = False, long: bool = False, args: str = ""
+    *, distro: str = "", story: str = "", keep: bool = False, long: bool = False, strict: bool = False, args: str = ""
 ) -> None:
     """Test install, upgrade and removal in systemd containers."""
     from consul_docker_host.prove import suites
 
     chosen = suites.story_options(Workspace(), distro=distro, story=story)
-    _test_suite("install", keep=keep, long=long, args=f"{chosen} {args}")
+    _test_suite("install", keep=keep, long=long, strict=strict, args=f"{chosen} {args}")
 
 
-def run_attack_tests(*, keep: bool = False, long: bool = False, args: str = "") -> None:
+def run_attack_tests(*, keep: bool = False, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Attack a host from its containers, from local users and from the network."""
-    _test_suite("attack", keep=keep, long=long, args=args)
+    _test_suite("attack", keep=keep, long=long, strict=strict, args=args)
 
 
-def run_repository_tests(*, keep: bool = False, long: bool = False, args: str = "") -> None:
+def run_repository_tests(*, keep: bool = False, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Test the repository with apt, dnf and a browser."""
-    _test_suite("repository", keep=keep, long=long, args=args)
+    _test_suite("repository", keep=keep, long=long, strict=strict, args=args)
 
 
-def run_deploy_tests(*, keep: bool = False, long: bool = False, args: str = "") -> None:
+def run_deploy_tests(*, keep: bool = False, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Test the deploy over ssh to a server and two clients."""
-    _test_suite("deploy", keep=keep, long=long, args=args)
+    _test_suite("deploy", keep=keep, long=long, strict=strict, args=args)
 
 
-def run_vm_tests(*, keep: bool = False, long: bool = False, args: str = "") -> None:
+def run_vm_tests(*, keep: bool = False, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Test the packages on virtual machines."""
-    _test_suite("vm", keep=keep, long=long, args=args)
+    _test_suite("vm", keep=keep, long=long, strict=strict, args=args)
 
 
-def run_image_tests(*, long: bool = False, args: str = "") -> None:
+def run_image_tests(*, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Test disk images: content, reproducibility, boot."""
-    _test_suite("image", long=long, args=args)
+    _test_suite("image", long=long, strict=strict, args=args)
 
 
-def _test_suite(name: str, *, long: bool, args: str, keep: bool = False) -> None:
+def _test_suite(name: str, *, long: bool, strict: bool, args: str, keep: bool = False) -> None:
     from consul_docker_host.prove.choices import Choice
 
-    _test(name, choice=Choice(is_long=long, is_kept=keep), args={name: args})
+    _test(name, choice=Choice(is_long=long, is_kept=keep, is_strict=strict), args={name: args})
 
 
 def _test(
@@ -148,7 +162,7 @@ def _test(
     choice: Choice | None = None,
     args: Mapping[str, str] | None = None,
     settings: Given = NOTHING_GIVEN,
-) -> None:
+) -> list[SuiteResult]:
     from consul_docker_host.prove import lint as linters
     from consul_docker_host.prove import suites
     from consul_docker_host.prove.choices import Choice
@@ -158,16 +172,22 @@ def _test(
     needed = [name for name in names if parts is None or name in parts]
     if chosen.shard:
         say(f"== shard {chosen.shard}: {', '.join(needed) or 'nothing'}")
-    suites.prepare(work, needed)
+    for error in suites.install_tools(needed, with_slow=not chosen.is_default).errors:
+        say(f"warning: {error}")
     if any(suites.SUITES[name].takes_packages for name in needed if name in suites.SUITES):
         build_into(suites.tested(work), *ALL, settings=settings)
-    steps = {"lint": lambda: linters.lint(work), "verify": lambda: _verify_step(settings)}
-    suites.run_suites(names, steps=steps, choice=chosen, args=args)
+    steps = {
+        "lint": lambda: linters.lint(work, without=suites.lacking("lint")),
+        "verify": lambda: _verify_step(settings),
+    }
+    return suites.run_suites(names, steps=steps, choice=chosen, args=args)
 
 
 def _verify_step(settings: Given) -> dict[str, str]:
+    from consul_docker_host.prove import suites
+
     try:
-        verify(settings=settings, strict=True)
+        verify(settings=settings, strict=not suites.lacking("verify"))
     except BuildError as error:
         say(str(error))
         return {"verify": str(error)}

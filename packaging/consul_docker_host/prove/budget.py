@@ -1,92 +1,49 @@
-"""tests/budget.toml: how many seconds the suites may take, and the last complete runs compared with it."""
+"""Record how long `./inv test` took, set-up included, and compare that with its budget."""
 
 from __future__ import annotations
 
-import tomllib
-from dataclasses import dataclass
+import json
+import os
+import time
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, table
-from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.prove.times import WHOLE, read_run
+from consul_docker_host.core.workspace import Workspace, write_text
+from consul_docker_host.prove.times import read_run, results_folder
 
-HINT = "see the first entry; each suite is in one entry"
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Allowance:
-    """How many seconds some suites may take together."""
-
-    suites: tuple[str, ...]
-    seconds: float
+WARM, COLD, WHOLE = "warm", "cold", "whole"
+TITLES = {WARM: "./inv test, warm cache", COLD: "./inv test, cold cache", WHOLE: "./inv test --all"}
+# Seconds on two quiet cores.
+BUDGET = {WARM: 8 * 60, COLD: 20 * 60}
 
 
-def budget_file(work: Workspace) -> Path:
-    """Return the committed file."""
-    return work.root / "tests" / "budget.toml"
+def seconds_since_start() -> float:
+    """Return the age of this process, which began as the launcher and may have created .venv."""
+    # Field 22 of proc_pid_stat(5); the second one is a name that may contain spaces.
+    ticks = int(Path("/proc/self/stat").read_text(encoding="utf-8").rpartition(")")[2].split()[19])
+    return time.clock_gettime(time.CLOCK_BOOTTIME) - ticks / os.sysconf("SC_CLK_TCK")
 
 
-def read_budget(work: Workspace, expected: tuple[str, ...]) -> tuple[Allowance, ...]:
-    """Return the budget, in which each suite is once."""
-    path = budget_file(work)
-    try:
-        entries = tomllib.loads(path.read_text(encoding="utf-8"))["budget"]
-        budget = tuple(Allowance(suites=tuple(entry["suites"]), seconds=float(entry["seconds"])) for entry in entries)
-    except (KeyError, OSError, TypeError, ValueError) as error:
-        raise BuildError(f"{path}: {error!r}", hint=HINT) from error
-    named = sorted(suite for allowance in budget for suite in allowance.suites)
-    if named != sorted(expected):
-        raise BuildError(f"{path}: has {', '.join(named)}; the suites are {', '.join(sorted(expected))}", hint=HINT)
-    return budget
+def record(work: Workspace, kind: str, *, seconds: float, not_run: int) -> None:
+    """Record a run that passed, with the number of tests that this machine could not run."""
+    write_text(results_folder(work) / f"{kind}.json", json.dumps({"seconds": seconds, "not_run": not_run}) + "\n")
 
 
-def read_whole(work: Workspace) -> float:
-    """Return how many seconds all suites may take together, as `./inv test` runs them."""
-    path = budget_file(work)
-    try:
-        return float(tomllib.loads(path.read_text(encoding="utf-8"))["whole"])
-    except (KeyError, OSError, TypeError, ValueError) as error:
-        raise BuildError(f"{path}: whole: {error!r}", hint="whole has the seconds of all suites together") from error
-
-
-def compare(work: Workspace, expected: tuple[str, ...]) -> None:
-    """Print each part of the budget beside what the last runs took; BuildError where one took more.
-
-    A suite that ran beside others took longer than it would have alone: its time is printed, and not compared.
-    """
-    rows, over, missing = [], [], []
-    for allowance in read_budget(work, expected):
-        runs = {suite: read_run(work, suite) for suite in allowance.suites}
-        absent = [suite for suite, run in runs.items() if run is None]
-        missing += absent
-        name = ", ".join(allowance.suites)
-        if absent:
-            rows.append((name, "", f"{allowance.seconds:.0f} s", "", f"not recorded: {', '.join(absent)}"))
-            continue
-        seconds = sum(float(run["seconds"]) for run in runs.values() if run)
-        ratio = seconds / allowance.seconds
-        failed = [suite for suite, run in runs.items() if run and run["failures"]]
-        is_alone = all(run.get("at_once", 1) == 1 for run in runs.values() if run)
-        notes = ["" if is_alone else "beside other suites", f"failed: {', '.join(failed)}" if failed else ""]
-        shown = f"{ratio:.2f}" if is_alone else ""
-        rows.append((name, f"{seconds:.0f} s", f"{allowance.seconds:.0f} s", shown, "; ".join(filter(None, notes))))
-        if is_alone and ratio > 1:
-            over.append(f"{name} ({ratio:.2f})")
-    whole, allowed = read_run(work, WHOLE), read_whole(work)
-    if whole:
-        ratio = float(whole["seconds"]) / allowed
-        rows.append(("all together", f"{whole['seconds']:.0f} s", f"{allowed:.0f} s", f"{ratio:.2f}", ""))
-        over += [f"all together ({ratio:.2f})"] if ratio > 1 else []
-    else:
-        rows.append(("all together", "", f"{allowed:.0f} s", "", "not recorded: ./inv test"))
-    for line in table(("suites", "last run", "budget", "ratio", ""), rows):
+def compare(work: Workspace) -> None:
+    """Print the last run of each kind beside its budget; BuildError if one took longer."""
+    runs = {kind: run for kind in TITLES if (run := read_run(work, kind))}
+    if not runs:
+        raise BuildError("no run has passed in this checkout yet", hint="run ./inv test, then this again")
+    rows, over = [], []
+    for kind, run in runs.items():
+        seconds, allowed = run["seconds"], BUDGET.get(kind)
+        goal = (f"{allowed} s", f"{seconds / allowed:.2f}") if allowed else ("", "")
+        note = f"{run['not_run']} not run" if run.get("not_run") else ""
+        rows.append((TITLES[kind], f"{seconds:.0f} s", *goal, note))
+        if allowed and seconds > allowed:
+            over.append(TITLES[kind])
+    for line in table(("run", "took", "budget", "ratio", ""), rows):
         say(line.rstrip())
     if over:
-        raise BuildError(
-            f"over budget: {', '.join(over)}", hint="the budget holds for a warm cache and two quiet cores"
-        )
-    if missing:
-        raise BuildError(
-            f"not recorded: {', '.join(missing)}", hint=f"run ./inv test --suite {','.join(missing)}, then this again"
-        )
+        raise BuildError(f"over budget: {'; '.join(over)}", hint="the budget holds for two quiet cores")

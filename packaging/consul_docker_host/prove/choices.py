@@ -14,6 +14,9 @@ from consul_docker_host.prove.shards import Shard
 MOST_SHARDS = 99
 MOST_RETRIES = 9
 MOST_AT_ONCE = 8
+# What runs unless an option selects other tests.
+DEFAULT = ("lint", "unit", "package", "smoke")
+DEFAULT_ARGS = dict.fromkeys(("unit", "package"), "-m 'not slow'")
 QUICK = ("lint", "unit", "package", "install")
 # Of the installs, one on the current Debian, whose host must have everything that the documentation promises.
 QUICK_ARGS = {"install": "tests/install/test_host.py --distro=debian-13"}
@@ -33,12 +36,23 @@ class Choice:
     is_long: bool = False
     is_quick: bool = False
     is_flavour: bool = False
+    is_default: bool = False
+    is_strict: bool = False
     at_once: int = 1
 
     @property
     def is_complete(self) -> bool:
         """Whether all stories of the short form run."""
         return not (self.shard or self.is_long or self.is_flavour)
+
+    @property
+    def args(self) -> dict[str, str]:
+        """The arguments by which pytest selects the tests of each suite."""
+        if self.is_flavour:
+            return FLAVOUR_ARGS
+        if self.is_quick:
+            return QUICK_ARGS
+        return DEFAULT_ARGS if self.is_default else {}
 
 
 def choose(  # noqa: PLR0913 - one for each option
@@ -51,18 +65,23 @@ def choose(  # noqa: PLR0913 - one for each option
     keep: bool = False,
     long: bool = False,
     quick: bool = False,
+    all: bool = False,  # noqa: A002 - the option's name
+    strict: bool = False,
     at_once: str = "1",
     is_flavour: bool = False,
 ) -> tuple[tuple[str, ...], Choice]:
     """Return the chosen names, in the order of ``suites``, and how to run them; BuildError has all mistakes."""
     mistakes: list[str] = []
     names = chosen_suites(suite, suites, mistakes)
+    is_default = not (all or quick or suite or shard or long or is_flavour)
+    if is_default:
+        names = DEFAULT
     if quick:
-        given = (("--suite", suite), ("--shard", shard), ("--long", long))
+        given = (("--suite", suite), ("--shard", shard), ("--long", long), ("--all", all))
         mistakes += [f"--quick {option}: use one of the two" for option, value in given if value]
         names = QUICK
     if is_flavour:
-        given = (("--suite", suite), ("--shard", shard), ("--quick", quick))
+        given = (("--suite", suite), ("--shard", shard), ("--quick", quick), ("--all", all))
         mistakes += [f"--settings {option}: use one of the two" for option, value in given if value]
         names = FLAVOUR
     choice = Choice(
@@ -73,6 +92,8 @@ def choose(  # noqa: PLR0913 - one for each option
         is_long=long,
         is_quick=quick,
         is_flavour=is_flavour,
+        is_default=is_default,
+        is_strict=strict,
         # Whoever looks at a failed machine reads what the suite prints at that moment.
         at_once=1 if keep else number_at_once(at_once, mistakes),
     )

@@ -1,4 +1,4 @@
-"""Results as JUnit's XML, the form that GitLab, Jenkins and GitHub's test reporters read: one file a suite."""
+"""JUnit reports for what pytest's own --junitxml cannot know: lint and verify, a run that was killed, a retry."""
 
 from __future__ import annotations
 
@@ -7,69 +7,49 @@ import xml.etree.ElementTree as ET
 from pathlib import Path
 
 from consul_docker_host.core.workspace import write_text
-from consul_docker_host.prove.results import Outcome, Story, SuiteResult
+from consul_docker_host.prove.results import Outcome, SuiteResult
 
-# XML 1.0 has no way to write these characters: https://www.w3.org/TR/xml/#charsets
-UNWRITABLE = re.compile("[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
-LONGEST = 60_000  # characters of one error: servers refuse or cut larger reports
+TAGS = {Outcome.failed: "failure", Outcome.error: "error", Outcome.skipped: "skipped"}
+COUNTS = {"failures": "failure", "errors": "error", "skipped": "skipped"}
+# XML 1.0 has no way to write these: https://www.w3.org/TR/xml/#charsets
+UNWRITABLE = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+
+
+def report_file(folder: Path, suite: str) -> Path:
+    """Return the report of a suite."""
+    return folder / f"TEST-{suite}.xml"
 
 
 def write_junit(folder: Path, result: SuiteResult) -> Path:
-    """Write TEST-SUITE.xml into the directory and return its path."""
-    path = folder / f"TEST-{result.suite}.xml"
-    write_text(path, junit_text(result))
-    return path
-
-
-def junit_text(result: SuiteResult) -> str:
-    """Return a suite's results as a document with one <testsuite>."""
-    counts = {outcome: sum(story.outcome is outcome for story in result.stories) for outcome in Outcome}
-    attributes = {
-        "name": result.suite,
-        "tests": str(len(result.stories)),
-        "failures": str(counts[Outcome.failed]),
-        "errors": str(counts[Outcome.error]),
-        "skipped": str(counts[Outcome.skipped]),
-        "time": f"{result.seconds:.3f}",
-    }
+    """Write the report of a suite for which pytest wrote none, and return its path."""
     root = ET.Element("testsuites")
-    suite = ET.SubElement(root, "testsuite", attributes)
+    suite = ET.SubElement(root, "testsuite", name=result.suite, time=f"{result.seconds:.3f}")
     for story in result.stories:
-        add_case(suite, story)
-    ET.indent(root)
-    return f'<?xml version="1.0" encoding="utf-8"?>\n{ET.tostring(root, encoding="unicode")}\n'
+        case = ET.SubElement(suite, "testcase", classname=result.suite, name=story.name, time=f"{story.seconds:.3f}")
+        if story.outcome in TAGS:
+            ET.SubElement(case, TAGS[story.outcome], message=story.reason).text = story.text
+    return _save(root, report_file(folder, result.suite))
 
 
-def add_case(suite: ET.Element, story: Story) -> None:
-    """Add one story as a <testcase>."""
-    file, _, test = story.name.partition("::")
-    is_test = bool(test)
-    case = ET.SubElement(
-        suite,
-        "testcase",
-        {
-            "classname": writable(file.removesuffix(".py").replace("/", ".")) if is_test else story.suite,
-            "name": writable(test or story.name),
-            "time": f"{story.seconds:.3f}",
-        },
-    )
-    if is_test:
-        case.set("file", file)
-    if story.outcome is not Outcome.passed:
-        tag = {Outcome.failed: "failure", Outcome.error: "error", Outcome.skipped: "skipped"}[story.outcome]
-        ET.SubElement(case, tag, {"message": writable(story.reason)}).text = writable(shortened(story.text))
-    if story.earlier:
-        ET.SubElement(case, "system-out").text = writable(shortened(f"failed before a retry:\n{story.earlier}"))
+def merge_retry(report: Path, retry: Path) -> None:
+    """Turn the failure of each test that passed in the retry into that test's output."""
+    root, again = (ET.parse(path).getroot() for path in (report, retry))  # noqa: S314 - pytest wrote them
+    passed = {(case.get("classname"), case.get("name")) for case in again.iter("testcase") if not _faults(case)}
+    for case in root.iter("testcase"):
+        for fault in _faults(case) if (case.get("classname"), case.get("name")) in passed else ():
+            case.remove(fault)
+            ET.SubElement(case, "system-out").text = f"failed before a retry:\n{fault.text}"
+    _save(root, report)
 
 
-def writable(text: str) -> str:
-    """Return a text with an escape in place of each character that XML cannot hold."""
-    return UNWRITABLE.sub(lambda match: ascii(match[0])[1:-1], text)
+def _faults(case: ET.Element) -> list[ET.Element]:
+    return [*case.findall("failure"), *case.findall("error")]
 
 
-def shortened(text: str) -> str:
-    """Return a text without its middle where it is too long for a report."""
-    if len(text) <= LONGEST:
-        return text
-    half = LONGEST // 2
-    return f"{text[:half]}\n... {len(text) - 2 * half} characters left out ...\n{text[-half:]}"
+def _save(root: ET.Element, path: Path) -> Path:
+    suite = root[0]
+    suite.set("tests", str(len(suite.findall("testcase"))))
+    for attribute, tag in COUNTS.items():
+        suite.set(attribute, str(len(suite.findall(f"testcase/{tag}"))))
+    write_text(path, UNWRITABLE.sub("\ufffd", ET.tostring(root, encoding="unicode")))
+    return path

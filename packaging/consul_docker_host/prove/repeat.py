@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import contextlib
 import difflib
 import functools
 import os
@@ -20,7 +19,6 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace, write_text
 from consul_docker_host.prove.load import MOST as MOST_LOAD
 from consul_docker_host.prove.load import running_load
-from consul_docker_host.prove.results import read_record
 from consul_docker_host.prove.suites import LONG_TIMEOUT, NO_TESTS, SUITES, TESTED_VARIABLE, tested
 from consul_docker_host.prove.times import results_folder
 
@@ -118,7 +116,7 @@ def repeat(work: Workspace, chosen: Wanted) -> None:
     rounds = []
     with running_load(chosen.load):
         for place in range(1, chosen.times + 1):
-            attempt = run_once(work, chosen, folder / f"{place}.jsonl")
+            attempt = run_once(work, chosen)
             rounds.append(attempt)
             if attempt.text:
                 write_text(folder / f"{place}.txt", attempt.text)
@@ -127,9 +125,9 @@ def repeat(work: Workspace, chosen: Wanted) -> None:
     conclude(chosen, rounds, folder)
 
 
-def run_once(work: Workspace, chosen: Wanted, record: Path) -> Round:
+def run_once(work: Workspace, chosen: Wanted) -> Round:
     """Run the story once and return how it ended."""
-    argv = [sys.executable, "-m", "pytest", chosen.story, "-q", f"--record={record}"]
+    argv = [sys.executable, "-m", "pytest", chosen.story, "-q"]
     if chosen.is_long:
         argv.append("--long")
     begin = time.monotonic()
@@ -140,12 +138,7 @@ def run_once(work: Workspace, chosen: Wanted, record: Path) -> Round:
     if result.returncode in {NO_TESTS, USAGE_ERROR}:
         reason = f"{chosen.story}: pytest selected no test\n{result.output.strip()}"
         raise BuildError(reason, hint="a story of the long form needs --long")
-    if result.returncode == 0:
-        with contextlib.suppress(OSError):
-            record.unlink()
-        return Round(seconds=seconds)
-    failures = [f"{story.name}\n{story.text}" for story in read_record(record, chosen.suite) if story.outcome.is_bad]
-    return Round(seconds=seconds, text="\n".join(failures) or result.output)
+    return Round(seconds=seconds, text=(result.output or "no output") if result.returncode else "")
 
 
 def conclude(chosen: Wanted, rounds: list[Round], folder: Path) -> None:

@@ -1,23 +1,19 @@
-"""What a run left of each story: its outcome, its time, its error and the command that repeats it.
-
-`tests/support/record.py` writes a line of JSON for each phase of each test; this is the only reader.
-"""
+"""The outcome, time and error of each test, read from the log that pytest-reportlog writes."""
 
 from __future__ import annotations
 
 import dataclasses
 import json
-import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
-from consul_docker_host.core.report import table
+from consul_docker_host.prove.shards import group_of
 
-SHOWN = 5  # slowest stories and fixtures
-LISTED = 30  # failures
+NEEDS = "needs "
+SKIPPED = "Skipped: "
 REASON_COLUMNS = 160
 
 
@@ -52,7 +48,11 @@ class Story:
     text: str = ""
     earlier: str = ""
     is_alone: bool = True
-    fixtures: tuple[tuple[str, float], ...] = ()
+
+    @property
+    def needs(self) -> list[str]:
+        """What the machine lacks, if the test was skipped for that."""
+        return needs_in(self.reason) if self.outcome is Outcome.skipped else []
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,6 +73,11 @@ class SuiteResult:
         """The stories that passed only when they were retried."""
         return tuple(story for story in self.stories if story.earlier and not story.outcome.is_bad)
 
+    @property
+    def not_run(self) -> int:
+        """How many tests the machine could not run."""
+        return sum(bool(story.needs) for story in self.stories)
+
     def group_seconds(self) -> dict[str, float]:
         """Return the seconds of each group of stories."""
         seconds: dict[str, float] = {}
@@ -80,6 +85,17 @@ class SuiteResult:
             if story.group:
                 seconds[story.group] = seconds.get(story.group, 0.0) + story.seconds
         return seconds
+
+
+def needs_reason(needs: Iterable[str]) -> str:
+    """Return the reason of a skip for what the machine lacks; a colon and details may follow."""
+    return NEEDS + ", ".join(needs)
+
+
+def needs_in(reason: str) -> list[str]:
+    """Return the needs that such a reason names; none for any other reason."""
+    reason = reason.removeprefix(SKIPPED)
+    return reason.removeprefix(NEEDS).partition(":")[0].split(", ") if reason.startswith(NEEDS) else []
 
 
 def step_result(suite: str, seconds: float, errors: dict[str, str]) -> SuiteResult:
@@ -117,33 +133,33 @@ def read_record(path: Path, suite: str) -> tuple[Story, ...]:
             phase = json.loads(line)
         except ValueError:
             continue
-        phases.setdefault(phase["id"], []).append(phase)
+        if phase["$report_type"] == "TestReport" or phase.get("outcome") == "failed":
+            phases.setdefault(phase["nodeid"], []).append(phase)
     return tuple(story_of(suite, name, phases_of_story) for name, phases_of_story in phases.items())
 
 
 def story_of(suite: str, name: str, phases: Sequence[dict[str, Any]]) -> Story:
-    """Return one story from its phases: setup, call and teardown."""
-    bad = [phase for phase in phases if phase["outcome"] == "failed"]
-    ended = any(phase["when"] in {"teardown", "collect"} for phase in phases)
-    if bad:
-        outcome = Outcome.failed if bad[0]["when"] == "call" else Outcome.error
-    elif not ended:
-        outcome = Outcome.error
-    else:
-        outcome = Outcome.skipped if any(phase["outcome"] == "skipped" for phase in phases) else Outcome.passed
-    text = "\n".join(phase["text"] for phase in bad)
-    unfinished = "" if bad or ended else "did not finish: the run ended before it"
-    skipped = next((phase["reason"] for phase in phases if phase["outcome"] == "skipped"), "")
+    """Return one test from the reports of its setup, call and teardown, or a file from its failed collection."""
+    first = {phase["outcome"]: phase for phase in reversed(phases)}
+    outcome, text = Outcome.passed, ""
+    if failed := first.get("failed"):
+        outcome = Outcome.failed if failed.get("when") == "call" else Outcome.error
+        error = failed["longrepr"]
+        text = error["reprcrash"]["message"] if isinstance(error, dict) and error["reprcrash"] else str(error)
+    elif phases[-1]["when"] != "teardown":
+        outcome, text = Outcome.error, "did not finish: the run ended before it"
+    elif skipped := first.get("skipped"):
+        outcome = Outcome.skipped
+        text = skipped["wasxfail"] if "wasxfail" in skipped else skipped["longrepr"][2].removeprefix(SKIPPED)
     return Story(
         suite=suite,
         name=name,
-        group=phases[0]["group"],
+        group=group_of(name),
         outcome=outcome,
-        seconds=sum(phase["seconds"] for phase in phases),
-        reason=first_line(bad[0]["reason"] or text) if bad else unfinished or skipped,
-        text=text or unfinished,
-        is_alone=phases[0]["is_alone"],
-        fixtures=tuple((str(name), float(seconds)) for phase in phases for name, seconds in phase["fixtures"]),
+        seconds=sum(phase.get("duration", 0.0) for phase in phases),
+        reason=first_line(text),
+        text=text,
+        is_alone="sequence" not in phases[0].get("keywords", ()),
     )
 
 
@@ -153,71 +169,8 @@ def after_retry(stories: Iterable[Story], retried: Iterable[Story]) -> tuple[Sto
     merged = []
     for story in stories:
         later = again.pop(story.name, None)
-        if story.outcome.is_bad and later and not later.outcome.is_bad:
+        if story.outcome.is_bad and later and later.outcome is Outcome.passed:
             merged.append(dataclasses.replace(later, earlier=story.text or story.reason))
         else:
             merged.append(story)
     return (*merged, *again.values())
-
-
-def slowest(result: SuiteResult, *, shown: int = SHOWN) -> tuple[str, ...]:
-    """Return the tables of a suite's slowest stories and of its slowest fixtures' setup."""
-    lines: list[str] = []
-    stories = sorted(result.stories, key=lambda story: -story.seconds)[:shown]
-    if stories:
-        rows = [(f"{story.seconds:.1f} s", story.name) for story in stories]
-        lines += [f"== {result.suite}: slowest stories", *table(("time", "story"), rows)]
-    setups: dict[str, list[float]] = {}
-    for story in result.stories:
-        for name, seconds in story.fixtures:
-            setups.setdefault(name, []).append(seconds)
-    fixtures = sorted(setups.items(), key=lambda item: -sum(item[1]))[:shown]
-    if fixtures:
-        rows3 = [(f"{sum(times):.1f} s", str(len(times)), name) for name, times in fixtures]
-        lines += [f"== {result.suite}: slowest fixtures", *table(("time", "setups", "fixture"), rows3)]
-    return tuple(lines)
-
-
-def repeat_command(story: Story, *, is_long: bool = False) -> str:
-    """Return the command that runs a failed story again, with those before it in its file where it needs them."""
-    long = " --long" if is_long else ""
-    if story.suite in {"lint", "verify"}:
-        return f"./inv {story.suite}"
-    file, _, test = story.name.partition("::")
-    if not file.startswith("tests/"):
-        return f"./inv test.{story.suite}{long}"
-    words = [story.name]
-    if test and not story.is_alone:
-        words = [file, *(["-k", story.group.split()[0]] if is_of_distribution(story) else [])]
-    inner = " ".join(inner_word(word) for word in words)
-    return f"./inv test.{story.suite}{long} --args={quoted(inner)}"
-
-
-def is_of_distribution(story: Story) -> bool:
-    """Return whether a story's group is a distribution, or a file on one."""
-    return bool(story.group) and not story.group.startswith("tests/")
-
-
-def inner_word(word: str) -> str:
-    """Return a word of --args, quoted only where the split of --args would change it."""
-    try:
-        return word if shlex.split(word) == [word] else shlex.quote(word)
-    except ValueError:  # a quotation that does not end
-        return shlex.quote(word)
-
-
-def quoted(text: str) -> str:
-    """Return a text in single quotes for a shell, also where it needs none: it looks the same in every summary."""
-    return shlex.quote(text) if shlex.quote(text) != text else f"'{text}'"
-
-
-def failure_lines(results: Iterable[SuiteResult], *, is_long: bool = False) -> list[str]:
-    """Return the summary of failures: each with its reason and the one command that repeats it."""
-    failures = [story for result in results for story in result.failures]
-    lines = []
-    for story in failures[:LISTED]:
-        lines += [f"{story.suite}: {story.name}", f"    {story.reason}" if story.reason else ""]
-        lines += [f"    {repeat_command(story, is_long=is_long)}"]
-    if len(failures) > LISTED:
-        lines.append(f"and {len(failures) - LISTED} more")
-    return [line for line in lines if line]

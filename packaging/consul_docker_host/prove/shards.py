@@ -8,7 +8,9 @@ some of its suite, by its name.
 
 from __future__ import annotations
 
+import functools
 import json
+import re
 import zlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -16,6 +18,7 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import write_text
+from consul_docker_host.prove.distributions import read_distributions
 
 PRECISION = 0.05  # seconds
 
@@ -56,6 +59,19 @@ class Part:
             "holders": self.holders,
         }
         write_text(path, json.dumps(content))
+
+
+def group_of(nodeid: str) -> str:
+    """Return the group of a test: its file, after its distribution where it has one."""
+    file, _, name = nodeid.partition("::")
+    match = re.search(rf"\[(?:.*-)?({distribution_names()})(?:-.*)?\]$", name)
+    return f"{match.group(1)} {file}" if match else file
+
+
+@functools.cache
+def distribution_names() -> str:
+    """Return a pattern that matches every distribution's name."""
+    return "|".join(re.escape(distribution.name) for distribution in read_distributions())
 
 
 def read_part(path: Path) -> Part:

@@ -11,30 +11,28 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from consul_docker_host.core import programs
 from consul_docker_host.core.errors import BuildError, Mistakes
-from consul_docker_host.core.report import say, stage
-from consul_docker_host.core.run import find_program, follow
-from consul_docker_host.core.workspace import Workspace, cache_folder
-from consul_docker_host.prove import system_packages
+from consul_docker_host.core.report import say
+from consul_docker_host.core.run import follow
+from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.prove import tools
 from consul_docker_host.prove.choices import Choice
-from consul_docker_host.prove.consul_binary import consul_binary
 from consul_docker_host.prove.distributions import select
 from consul_docker_host.prove.figures import VARIABLE
-from consul_docker_host.prove.junit import write_junit
+from consul_docker_host.prove.junit import merge_retry, report_file, write_junit
 from consul_docker_host.prove.results import (
     Outcome,
     Story,
     SuiteResult,
     after_retry,
-    failure_lines,
     first_line,
+    needs_reason,
     read_record,
-    slowest,
     step_result,
 )
 from consul_docker_host.prove.shards import Part, parts_of
-from consul_docker_host.prove.times import read_times, results_folder, save_run, save_whole, times_file
+from consul_docker_host.prove.summary import conclude
+from consul_docker_host.prove.times import read_times, results_folder, save_run, times_file
 from consul_docker_host.prove.together import Run, longest_first, run_together
 
 SUITE_TIMEOUT = 4500.0
@@ -49,10 +47,8 @@ FAILED = frozenset({1, 2})  # pytest's exit codes where tests failed, or their f
 NO_TESTS = 5  # pytest's exit code where nothing was selected
 # pytest's options whose value, in a word of its own, is a path.
 PATH_OPTIONS = frozenset({"--ignore", "--deselect", "--rootdir", "--confcutdir", "--basetemp", "-c", "--config-file"})
-# These suites build with both backends and run every parser.
-VALIDATING = frozenset({"unit", "package", "verify"})
-# These suites build with both backends.
-BUILDING = VALIDATING | {"install", "attack", "deploy", "image"}
+# These build with fpm where there is one.
+BUILDING = frozenset({"verify", "unit", "package", "smoke", "install", "attack", "deploy", "image"})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,6 +76,7 @@ SUITES = {
         # A third of their time is waiting: for a disk, for a limit that is to be reached, for a server's answer.
         Suite(name="unit", folders=("unit", "host"), workers=2, beside=1, independent=True),
         Suite(name="package", folders=("package",), workers=2, beside=1, independent=True),
+        Suite(name="smoke", folders=("smoke",), workers=2, takes_packages=True),
         Suite(name="install", folders=("install",), workers=2, takes_packages=True),
         Suite(name="attack", folders=("attack",), workers=2, takes_packages=True),
         # It publishes and serves the repository itself, but installs the built packages.
@@ -92,34 +89,47 @@ SUITES = {
     )
 }
 ALL = tuple(SUITES)
-# What `./inv test` runs: two steps without pytest, then the suites.
+# What `./inv test --all` runs: two steps without pytest, then the suites.
 EVERYTHING = ("lint", "verify", *ALL)
 
 
+def needs_of(name: str, *, with_slow: bool = True) -> list[str]:
+    """Return what a suite, lint or verify needs of the machine, apart from fpm and a container engine."""
+    if name == "lint":
+        return ["actionlint"]
+    wanted = [each for each in tools.packages().values() if each.is_needed([name])]
+    suite = SUITES.get(name)
+    if suite and not suite.takes_packages and not with_slow:
+        wanted = [each for each in wanted if not each.only_slow]
+    root = ["root"] if suite and suite.emulating else []
+    return [*root, "consul", *(each.name for each in wanted)]
+
+
+def install_tools(names: Collection[str], *, with_slow: bool = True) -> Mistakes:
+    """Install what these suites need as far as possible, and return what went wrong."""
+    needs = [need for name in names for need in needs_of(name, with_slow=with_slow)]
+    if BUILDING & set(names):
+        needs += ["fpm", *(each.name for each in tools.packages().values() if each.is_needed(["fpm"]))]
+    return tools.install(needs)
+
+
 def prepare(work: Workspace, needs: Collection[str]) -> None:
-    """Install the tools of the suites (or "verify") in ``needs``: system packages, backends, a Consul."""
-    packages = system_packages.read_packages(work.packaging / "system-packages.toml")
-    system_packages.ensure_packages(tuple(package for package in packages if package.is_needed(needs)))
-    if set(needs) & BUILDING and not programs.find_fpm():
-        with stage("installing fpm into the cache"):
-            programs.install_fpm()
-    if set(needs) & VALIDATING:
-        ensure_consul()
-    if any(suite.takes_packages for suite in SUITES.values() if suite.name in needs):
-        # A cold cache would otherwise take its time from that of the first test.
-        with stage("downloading or building Consul"):
-            consul_binary()
+    """Install the tools of the suites (or "verify") in ``needs``; BuildError if one cannot be had."""
+    del work
+    install_tools(needs).refuse()
 
 
-def ensure_consul() -> None:
-    """Link a Consul at the path where the parsers look for it, unless the machine has its own."""
-    link = cache_folder("bin") / "consul"
-    if find_program("consul", first=[link.parent]):
-        return
-    with stage("downloading or building Consul"):
-        binary = consul_binary()
-    link.unlink(missing_ok=True)
-    link.symlink_to(binary)
+def lacking(name: str) -> list[str]:
+    """Return what the machine lacks for a step, or for a suite on hosts; other tests name their own needs."""
+    if name in SUITES and not SUITES[name].takes_packages:
+        return []
+    return [need for need in (*needs_of(name), *(["fpm"] if name == "verify" else [])) if not tools.is_present(need)]
+
+
+def left_out(suite: str, what: str) -> tuple[Story, ...]:
+    """Return one skipped entry for what the machine cannot run of a suite or step; none if it lacks nothing."""
+    missing = lacking(suite)
+    return (Story(suite=suite, name=what, outcome=Outcome.skipped, reason=needs_reason(missing)),) if missing else ()
 
 
 def story_options(work: Workspace, *, distro: str, story: str) -> str:
@@ -139,7 +149,7 @@ def pytest_command(suite: Suite, *, choice: Choice, args: str, root: Path) -> li
     """Return the argv of one suite; tests that ``args`` names are run instead of the whole suite."""
     words = shlex.split(args)
     folders = [] if names_tests(words, root) else [f"tests/{folder}" for folder in suite.folders]
-    argv = [sys.executable, "-m", "pytest", *folders, "-q"]
+    argv = [sys.executable, "-m", "pytest", *folders, "-q", "-rfE", "--durations=5"]
     if suite.workers:
         workers = min(suite.workers, os.cpu_count() or 1) + suite.beside
         argv += ["-n", str(workers), "--dist", "worksteal" if suite.independent else "loadgroup"]
@@ -174,26 +184,34 @@ def run_suite(
     With ``log`` all output goes to that file.
     """
     choice = choice or Choice()
+    if skipped := left_out(suite.name, "all tests"):
+        return SuiteResult(suite=suite.name, stories=skipped, seconds=0.0)
     begin = time.monotonic()
     argv = pytest_command(suite, choice=choice, args=args, root=work.root)
     print_or_log(log, f"== {suite.name}: {' '.join(f'tests/{folder}' for folder in suite.folders)}")
     folder = results_folder(work)
     folder.mkdir(parents=True, exist_ok=True)
-    if part:
-        part.write(folder / f"{suite.name}.part.json")
-        argv.append(f"--part={folder / f'{suite.name}.part.json'}")
-    stories = recorded(work, suite, argv, choice=choice, may_be_empty=part is not None, log=log)
-    for attempt in range(choice.retries):
-        groups = {story.group for story in stories if story.outcome.is_bad and story.group}
-        if not groups:
+    report, second = report_file(choice.junit or folder, suite.name), folder / f"{suite.name}.retry.xml"
+
+    def attempt(groups: Part | None, xml: Path) -> tuple[Story, ...]:
+        more = []
+        if groups:
+            groups.write(folder / f"{suite.name}.part.json")
+            more += [f"--part={folder / f'{suite.name}.part.json'}"]
+        xml.unlink(missing_ok=True)
+        if choice.junit:
+            more += [f"--junitxml={xml}", "-o", f"junit_suite_name={suite.name}", "-o", "junit_family=xunit1"]
+        return recorded(work, suite, [*argv, *more], choice=choice, may_be_empty=part is not None, log=log)
+
+    stories = attempt(part, report)
+    for number in range(1, choice.retries + 1):
+        failed = frozenset(story.group for story in stories if story.outcome.is_bad and story.group)
+        if not failed:
             break
-        print_or_log(log, f"== {suite.name}: retry {attempt + 1} of {choice.retries}: {', '.join(sorted(groups))}")
-        retry = Part(number=1, own=frozenset(groups), others=frozenset(), holders=(0,))
-        retry.write(folder / f"{suite.name}.retry.json")
-        again = [word for word in argv if not word.startswith("--part=")]
-        again.append(f"--part={folder / f'{suite.name}.retry.json'}")
-        retried = recorded(work, suite, again, choice=choice, may_be_empty=False, log=log)
-        stories = after_retry(stories, retried)
+        print_or_log(log, f"== {suite.name}: retry {number} of {choice.retries}: {', '.join(sorted(failed))}")
+        stories = after_retry(stories, attempt(Part(number=1, own=failed, others=frozenset(), holders=(0,)), second))
+        if report.exists() and second.exists():
+            merge_retry(report, second)
     return SuiteResult(suite=suite.name, stories=stories, seconds=time.monotonic() - begin)
 
 
@@ -236,7 +254,7 @@ def recorded(
     """Run pytest and return the stories that it recorded; a run that ended in another way is one more story."""
     record = record_file(work, suite.name)
     record.unlink(missing_ok=True)
-    command, env = [*argv, f"--record={record}"], environment_of(work, choice)
+    command, env = [*argv, f"--report-log={record}"], environment_of(work, choice)
     try:
         code = follow(command, cwd=work.root, env=env, timeout=timeout_of(choice), log=log)
         reason = f"pytest exited with {code}: see its messages above"
@@ -271,7 +289,7 @@ def run_suites(
     steps: Mapping[str, Step] | None = None,
     choice: Choice | None = None,
     args: Mapping[str, str] | None = None,
-) -> None:
+) -> list[SuiteResult]:
     """Run the suites and steps that ``names`` has, all even when one fails; BuildError has the summary of failures.
 
     ``steps`` are suites without pytest, such as lint: each returns what its parts complain about. ``args`` are pytest's
@@ -283,17 +301,18 @@ def run_suites(
     together = min(choice.at_once, max(1, len(set(wanted) & set(SUITES))))
     choice = replace(choice, at_once=together)
     begin, results = time.monotonic(), {}
+    if choice.junit:
+        for name in wanted:
+            report_file(choice.junit, name).unlink(missing_ok=True)
     for result in results_of(work, wanted, steps or {}, choice, given, parts):
         results[result.suite] = result
-        for line in slowest(result) if result.suite in SUITES else ():
-            say(line)
-        if choice.junit:
+        if choice.junit and not report_file(choice.junit, result.suite).exists():
             write_junit(choice.junit, result)
-        if choice.is_complete and not given.get(result.suite, "").strip():
+        if choice.is_complete and not result.not_run and not given.get(result.suite, "").strip():
             save_run(work, result, at_once=choice.at_once)
-    if choice.is_complete and set(wanted) == set(EVERYTHING) and not given:
-        save_whole(work, time.monotonic() - begin)
-    conclude([results[name] for name in wanted], choice, seconds=time.monotonic() - begin)
+    ordered = [results[name] for name in wanted]
+    conclude(ordered, choice, seconds=time.monotonic() - begin)
+    return ordered
 
 
 def results_of(
@@ -308,7 +327,8 @@ def results_of(
     for name in [name for name in names if name in steps]:
         begin = time.monotonic()
         errors = steps[name]()
-        yield step_result(name, time.monotonic() - begin, errors)
+        result = step_result(name, time.monotonic() - begin, errors)
+        yield replace(result, stories=result.stories + left_out(name, "some checks"))
 
     def run(name: str, log: Path | None = None) -> SuiteResult:
         part = parts[name] if parts is not None else None
@@ -346,18 +366,3 @@ def shard_parts(work: Workspace, names: Sequence[str], choice: Choice) -> dict[s
     if choice.shard is None:
         return None
     return parts_of(choice.shard, read_times(work), workers_of_suites(), names)
-
-
-def conclude(results: Sequence[SuiteResult], choice: Choice, *, seconds: float) -> None:
-    """Print the times and what was flaky; BuildError ends the output with each failure and how to repeat it."""
-    for story in (story for result in results for story in result.flaky):
-        say(f"flaky: {story.name} failed, and passed when it was retried")
-    if choice.junit:
-        say(f"== reports: {choice.junit}")
-    took = ", ".join(f"{result.suite} {result.seconds:.0f} s" for result in results)
-    say(f"== {took or 'nothing to run'}" + (f"; together {seconds:.0f} s" if len(results) > 1 else ""))
-    failed = [result for result in results if result.failures]
-    if failed:
-        counts = ", ".join(f"{result.suite} ({len(result.failures)})" for result in failed)
-        lines = "\n  ".join(failure_lines(results, is_long=choice.is_long))
-        raise BuildError(f"failed: {counts}", hint=lines)

@@ -17,12 +17,17 @@ APT_TIMEOUT = 1200.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SystemPackage:
-    """A Debian package, a path or program of it, its purpose, and the suites that need it."""
+    """A Debian package, a path or program of it, its purpose, and the suites that need it.
+
+    If ``only_slow``, the unit and package suites need it only for tests that are marked slow.
+    """
 
     name: str
     probe: str
     purpose: str
     suites: tuple[str, ...]
+    only_slow: bool = False
+    otherwise: str = ""
 
     def is_needed(self, suites: Collection[str]) -> bool:
         """Return whether one of these suites needs it."""
@@ -30,7 +35,13 @@ class SystemPackage:
 
     def is_present(self) -> bool:
         """Return whether the package's program or file is on this machine."""
-        return Path(self.probe).exists() if self.probe.startswith("/") else find_program(self.probe) is not None
+        return any(Path(one).exists() if one.startswith("/") else find_program(one) for one in self.probe.split(" | "))
+
+    def apt_name(self) -> str:
+        """Return the name to install: ``otherwise`` on a release that has no package of this name."""
+        if self.otherwise and has_apt() and not run(["apt-cache", "show", self.name], check=False).stdout.strip():
+            return self.otherwise
+        return self.name
 
 
 def read_packages(path: Path) -> tuple[SystemPackage, ...]:
@@ -44,6 +55,11 @@ def has_apt() -> bool:
     return find_program("apt-get") is not None
 
 
+def install_command(packages: Collection[SystemPackage]) -> list[str]:
+    """Return the command that installs these packages."""
+    return ["apt-get", "install", "-y", "--no-install-recommends", *dict.fromkeys(each.apt_name() for each in packages)]
+
+
 def ensure_packages(
     packages: tuple[SystemPackage, ...], *, is_root: bool | None = None, apt: Callable[[], bool] = has_apt
 ) -> None:
@@ -51,20 +67,19 @@ def ensure_packages(
     missing = [package for package in packages if not package.is_present()]
     if not missing:
         return
-    command = ["apt-get", "install", "-y", "--no-install-recommends", *(package.name for package in missing)]
     lines = "\n".join(f"    {package.name}: {package.purpose}" for package in missing)
     if not apt():
         raise BuildError(
             f"not installed, and this is neither Debian nor Ubuntu:\n{lines}", hint="install them yourself"
         )
     if not (os.geteuid() == 0 if is_root is None else is_root):
-        raise BuildError(f"not installed:\n{lines}", hint="run: sudo " + " ".join(command))
+        raise BuildError(f"not installed:\n{lines}", hint="run: sudo " + " ".join(install_command(missing)))
     for package in missing:
         say(f"apt-get install {package.name} ({package.purpose})")
     quiet = {"DEBIAN_FRONTEND": "noninteractive", **network_environment()}
     with stage(f"installing {len(missing)} system packages"):
         run(["apt-get", "update", "-qq"], env=quiet, timeout=APT_TIMEOUT)
-        run(command, env=quiet, timeout=APT_TIMEOUT)
+        run(install_command(missing), env=quiet, timeout=APT_TIMEOUT)
     still = [package.name for package in missing if not package.is_present()]
     if still:
         raise BuildError(f"still missing after apt-get install: {', '.join(still)}")

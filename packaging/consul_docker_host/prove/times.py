@@ -16,8 +16,6 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace, write_text
 from consul_docker_host.prove.results import SuiteResult
 
-# The record of a run of all suites; no suite has this name.
-WHOLE = "whole"
 Times = dict[str, dict[str, float]]
 HEAD = """\
 # Seconds of each suite's groups of stories in the short form, by which `./inv test --shard K/N` is balanced.
@@ -42,7 +40,9 @@ def read_times(work: Workspace) -> Times:
         tables = tomllib.loads(path.read_text(encoding="utf-8"))
         return {suite: {group: float(seconds) for group, seconds in table.items()} for suite, table in tables.items()}
     except (OSError, AttributeError, TypeError, ValueError) as error:
-        raise BuildError(f"{path}: {error}", hint="./inv test.times writes it, after a run of ./inv test") from error
+        raise BuildError(
+            f"{path}: {error}", hint="./inv test.times writes it, after a run of ./inv test --all"
+        ) from error
 
 
 def times_text(times: Mapping[str, Mapping[str, float]]) -> str:
@@ -56,7 +56,7 @@ def times_text(times: Mapping[str, Mapping[str, float]]) -> str:
 
 
 def save_run(work: Workspace, result: SuiteResult, *, at_once: int = 1) -> None:
-    """Record a complete run of a suite in its short form, for `bench.test`, `test.times` and `release`."""
+    """Record a complete run of a suite in its short form, for `test.times` and `release`."""
     record = {
         "commit": clean_commit(work.root),
         "seconds": result.seconds,
@@ -67,13 +67,8 @@ def save_run(work: Workspace, result: SuiteResult, *, at_once: int = 1) -> None:
     write_text(results_folder(work) / f"{result.suite}.json", json.dumps(record, indent=1) + "\n")
 
 
-def save_whole(work: Workspace, seconds: float) -> None:
-    """Record how long all suites took together."""
-    write_text(results_folder(work) / f"{WHOLE}.json", json.dumps({"seconds": seconds}) + "\n")
-
-
 def read_run(work: Workspace, name: str) -> dict[str, Any] | None:
-    """Return the last complete run of a suite, or of all (WHOLE); None where none is recorded."""
+    """Return the last complete run of a suite, or of a kind of budget.py; None where none is recorded."""
     try:
         record = json.loads((results_folder(work) / f"{name}.json").read_text(encoding="utf-8"))
     except (OSError, ValueError):
@@ -87,7 +82,9 @@ def rewrite_times(work: Workspace, suites: tuple[str, ...]) -> tuple[str, ...]:
     former = read_times(work) if path.exists() else {}
     runs = {suite: run for suite in suites if (run := read_run(work, suite)) and not run["failures"]}
     if not runs:
-        raise BuildError(f"{results_folder(work)}: contains no complete run without a failure", hint="run ./inv test")
+        raise BuildError(
+            f"{results_folder(work)}: contains no complete run without a failure", hint="run ./inv test --all"
+        )
     groups_by_suite = {suite: runs[suite]["groups"] if suite in runs else former.get(suite, {}) for suite in suites}
     write_text(path, times_text({suite: groups for suite, groups in groups_by_suite.items() if groups}))
     return tuple(runs)

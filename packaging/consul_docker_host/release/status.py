@@ -148,7 +148,7 @@ def check_tests(work: Workspace) -> str:
     faults = [f"failed: {', '.join(failed)}"] if failed else []
     faults += [f"not run on this commit: {', '.join(missing)}"] if missing else []
     if faults:
-        raise BuildError("; ".join(faults), hint="./inv test")
+        raise BuildError("; ".join(faults), hint="./inv test --all --strict")
     return f"{len(runs)} suites passed on this commit"
 
 

@@ -29,6 +29,7 @@ from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import cache_folder, content_key, replacing
 from consul_docker_host.prove.distributions import Distribution
 from tests.support.containers.engine import LABEL
+from tests.support.needs import need
 
 REPOSITORY = "consul-docker-host-test"
 MMDEBSTRAP_SECONDS = 900.0
@@ -186,6 +187,9 @@ def prune(client: docker.DockerClient, tag: str) -> None:
 
 def make_tar(recipe: Recipe, tar: Path) -> None:
     """Make the image's tar."""
+    # Other users need subordinate IDs for mmdebstrap.
+    if not run.find_program("newuidmap"):
+        need("root")
     with replacing(tar) as beside:
         run.run(
             recipe.command(beside),

@@ -21,6 +21,7 @@ from typing import Any, ClassVar
 from consul_docker_host.core import run
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.prove.consul_binary import consul_binary
+from tests.support.needs import need
 from tests.support.programs.docker_release import docker_folder
 from tests.support.programs.podman_release import podman_root
 from tests.support.speed import scaled
@@ -258,6 +259,7 @@ def make_image(host: Publishing) -> None:
 @contextmanager
 def publishing(kind: type[Publishing] = Publishing, *, has_engine: bool = True) -> Iterator[Publishing]:
     """Give a host of containers in a new network, or one with Consul alone; nothing of it is left."""
+    need("root")
     netns = f"cdh-publish-{os.getpid()}"
     # A socket's path ends at 108 bytes, and containerd adds some to the folder's.
     folder = Path(tempfile.mkdtemp(prefix="cdh-", dir="/run"))

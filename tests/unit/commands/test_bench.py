@@ -9,7 +9,6 @@ import pytest
 from consul_docker_host.commands import bench
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.prove.suites import EVERYTHING
 
 
 @pytest.mark.parametrize("rounds", ["0", "-1", "x", "", "1000", "٢"])
@@ -56,10 +55,3 @@ def test_figures_are_taken_on_what_was_built(
 def test_another_registrator_has_to_be_a_program(tmp_path: Path) -> None:
     with pytest.raises(BuildError, match=rf"^--registrator {tmp_path}: is not a program"):
         bench.bench_registrar(registrator=str(tmp_path))
-
-
-def test_a_run_of_the_tests_is_compared_with_the_budget_of_every_suite(monkeypatch: pytest.MonkeyPatch) -> None:
-    asked: list[object] = []
-    monkeypatch.setattr("consul_docker_host.prove.budget.compare", lambda _, suites: asked.append(suites))
-    bench.bench_test()
-    assert asked == [EVERYTHING]

@@ -17,6 +17,7 @@ def work(tmp_path_factory: pytest.TempPathFactory) -> Workspace:
     return copy_checkout(tmp_path_factory.mktemp("tasks") / "checkout")
 
 
+@pytest.mark.slow
 def test_rendering_shows_every_file_and_writes_no_package(work: Workspace) -> None:
     ended = inv(work, "render")
     assert ended.returncode == 0, ended.output
@@ -29,6 +30,7 @@ def test_rendering_shows_every_file_and_writes_no_package(work: Workspace) -> No
     assert not work.dist.exists()
 
 
+@pytest.mark.slow
 def test_cleaning_removes_what_was_built_and_nothing_else(work: Workspace) -> None:
     before = snapshot(work.files)
     assert inv(work, "render").returncode == 0
@@ -50,6 +52,7 @@ def test_cleaning_leaves_what_was_published(work: Workspace) -> None:
     assert published.read_text() == "the only one"
 
 
+@pytest.mark.slow
 def test_the_working_folder_does_not_matter(work: Workspace, tmp_path: Path) -> None:
     (tmp_path / "elsewhere").mkdir()
     ended = inv(work, "render", before=f"cd '{tmp_path}/elsewhere'")
@@ -57,6 +60,7 @@ def test_the_working_folder_does_not_matter(work: Workspace, tmp_path: Path) -> 
     assert list((tmp_path / "elsewhere").iterdir()) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", ["bad.toml", "none.toml"])
 def test_a_wrong_backend_wrong_settings_and_a_wrong_description_are_reported_together(
     tmp_path: Path, settings: str
@@ -72,6 +76,7 @@ def test_a_wrong_backend_wrong_settings_and_a_wrong_description_are_reported_tog
     assert not work.dist.exists()
 
 
+@pytest.mark.slow
 def test_settings_may_come_from_a_pipe(work: Workspace) -> None:
     """A pipe can be read only once."""
     before = 'mkfifo pipe; printf "[dns]\\nttl = 9\\n" >pipe &'
@@ -100,6 +105,7 @@ def test_bash_completes_tasks_and_their_options(work: Workspace) -> None:
     assert run(["bash", "-c", script]).stdout.splitlines() == ["build.cloud-init", "--backend"]
 
 
+@pytest.mark.slow
 def test_the_files_of_invoke_for_other_tasks_have_no_effect(work: Workspace, tmp_path: Path) -> None:
     (tmp_path / ".invoke.yaml").write_text("run: 3\ntasks: {executor_class: no.Such}\n")
     ended = inv(work, "render", env={"HOME": str(tmp_path), "INVOKE_RUN_DRY": "1"})

@@ -97,6 +97,8 @@ def test_ignition_s_configuration_goes_into_dist(work: Workspace, capsys: pytest
     assert capsys.readouterr().out.startswith("dist/ignition/consul-docker-host.ign: ")
 
 
+@pytest.mark.slow
+@pytest.mark.needs("squashfs-tools")
 def test_a_confext_goes_into_dist_and_nothing_beside_it(work: Workspace) -> None:
     image.make_confext()
     target = work.dist / "confext/consul-docker-host.raw"

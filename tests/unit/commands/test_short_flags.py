@@ -37,6 +37,7 @@ def test_h_without_a_value_is_the_help_which_lists_no_deprecated_flag(capsys):
     assert "\n  --hashicorp-key=" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_build_warns_on_standard_error(work):
     done = inv(work, "build.deb", "-b", "nfpm")
     assert (done.returncode, done.stderr) == (0, "warning: build.deb: -b is deprecated; use --backend\n")

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from consul_docker_host.commands import test as commands
-from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.prove import cache, repeat, suites, times
+from consul_docker_host.prove import budget, cache, repeat, suites, times
 from consul_docker_host.prove.choices import Choice
 from consul_docker_host.prove.shards import Shard
 from consul_docker_host.settings.sources import Given
@@ -28,14 +28,20 @@ def done(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
         steps: Mapping[str, suites.Step],
         choice: Choice,
         args: Mapping[str, str] | None,
-    ) -> None:
+    ):
         errors = {name: steps[name]() for name in names if name in steps}
         found.append(("run", names, errors, choice, dict(args or {})))
+        return []
 
-    monkeypatch.setattr(suites, "prepare", lambda _, needs: found.append(("prepare", tuple(needs))))
+    def install_tools(needs, **_):
+        found.append(("prepare", tuple(needs)))
+        return Mistakes()
+
+    monkeypatch.setattr(suites, "install_tools", install_tools)
+    monkeypatch.setattr(budget, "record", lambda _, kind, **__: found.append(("record", kind)))
     monkeypatch.setattr(suites, "run_suites", run_suites)
     monkeypatch.setattr(commands, "build_into", lambda work, *_, **__: found.append(("build", work.dist.name)))
-    monkeypatch.setattr("consul_docker_host.prove.lint.lint", lambda _: {"mypy": "refused"})
+    monkeypatch.setattr("consul_docker_host.prove.lint.lint", lambda _, **__: {"mypy": "refused"})
     monkeypatch.setattr(commands, "verify", lambda **_: None)
     return found
 
@@ -64,12 +70,13 @@ def test_all_tests_run_even_where_lint_and_verify_fail(
         raise BuildError("lintian: refused")
 
     monkeypatch.setattr(commands, "verify", refuse)
-    commands.run_all_tests()
+    commands.run_all_tests(all=True)
     errors = {"lint": {"mypy": "refused"}, "verify": {"verify": "lintian: refused"}}
     assert done == [
         ("prepare", suites.EVERYTHING),
         ("build", "tested"),
         ("run", suites.EVERYTHING, errors, Choice(at_once=2), {}),
+        ("record", "whole"),
     ]
     assert "lintian: refused" in capsys.readouterr().out
 
@@ -132,6 +139,7 @@ def test_the_linters_are_a_step_of_their_own(done: list[Any]) -> None:
     assert done == [("prepare", ("lint",)), ("run", ("lint",), {"lint": {"mypy": "refused"}}, Choice(), {})]
 
 
+@pytest.mark.slow
 def test_a_story_is_repeated_on_what_was_built(done: list[Any], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(repeat, "repeat", lambda _, wanted: done.append((wanted.story, wanted.times, wanted.load)))
     commands.repeat_test("tests/vm/test_boot.py", times="5", load="2")

@@ -13,6 +13,8 @@ from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.prove import bench_repository
 from consul_docker_host.prove.bench_build import copy_project
 
+pytestmark = pytest.mark.slow
+
 
 def test_each_job_adds_one_package(tmp_path: Path, archive_key: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(bench_repository, "PACKAGES", 3)

@@ -196,6 +196,7 @@ def test_the_builder_s_modules_answer_for_their_rooms() -> None:
     }
 
 
+@pytest.mark.slow
 def test_the_test_beds_answer_for_theirs() -> None:
     beds = ask_beds(Workspace())
     assert {"images", "vm", "registrator", "repository-keys"} <= set(beds.answers)

@@ -13,8 +13,20 @@ from consul_docker_host.prove.shards import Shard
 from consul_docker_host.prove.suites import EVERYTHING, SUITES, names_tests
 
 
-def test_without_options_everything_runs_once() -> None:
+def test_without_options_the_short_run_is_chosen():
     names, choice = choose(EVERYTHING)
+    assert names == ("lint", "unit", "package", "smoke")
+    assert choice.args == {"unit": "-m 'not slow'", "package": "-m 'not slow'"}
+
+
+@pytest.mark.parametrize("options", [{"long": True}, {"shard": "1/1"}, {"suite": ",".join(EVERYTHING)}])
+def test_other_options_select_from_all_tests(options):
+    names, choice = choose(EVERYTHING, **options)
+    assert (names, choice.args) == (EVERYTHING, {})
+
+
+def test_with_all_everything_runs_once() -> None:
+    names, choice = choose(EVERYTHING, all=True)
     assert names == EVERYTHING
     assert (choice.shard, choice.junit, choice.retries, choice.is_kept) == (None, None, 0, False)
 
@@ -68,6 +80,7 @@ def test_quick_is_lint_unit_package_and_one_host_by_one_install() -> None:
         ({"junit": "/etc/passwd/x"}, "--junit /etc/passwd/x: /etc/passwd is not a directory"),
         ({"quick": True, "suite": "unit"}, "--quick --suite: use one of the two"),
         ({"quick": True, "shard": "1/2"}, "--quick --shard: use one of the two"),
+        ({"quick": True, "all": True}, "--quick --all: use one of the two"),
         ({"quick": True, "long": True}, "--quick --long: use one of the two"),
     ],
 )

@@ -43,7 +43,7 @@ def test_the_workflow_takes_its_matrix_from_the_list(jobs: dict[str, Any]) -> No
     assert "python3 -m consul_docker_host.prove.distributions" in jobs["list"]["steps"][-1]["run"]
     assert jobs["install"]["strategy"]["matrix"] == "${{ fromJSON(needs.list.outputs.matrix) }}"
     (step,) = [step for step in jobs["install"]["steps"] if "./inv" in step.get("run", "")]
-    assert step["run"].endswith('./inv test.install --distro "$DISTRO" --args=--official')
+    assert step["run"].endswith('./inv test.install --strict --distro "$DISTRO" --args=--official')
     assert step["env"] == {"DISTRO": "${{ matrix.distro }}"}
     text = WORKFLOW.read_text(encoding="utf-8")
     assert all(f"${{{{ matrix.{key} }}}}" in text for key in workflow_matrix()["include"][0])

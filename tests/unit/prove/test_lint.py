@@ -99,6 +99,7 @@ def test_the_linters_remember_in_the_user_s_cache_and_not_in_the_checkout(asked:
     assert all(f"--cache-dir {cache_path()}/" in command for command in remembering)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reader", ["ruff", "mypy"])
 def test_ruff_reads_every_module_and_mypy_all_but_the_tests(reader: str) -> None:
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
@@ -162,6 +163,7 @@ def test_a_fault_of_a_workflow_is_found(tmp_path: Path, linter: str, text: str, 
     assert fault in check_workflow(tmp_path, linter, text, without={"actionlint"})
 
 
+@pytest.mark.needs("actionlint")
 def test_actionlint_finds_an_unknown_runner(tmp_path, monkeypatch, actionlint):
     monkeypatch.setattr(lint, "actionlint_program", lambda: actionlint)
     assert "ubunto-" in check_workflow(tmp_path, "actionlint", UNSAFE.replace("ubuntu-", "ubunto-"))

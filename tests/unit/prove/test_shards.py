@@ -12,10 +12,9 @@ from hypothesis import strategies as st
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.prove.shards import Part, Shard, parts_of, read_part, seconds_of
+from consul_docker_host.prove.shards import Part, Shard, group_of, parts_of, read_part, seconds_of
 from consul_docker_host.prove.suites import EVERYTHING, SUITES
 from consul_docker_host.prove.times import read_times
-from tests.support.schedule import group_of
 
 WORKERS = {suite.name: suite.workers or 1 for suite in SUITES.values()}
 NAMES = st.text("abc/. -", min_size=1, max_size=8)
@@ -29,6 +28,7 @@ def all_parts(times: dict[str, dict[str, float]], count: int) -> list[dict[str, 
     return [parts_of(Shard(number=k, count=count), times, WORKERS, suites) for k in range(1, count + 1)]
 
 
+@pytest.mark.slow
 @given(TIMES, st.integers(1, 12), NAMES)
 def test_each_group_is_in_exactly_one_shard_known_or_not(
     times: dict[str, dict[str, float]], count: int, unknown: str
@@ -39,6 +39,7 @@ def test_each_group_is_in_exactly_one_shard_known_or_not(
             assert sum(parts[suite].has(group) for parts in shards if suite in parts) == 1
 
 
+@pytest.mark.slow
 @given(TIMES, st.integers(1, 12))
 def test_no_shard_takes_longer_than_an_even_share_and_one_group(times: dict[str, dict[str, float]], count: int) -> None:
     groups = [(suite, group) for suite, found in times.items() for group in found]
@@ -75,6 +76,7 @@ def collected(*options: str) -> list[str]:
     return [line for line in done.stdout.splitlines() if "::" in line]
 
 
+@pytest.mark.slow
 def test_pytest_runs_each_story_in_exactly_one_shard(tmp_path: Path) -> None:
     everything = collected()
     times = read_times(Workspace())

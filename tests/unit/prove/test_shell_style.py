@@ -73,6 +73,7 @@ def test_what_is_meant_passes(tmp_path: Path, text: str) -> None:
     assert faults_of(tmp_path, text) == []
 
 
+@pytest.mark.slow
 def test_the_project_s_own_shell_passes() -> None:
     scripts = [str(path.relative_to(ROOT)) for path in lint.shell_scripts(Workspace())]
     styled = [script for script in scripts if script.startswith(lint.STYLED)]

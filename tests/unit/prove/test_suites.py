@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.core import programs
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.prove import suites, system_packages
+from consul_docker_host.prove import suites, tools
 from consul_docker_host.prove.choices import Choice
 from consul_docker_host.prove.results import Outcome
 from consul_docker_host.prove.shards import Part, Shard
+from tests.unit.kit import report_line
 
 STORY = "tests/install/test_x.py::test_y[debian-13]"
 
@@ -26,25 +26,8 @@ def work(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Workspace:
     (tmp_path / "tests").symlink_to(ROOT / "tests")
     made = Workspace(root=tmp_path)
     monkeypatch.setattr(suites, "Workspace", lambda: made)
-    monkeypatch.setattr(suites, "prepare", lambda *_: None)
+    monkeypatch.setattr(tools, "is_present", lambda _: True)
     return made
-
-
-def phase(name: str, outcome: str, when: str = "call", group: str = "debian-13") -> str:
-    """Return a line of a record."""
-    return json.dumps(
-        {
-            "id": name,
-            "group": group,
-            "when": when,
-            "outcome": outcome,
-            "seconds": 1.5,
-            "reason": "assert 1 == 2" if outcome == "failed" else "",
-            "text": "where it failed" if outcome == "failed" else "",
-            "fixtures": [["server", 9.0]] if when == "setup" else [],
-            "is_alone": True,
-        }
-    )
 
 
 class FakePytest:
@@ -58,9 +41,9 @@ class FakePytest:
         """Run the next of the runs; any further one passes."""
         self.calls.append(list(argv))
         outcomes = self._runs.pop(0) if self._runs else {"tests/unit/test_a.py::test_a": "passed"}
-        record = next(Path(word.partition("=")[2]) for word in argv if word.startswith("--record="))
+        record = next(Path(word.partition("=")[2]) for word in argv if word.startswith("--report-log="))
         lines = [
-            phase(name, outcome if when == "call" else "passed", when)
+            report_line(name, outcome if when == "call" else "passed", when)
             for name, outcome in outcomes.items()
             for when in ("setup", "call", "teardown")
         ]
@@ -94,17 +77,20 @@ def test_all_suites_run_even_when_one_fails_and_the_failure_comes_last_with_its_
     ]
     assert ["tests/install" in call for call in fake.calls] == [True, False]
     assert "tests/unit" in fake.calls[1]
-    assert capsys.readouterr().out.splitlines()[-1].startswith("== install 0 s, unit 0 s")
+    assert capsys.readouterr().out.splitlines()[-2].startswith("== install 0 s, unit 0 s")
 
 
-def test_each_suite_ends_with_its_slowest_stories_and_fixtures(
-    work: Workspace, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    faked(monkeypatch, {STORY: "passed"})
-    suites.run_suites(("install",))
-    lines = capsys.readouterr().out.splitlines()
-    assert lines[lines.index("== install: slowest stories") + 2] == f"4.5 s  {STORY}"
-    assert lines[lines.index("== install: slowest fixtures") + 2].split() == ["9.0", "s", "1", "server"]
+def test_a_suite_whose_tools_are_missing_is_named_and_does_not_count_for_a_release(work, monkeypatch, capsys):
+    fake = faked(monkeypatch)
+    monkeypatch.setattr(tools, "is_present", lambda need: need not in {"root", "mmdebstrap", "fpm"})
+    suites.run_suites(("verify", "unit", "smoke", "vm"), steps={"verify": lambda: {"verify": ""}})
+    assert [call[3] for call in fake.calls] == ["tests/unit"]
+    assert capsys.readouterr().out.splitlines()[-7:-4] == [
+        "  verify: some checks (needs fpm)",
+        "  smoke: all tests (needs mmdebstrap)",
+        "  vm: all tests (needs root, mmdebstrap)",
+    ]
+    assert [path.name for path in (work.build / "results").glob("*.json")] == ["unit.json"]
 
 
 def test_suites_side_by_side_are_printed_one_after_the_other_and_summed_up_in_their_order(
@@ -115,13 +101,15 @@ def test_suites_side_by_side_are_printed_one_after_the_other_and_summed_up_in_th
 
     def follow(argv: Sequence[str], *, log: Path, env: Mapping[str, str], **_: object) -> int:
         assert env["CONSUL_DOCKER_HOST_TEST_AT_ONCE"] == "2"
-        record = next(Path(word.partition("=")[2]) for word in argv if word.startswith("--record="))
+        record = next(Path(word.partition("=")[2]) for word in argv if word.startswith("--report-log="))
         for line in ("begin", "end"):
             barrier.wait()
             with log.open("a") as file:
                 file.write(f"{record.stem} {line}\n")
         outcome = "failed" if record.stem == "unit" else "passed"
-        record.write_text("\n".join(phase(f"tests/{record.stem}/t.py::x", outcome, w) for w in ("call", "teardown")))
+        record.write_text(
+            "\n".join(report_line(f"tests/{record.stem}/t.py::x", outcome, w) for w in ("call", "teardown"))
+        )
         return int(outcome == "failed")
 
     monkeypatch.setattr(suites, "follow", follow)
@@ -131,8 +119,8 @@ def test_suites_side_by_side_are_printed_one_after_the_other_and_summed_up_in_th
     for name in ("unit", "install"):
         begin = lines.index(f"{name} begin")
         assert lines[begin - 1].startswith(f"== {name}: tests/")
-        assert lines[begin + 1 : begin + 3] == [f"{name} end", f"== {name}: slowest stories"]
-    assert lines[-1].startswith("== unit 0 s, install 0 s; together 0 s")
+        assert lines[begin + 1] == f"{name} end"
+    assert lines[-2].startswith("== unit 0 s, install 0 s; together 0 s")
     recorded = json.loads((work.build / "results" / "install.json").read_text())
     assert recorded["at_once"] == 2
 
@@ -199,7 +187,7 @@ def test_a_retry_runs_the_failed_groups_alone_and_what_passes_then_is_flaky(
     suites.run_suites(("install",), choice=Choice(retries=3))
     assert len(fake.calls) == 2, "what has passed is not run again"
     (part,) = [word for word in fake.calls[1] if word.startswith("--part=")]
-    assert json.loads(Path(part.partition("=")[2]).read_text())["own"] == ["debian-13"]
+    assert json.loads(Path(part.partition("=")[2]).read_text())["own"] == ["debian-13 tests/install/test_x.py"]
     assert f"flaky: {STORY} failed, and passed when it was retried" in capsys.readouterr().out
 
 
@@ -229,7 +217,7 @@ def test_a_complete_run_is_recorded_and_a_part_of_one_is_not(work: Workspace, mo
     suites.run_suites(("unit",), args={"unit": "-k x"})
     assert not (work.build / "results" / "unit.json").exists()
     suites.run_suites(("unit",))
-    assert json.loads((work.build / "results" / "unit.json").read_text())["groups"] == {"debian-13": 4.5}
+    assert json.loads((work.build / "results" / "unit.json").read_text())["groups"] == {"tests/unit/test_a.py": 4.5}
 
 
 def test_reports_are_written_for_steps_and_suites(
@@ -240,23 +228,6 @@ def test_reports_are_written_for_steps_and_suites(
         ("lint", "unit"), steps={"lint": lambda: {"mypy": ""}}, choice=Choice(junit=tmp_path / "new" / "junit")
     )
     assert sorted(path.name for path in (tmp_path / "new" / "junit").iterdir()) == ["TEST-lint.xml", "TEST-unit.xml"]
-
-
-def test_a_suite_gets_its_own_system_packages_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    asked: list[tuple[str, ...]] = []
-    monkeypatch.setattr(
-        system_packages, "ensure_packages", lambda packages: asked.append(tuple(each.name for each in packages))
-    )
-    installed: list[str] = []
-    monkeypatch.setattr(programs, "find_fpm", lambda: None)
-    monkeypatch.setattr(programs, "install_fpm", lambda: installed.append("fpm"))
-    monkeypatch.setattr(suites, "consul_binary", lambda: installed.append("consul"))
-    suites.prepare(Workspace(), ("install",))
-    assert installed == ["fpm", "consul"]
-    assert {"docker.io", "ruby", "rpm"} <= set(asked[0])
-    assert "lintian" not in asked[0]
-    suites.prepare(Workspace(), ())
-    assert (asked[1], installed) == ((), ["fpm", "consul"])
 
 
 def test_a_story_and_a_distribution_are_options_of_pytest() -> None:

@@ -24,7 +24,7 @@ def test_the_list_names_each_package_once_with_its_purpose() -> None:
     packages = read_packages(DEFAULTS.parent / "system-packages.toml")
     assert len({package.name for package in packages}) == len(packages) > 5
     assert all(package.purpose for package in packages)
-    known = {*SUITES, "verify"}
+    known = {*SUITES, "verify", "fpm"}
     assert not [package.name for package in packages if not package.suites or set(package.suites) - known]
     assert {"ruby", "rpm", "lintian", "rpmlint", "systemd", "nftables"} <= {package.name for package in packages}
 
@@ -86,3 +86,11 @@ def test_a_failing_apt_is_told_with_its_words(
     monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
     with pytest.raises(BuildError, match=r"(?s)apt-get exited with 100: apt-get update -qq.*no mirror"):
         ensure_packages((missing,), is_root=True)
+
+
+@pytest.mark.parametrize(("answer", "name"), [("echo Package: cli", "cli"), ("exit 100", "engine"), (":", "engine")])
+def test_a_release_without_a_package_gets_the_other_one(tmp_path, monkeypatch, answer, name):
+    fake_program(tmp_path, "apt-get", ":")
+    fake_program(tmp_path, "apt-cache", answer)
+    monkeypatch.setenv("PATH", path_with(tmp_path))
+    assert SystemPackage(name="cli", otherwise="engine", probe="x", purpose="y", suites=()).apt_name() == name

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import signal
 import sys
 import threading
@@ -16,6 +15,7 @@ from consul_docker_host.prove import together
 from consul_docker_host.prove.results import SuiteResult
 from consul_docker_host.prove.together import Run, longest_first, next_run, run_together
 from tests.support.speed import scaled
+from tests.unit.kit import report_line
 
 
 def test_the_longest_suite_begins_first() -> None:
@@ -61,16 +61,15 @@ def test_a_line_has_what_was_done_while_nothing_ends(
         "slow",
         "import pathlib, sys, time\nwhile not pathlib.Path(sys.argv[1], 'go').exists(): time.sleep(0.05)",
     )
-    more = {"group": "t.py", "seconds": 1.0, "reason": "", "text": "", "fixtures": [], "is_alone": True}
 
     def record() -> None:
         time.sleep(0.5)
         lines = [
-            json.dumps({"id": name, "when": when, "outcome": outcome, **more})
+            report_line(name, outcome, when)
             for name, outcome in (("t.py::a", "passed"), ("t.py::b", "failed"))
             for when in ("call", "teardown")
         ]
-        unfinished = json.dumps({"id": "t.py::c", "when": "setup", "outcome": "passed", **more})
+        unfinished = report_line("t.py::c", "passed", "setup")
         run.record.write_text("\n".join([*lines, unfinished]))
         time.sleep(1)
         (tmp_path / "go").touch()

@@ -1,0 +1,42 @@
+"""A plugin for pytest: skip a test if the machine lacks what it needs, and say how to get it.
+
+`./inv test` lists these skips at its end, and fails for them with --strict. `prove/tools.py` defines the names.
+"""
+
+import functools
+
+import pytest
+
+from consul_docker_host.prove import tools
+from consul_docker_host.prove.results import needs_in, needs_reason
+
+is_present = functools.cache(tools.is_present)
+
+
+def need(*names):
+    """Skip the running test unless the machine has all of these; for fixtures, which cannot have marks."""
+    if missing := [name for name in dict.fromkeys(names) if not is_present(name)]:
+        pytest.skip(needs_reason(missing))
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "needs(*names): root, fpm, consul, or entries of system-packages.toml")
+
+
+def pytest_collection_finish():
+    """Look into the user's cache before a fixture replaces it with an empty one."""
+    for name in ("fpm", "consul", "actionlint"):
+        is_present(name)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    need(*(name for mark in item.iter_markers("needs") for name in mark.args))
+
+
+def pytest_terminal_summary(terminalreporter, config):
+    """Print the remedies for plain pytest; `./inv test` prints its own from the report log."""
+    if not config.getoption("report_log", default=None):
+        reasons = [report.longrepr[2] for report in terminalreporter.stats.get("skipped", [])]
+        for line in tools.remedies({name for reason in reasons for name in needs_in(reason)}):
+            terminalreporter.write_line(f"skipped tests need {line}")
