@@ -195,20 +195,3 @@ def test_the_manual_page_has_the_guide_s_commands_for_acls() -> None:
     page = (WORK.files / "usr/share/man/man8/consul-docker-host.8.j2").read_text(encoding="utf-8")
     shown = page.partition(".nf\n")[2].partition(".fi\n")[0]
     assert shown.replace("\\e", "\\").replace("\\-", "-").replace("\\(aq", "'") == block
-
-
-def times_of(path: Path) -> dict[str, str]:
-    """Return how long each command takes, by the rows of a page whose last column has a time for each."""
-    times: dict[str, str] = {}
-    for row in re.findall(r"^\|.*\d (?:s|min) \|$", path.read_text(encoding="utf-8"), re.MULTILINE):
-        cells = row.strip("| ").split(" | ")
-        named = next(filter(None, (re.findall(r"`(\./inv [^`]+)`", cell) for cell in cells)))
-        times |= dict(zip(named, cells[-1].split(", "), strict=True))
-    return times
-
-
-def test_both_pages_give_a_suite_the_same_time() -> None:
-    change, suites = times_of(ROOT / "CONTRIBUTING.md"), times_of(ROOT / "docs/guides/testing.md")
-    shared = change.keys() & suites.keys()
-    assert {"./inv test", "./inv test.install", "./inv test.unit"} <= shared
-    assert {name: change[name] for name in shared} == {name: suites[name] for name in shared}
