@@ -316,6 +316,7 @@ def test_a_secret_goes_to_consul_alone_also_without_a_token(
     assert [b"new-key" in each for each in sent] == ([] if is_secret else [True])
 
 
+@pytest.mark.needs("root")
 def test_a_stranger_at_our_address_is_named(host: FakeHost) -> None:
     table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n"
     row = "   0: 0101FEA9:2134 00000000:0000 0A 00000000:00000000 00:00000000 00000000 65534 0 1 1\n"

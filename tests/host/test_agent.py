@@ -146,6 +146,7 @@ def test_an_agent_of_another_package_is_not_fought(host: FakeHost) -> None:
     assert not calls.exists()
 
 
+@pytest.mark.slow
 @needs_root
 def test_an_apply_restarts_the_container_and_no_other_agent(host: FakeHost) -> None:
     record = host.fake("systemctl", "case $1 in is-active) echo active ;; esac")

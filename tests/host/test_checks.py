@@ -173,6 +173,7 @@ def test_an_engine_that_accepts_questions_and_answers_none_is_all_that_is_broken
     assert {link["name"] for link in report["links"] if link["state"] != "ok"} <= {"docker", "registrator"}
 
 
+@pytest.mark.needs("root")
 @pytest.mark.parametrize(("ended_by", "is_told"), [("/usr/bin/podman", True), ("/usr/bin/crio", False)])
 def test_containers_of_podman_beside_docker_are_told(
     healthy: HealthyHost, check: Check, ended_by: str, is_told: bool

@@ -69,6 +69,7 @@ def test_each_command_has_a_help_of_its_own(host: FakeHost, name: str, option: s
     assert_one_screen(output)
 
 
+@pytest.mark.slow
 @needs_root
 def test_any_user_gets_help_while_nothing_runs(host: FakeHost) -> None:
     host.root.parent.chmod(0o755)
@@ -127,6 +128,7 @@ def test_env_gives_the_lines_of_a_compose_file(host: FakeHost) -> None:
     assert output == {"dns": ["169.254.1.1"], "env_file": ["/etc/consul-docker-host/container.env"]}
 
 
+@pytest.mark.slow
 def test_env_gives_the_dns_block_of_a_job_of_nomad(host: FakeHost) -> None:
     output = host.call(COMMAND, "env", "--nomad").stdout
     values = hcl2.SerializationOptions(explicit_blocks=False, strip_string_quotes=True)
@@ -153,6 +155,7 @@ def test_apply_does_what_it_can_and_ends_as_a_failure_where_a_setting_is_wrong(h
     assert '"datacenter":"here"' in host.read("run/consul-docker-host/consul.d/host.json").replace(" ", "")
 
 
+@pytest.mark.needs("iproute2", "dnsmasq-base")
 def test_check_says_for_each_broken_link_what_mends_it(host: FakeHost, tmp_path: Path) -> None:
     for name in ("curl", "pidof", "docker", "getent", "bash"):
         host.replace(name, "exit 1")
@@ -169,6 +172,8 @@ def test_check_says_for_each_broken_link_what_mends_it(host: FakeHost, tmp_path:
     assert 'consul_docker_host_link{link="dnsmasq"} 0\n' in textfile.read_text()
 
 
+@pytest.mark.needs("iproute2", "dnsmasq-base")
+@pytest.mark.slow
 def test_check_names_two_keys_that_exclude_each_other(host: FakeHost) -> None:
     host.write("etc/dnsmasq.d/lan.conf", "bind-interfaces\n")
     host.write("etc/dnsmasq.d/old.conf.rpmsave", "bind-dynamic\n")
@@ -219,6 +224,7 @@ def test_bind_dynamic_gives_way_to_bind_interfaces(host: FakeHost, file: str, te
     assert ("--bind-dynamic" in host.read("run/consul-docker-host/dnsmasq.env")) is is_given
 
 
+@pytest.mark.needs("iproute2", "dnsmasq-base")
 def test_dnsmasq_takes_our_fragment_beside_one_that_sets_the_same_keys(tmp_path: Path) -> None:
     tree = render(tmp_path / "tree", '[dns]\nreverse_zones = ["10.1.0.0/16"]\n[consul]\nalt_domain = "site"\n')
     (tree / "etc/dnsmasq.d/own.conf").write_text("cache-size=5\nedns-packet-max=4096\ndns-forward-max=7\n")
@@ -241,6 +247,7 @@ def restarts(record: Path, unit: str) -> int:
     return len([call for call in calls_of(record, "try-restart") if call.endswith(f" {unit}")])
 
 
+@pytest.mark.slow
 @needs_root
 def test_an_apply_right_behind_another_restarts_nothing_again(host: FakeHost) -> None:
     """A restart that is only asked for has not rendered anew yet; a server needs 10 s to come back from it."""
@@ -251,6 +258,7 @@ def test_an_apply_right_behind_another_restarts_nothing_again(host: FakeHost) ->
     assert [restarts(record, f"{name}.service") for name in RESTARTED] == [1, 1, 1]
 
 
+@pytest.mark.slow
 @needs_root
 def test_a_change_between_two_applies_is_taken_up(host: FakeHost) -> None:
     record = host.fake("systemctl", "case $1 in is-active) echo active ;; esac")
@@ -260,6 +268,7 @@ def test_a_change_between_two_applies_is_taken_up(host: FakeHost) -> None:
     assert [restarts(record, f"{name}.service") for name in RESTARTED] == [2, 1, 1]
 
 
+@pytest.mark.slow
 @needs_root
 def test_a_restart_that_could_not_be_asked_for_is_asked_for_again(host: FakeHost) -> None:
     record = host.fake("systemctl", 'case "$*" in is-active*) echo active ;; *try-restart*consul*) exit 1 ;; esac')
@@ -286,6 +295,7 @@ def watch(host: FakeHost, *, seconds: int) -> subprocess.CompletedProcess[str]:
     return subprocess.run(argv, env=environment, check=False, capture_output=True, text=True)
 
 
+@pytest.mark.slow
 def test_the_watch_tells_once_what_it_could_not_mend(host: FakeHost) -> None:
     host.fake(
         "ip", 'case "$*" in monitor*) exec sleep 15 ;; "link add"*bridge) echo "ip: not permitted" >&2 ;; esac; exit 1'

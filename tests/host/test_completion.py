@@ -16,6 +16,8 @@ import pytest
 from host_program.commands import COMMANDS, OPTIONS
 from tests.unit.kit import fake_program
 
+pytestmark = [pytest.mark.slow, pytest.mark.needs("bash-completion", "zsh", "fish")]
+
 SHARE = "usr/share"
 # Each shell finds the file where its distribution looks for the files of packages.
 SHELLS = {

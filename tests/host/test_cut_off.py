@@ -25,6 +25,7 @@ def apply(host: FakeHost) -> None:
     host.script("resolver", "apply")
 
 
+@pytest.mark.slow
 def test_the_host_keeps_its_servers_until_the_firewall_lets_containers_in(host: FakeHost) -> None:
     host.fake("dockerd")
     host.write(FILE, TEXT)
@@ -54,6 +55,7 @@ def test_a_firewall_that_answers_or_accepts_changes_nothing(host: FakeHost, poli
     assert not (host.root / MARK).exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("resolv_conf", "rule"),
     [

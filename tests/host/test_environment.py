@@ -170,6 +170,7 @@ def test_a_host_whose_variables_demand_tls_keeps_its_address(host: FakeHost) -> 
 PROXIES = [f"{name}=http://proxy.example:3128\n" for name in ("http_proxy", "HTTP_PROXY", "all_proxy", "ALL_PROXY")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("own", "added"),
     [

@@ -613,6 +613,7 @@ def tagged(frame: bytes, tags: str) -> bytes:
     return frame[:12] + bytes.fromhex(tags) + frame[12:]
 
 
+@pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize(("port", "tags"), [(8600, "no tag"), *((53, each) for each in TAGS)])
 def test_a_containers_flood_of_questions_leaves_room_for_those_of_others(
@@ -714,6 +715,7 @@ def test_an_upgrade_replaces_a_table_that_lets_stacked_tags_pass(host: FakeHost,
     host.call(GUARD, "check", netns=network.host)
 
 
+@pytest.mark.slow
 @needs_root
 def test_containers_reach_no_port_at_which_agents_speak_to_each_other(host: FakeHost, network: Network) -> None:
     """A server's port 8300 answers what the API refuses, the gossip key included."""
@@ -746,6 +748,7 @@ def test_containers_reach_no_port_at_which_agents_speak_to_each_other(host: Fake
     assert 8300 in reached(network.container, "10.99.0.2")
 
 
+@pytest.mark.slow
 @needs_root
 def test_containers_reach_no_server_by_ipv6(host: FakeHost, routed: Network) -> None:
     attach(routed, BRIDGE)
@@ -854,6 +857,7 @@ def attach(network: Network, bridge: str) -> None:
     ip("route", "add", "default", "via", "172.30.0.1", netns=network.container)
 
 
+@pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize("port", [8300, 8301])
 def test_a_server_in_a_container_reaches_its_peers_on_other_hosts(host: FakeHost, routed: Network, port: int) -> None:
@@ -1032,6 +1036,7 @@ def test_a_connection_from_before_the_guard_ends_with_it(host: FakeHost, routed:
         assert process.stdout.readline() == "nothing\n"
 
 
+@pytest.mark.slow
 @needs_root
 def test_containers_that_no_engine_names_reach_no_server_of_this_host(host: FakeHost, routed: Network) -> None:
     """Those of systemd-nspawn are such ones. Virtual machines are not: their bridge has other ports."""
@@ -1066,6 +1071,7 @@ def test_containers_of_one_host_reach_each_others_servers(host: FakeHost, routed
     assert not routed.reaches(routed.container, "10.99.0.2", 8300)
 
 
+@pytest.mark.slow
 @needs_root
 def test_who_was_kept_from_a_server_is_named(host: FakeHost, routed: Network) -> None:
     attach(routed, BRIDGE)
@@ -1188,6 +1194,7 @@ def cloud(network: Network) -> Iterator[Callable[[str], str]]:
         process.kill()
 
 
+@pytest.mark.slow
 @needs_root
 def test_a_check_that_a_container_registers_gets_no_credentials_of_the_cloud(
     host: FakeHost, network: Network, cloud: Callable[[str], str]
@@ -1241,6 +1248,7 @@ USES = {
 }
 
 
+@pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize("name", USES)
 def test_a_consul_that_uses_the_cloud_goes_on(
@@ -1270,6 +1278,7 @@ COMMENTS = {
 }
 
 
+@pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize("name", COMMENTS)
 def test_a_comment_about_a_cloud_opens_no_credentials(
@@ -1346,6 +1355,7 @@ def test_a_setting_after_a_comment_counts(host: FakeHost) -> None:
     assert "169.254.169.254" not in host.script("guard", "rules").stdout
 
 
+@pytest.mark.slow
 @needs_root
 def test_an_older_decision_replaces_no_newer_one(host: FakeHost, network: Network) -> None:
     """The watch may look at the settings just before they change, and load its table after the newer one."""
@@ -1408,6 +1418,7 @@ def answers_of(user: str, netns: str) -> list[str]:
             process.kill()
 
 
+@pytest.mark.slow
 @needs_root
 def test_a_local_user_answers_nobody_in_consuls_place(host: FakeHost, network: Network) -> None:
     """While Consul is away, whoever opens its ports would give every name an address, and receive tokens."""
@@ -1445,6 +1456,7 @@ def test_the_user_of_consuls_unit_may_answer_and_gets_no_credentials(host: FakeH
     assert closed == ([] if "living" in path else [f" {user or CONSUL} drop"])
 
 
+@pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize(
     ("refused", "missing"),
@@ -1572,6 +1584,7 @@ print(link.recv(100).decode())
 """
 
 
+@pytest.mark.slow
 @needs_root
 def test_a_local_user_begins_no_connection_by_syn_cookies(host: FakeHost, network: Network) -> None:
     host.write("etc/passwd", f"root:x:0:0::/:/bin/sh\nconsul:x:{CONSUL}:{CONSUL}::/:/bin/false\n")

@@ -138,6 +138,7 @@ JSON = st.recursive(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(st.dictionaries(st.text(), JSON, max_size=4))
 def test_json_is_read_as_python_reads_it(value: dict[str, object]) -> None:

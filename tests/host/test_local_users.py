@@ -51,6 +51,7 @@ def test_no_other_user_can_open_a_lock(host: FakeHost) -> None:
     assert locks == {"dnsmasq.lock": 0o600, "lock": 0o600, "render.lock": 0o600}
 
 
+@pytest.mark.slow
 def test_a_held_lock_ends_no_command_and_is_closed_to_others(host: FakeHost) -> None:
     """Files of a former version are open to everybody, so another user may hold their locks already."""
     host.replace("systemctl", ":")
@@ -187,6 +188,7 @@ def test_a_pipe_that_takes_a_files_place_meanwhile_ends_no_command(host: FakeHos
     assert trapped.is_fifo()
 
 
+@pytest.mark.needs("root")
 def test_a_unit_in_a_namespace_of_its_own_holds_up_nothing(host: FakeHost) -> None:
     """Run as on a real machine: without the prefix for tests."""
     os.mkfifo(host.write("etc/consul.d/x", "").with_name("pipe.hcl"))

@@ -15,6 +15,8 @@ from consul_docker_host.core.workspace import ROOT
 from tests.host.conftest import needs_root
 from tests.unit.kit import fake_program, path_with
 
+pytestmark = pytest.mark.needs("root")
+
 SCRIPTS = ROOT / "packaging/scripts"
 FILE = "etc/consul.d/service.json"
 BEFORE = "var/lib/consul-docker-host/before"

@@ -167,6 +167,7 @@ def test_forget_says_what_consul_keeps(host: FakeHost, agent: Agent) -> None:
     assert len(output.splitlines()) == 1
 
 
+@pytest.mark.slow
 def test_forget_does_not_wait_for_a_leader(host: FakeHost, agent: Agent) -> None:
     agent.is_stuck = True
     agent.services += [f"{HOSTNAME}:many{number}:80" for number in range(30)]
@@ -374,6 +375,7 @@ def test_a_stopped_docker_is_not_asked(host: FakeHost, step: tuple[str, ...], un
     assert not calls.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", [(COMMAND, "docker-dns", "remove"), (f"{SCRIPTS}/registrator", "stop")])
 def test_a_hung_docker_is_not_waited_for(host: FakeHost, step: tuple[str, ...]) -> None:
     host.fake("systemctl")
@@ -383,6 +385,7 @@ def test_a_hung_docker_is_not_waited_for(host: FakeHost, step: tuple[str, ...]) 
     assert time.monotonic() - begin < 15
 
 
+@pytest.mark.slow
 @needs_root
 def test_a_new_version_of_the_script_makes_a_new_container(host: FakeHost) -> None:
     record = host.fake("systemctl", "case $1 in is-active) echo active ;; esac")
@@ -412,6 +415,7 @@ SLOW_RESTART = """case "$*" in
 esac"""
 
 
+@pytest.mark.slow
 @needs_root
 def test_an_upgrade_that_restarts_nothing_says_so(host: FakeHost) -> None:
     host.fake("systemctl", "case $1 in is-active) echo active ;; esac")
@@ -423,6 +427,7 @@ def test_an_upgrade_that_restarts_nothing_says_so(host: FakeHost) -> None:
     assert not [line for line in output if "dns-probes" in line]
 
 
+@pytest.mark.slow
 @needs_root
 def test_an_upgrade_says_how_long_dns_was_away(host: FakeHost) -> None:
     host.fake("systemctl", SLOW_RESTART)
@@ -433,6 +438,7 @@ def test_an_upgrade_says_how_long_dns_was_away(host: FakeHost) -> None:
     assert is_within(seconds, 3)
 
 
+@pytest.mark.slow
 @needs_root
 def test_an_upgrade_waits_five_seconds_at_most(host: FakeHost) -> None:
     host.fake(

@@ -77,6 +77,7 @@ def test_what_the_command_sets_wrongly_is_found(host: FakeHost, consul: Path) ->
     assert "requires 'server = true'" in mistake_of(host, command, site)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pause", "mistake"),
     [("exec sleep 5.5", ""), ("exec sleep 30", "consul validate did not end within 6 s")],

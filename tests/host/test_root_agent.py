@@ -41,6 +41,7 @@ def test_a_local_user_in_consuls_place_gets_no_token(host: FakeHost) -> None:
     assert calls.read_text() == "kv get a\n"
 
 
+@pytest.mark.needs("root")
 def test_the_agent_joins_none_of_a_local_user(host: FakeHost, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its cluster would get root's token, or a new gossip key."""
     answer = agent_api.Answer(200, {"Member": {"Addr": "127.0.0.1", "Port": 8301}})

@@ -51,6 +51,7 @@ nsenter --net="/proc/$container/ns/net" bash -c "$2"
 }
 
 
+@pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize("engine", ENGINES)
 def test_the_guard_takes_their_containers_for_programs_of_the_host(host: FakeHost, engine: str) -> None:

@@ -55,6 +55,7 @@ def tls_lines(folder: str) -> str:
     return "".join(f"{name.upper()}_FILE=/{folder}/{name}\n" for name in ("ca", "cert", "key"))
 
 
+@pytest.mark.needs("root")
 @pytest.mark.parametrize("ending", ["", "\n", "\r\n", " \n\n"])
 def test_a_gossip_key_is_read_whatever_its_lines_end_with(host: FakeHost, ending: str) -> None:
     give(host, "etc/gossip", KEY + ending)
@@ -92,6 +93,7 @@ def put_fault(host: FakeHost, content: str | None) -> None:
         give(host, "etc/secret", content)
 
 
+@pytest.mark.needs("root")
 @pytest.mark.parametrize(("content", "said"), [*FAULTS.values(), *GOSSIP_FAULTS.values()])
 def test_a_wrong_gossip_key_is_told_and_the_one_before_stays(host: FakeHost, content: str | None, said: str) -> None:
     give(host, "etc/secret", KEY)
@@ -211,6 +213,7 @@ def test_wrong_certificates_are_told_and_those_before_stay(host: FakeHost, chang
     assert rendered(host, "tls")
 
 
+@pytest.mark.needs("root")
 @pytest.mark.parametrize("bits", [0o644, 0o640, 0o600, 0o604])
 def test_a_secret_that_others_can_read_is_told_and_used(host: FakeHost, bits: int) -> None:
     give(host, "etc/secret", KEY, bits=bits)
@@ -223,6 +226,7 @@ def test_a_secret_that_others_can_read_is_told_and_used(host: FakeHost, bits: in
 CLOUD = "RETRY_JOIN='provider=aws tag_key=consul secret_access_key=hunter2'\n"
 
 
+@pytest.mark.needs("root")
 @pytest.mark.parametrize(
     ("line", "bits", "is_told"),
     [(CLOUD, 0o644, True), (CLOUD, 0o640, False), (CLOUD.replace(" secret_access_key=hunter2", ""), 0o644, False)],
@@ -259,6 +263,7 @@ VERBS = ("try-restart", "reload")
 APPLY = "consul-docker-host apply >/dev/null 2>&1"
 
 
+@pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize(
     ("change", "restarts", "reloads"),

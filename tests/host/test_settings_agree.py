@@ -215,6 +215,7 @@ def assert_alike(root: Path, content: bytes, shell: str = "sh") -> None:
     assert by_shell(root, shell) == by_python(root)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shell", ["dash", "bash"])
 def test_the_two_agree_on_each_line(host: FakeHost, shell: str) -> None:
     for line in LINES:
@@ -223,6 +224,7 @@ def test_the_two_agree_on_each_line(host: FakeHost, shell: str) -> None:
         assert_alike(host.root, b"ROLE=server\nCA_FILE=/before\nACL=deny\n" + line + b"\n", shell)
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(lines=st.lists(LINE, max_size=12))
 @example(lines=list(LINES))

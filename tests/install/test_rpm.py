@@ -108,7 +108,7 @@ def test_install_and_erasure_repeat(host: Host, before: tree.Tree, installer: In
     assert_nothing_runs(host, programs=STARTED)
 
 
-@pytest.mark.parametrize("backend", [pytest.param("fpm", marks=pytest.mark.long), "nfpm"])
+@pytest.mark.parametrize("backend", [pytest.param("fpm", marks=[pytest.mark.long, pytest.mark.needs("fpm")]), "nfpm"])
 def test_each_backend_s_rpm_does_the_same(host: Host, before: tree.Tree, backend: str, tmp_path: Path) -> None:
     built = build_variant(tmp_path, "rpm", backend=backend, settings=f'[package]\nrevision = "1.{backend}"')
     package = Installer(package=built, family=Family.RPM)

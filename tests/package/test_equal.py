@@ -129,6 +129,7 @@ def test_the_deb_s_sums_are_those_of_its_files(default_builds: Builds, backend: 
         assert hashlib.md5((tree / name).read_bytes(), usedforsecurity=False).hexdigest() == digest, name
 
 
+@pytest.mark.needs("rpm")
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_the_rpm_is_what_the_plan_says(rich_builds: Builds, rich_plan: Plan, backend: str) -> None:
     rpm = read_rpm(artefact(rich_builds[backend], ".rpm"))
@@ -186,6 +187,7 @@ def test_both_backends_leave_the_same_snippets(builds: Builds) -> None:
     assert fpm == nfpm
 
 
+@pytest.mark.slow
 def test_a_percent_sign_is_no_macro_in_any_text(tmp_path: Path, cache: Path) -> None:
     """Rpmbuild expands macros in all that it is given; nfpm knows none."""
     made = []

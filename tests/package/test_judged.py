@@ -6,11 +6,11 @@ import itertools
 
 import pytest
 
-from consul_docker_host.core.run import find_program
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package import archive_sources
 from consul_docker_host.verify import packages
 from tests.package.conftest import BACKENDS, artefact
+from tests.support.needs import need
 
 JUDGES = {".deb": "lintian", ".rpm": "rpmlint"}
 
@@ -22,6 +22,7 @@ def test_the_package_s_judge_is_silent(rich_builds: dict[str, Workspace], backen
     assert_silent(rich_builds[backend], suffix, PROJECT)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", JUDGES)
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_the_keyring_package_s_judge_is_silent(rich_builds: dict[str, Workspace], backend: str, suffix: str) -> None:
@@ -29,7 +30,7 @@ def test_the_keyring_package_s_judge_is_silent(rich_builds: dict[str, Workspace]
 
 
 def assert_silent(work: Workspace, suffix: str, name: str) -> None:
-    assert find_program(JUDGES[suffix]), f"{JUDGES[suffix]} is needed here: ./inv setup.system"
+    need(JUDGES[suffix])
     judged = packages.check_package(work, artefact(work, suffix, name))
     complaints = [line for line in judged.output.splitlines() if line.split(":")[0] in "EWP" and ": " in line]
     complaints += [line for line in judged.output.splitlines() if ": E: " in line or ": W: " in line]

@@ -11,6 +11,8 @@ from tests.support.packages import NAME
 from tests.support.speed import scaled
 from tests.support.variants import build_variant, earlier_version
 
+pytestmark = pytest.mark.needs("root")
+
 CONF = "etc/dnsmasq.d/consul.conf"
 OPTIONS = ("--force-script-chrootless", "--force-depends")
 
@@ -46,6 +48,7 @@ def served(root: Path) -> list[str]:
     return sorted(path.name for path in (root / "etc/dnsmasq.d").iterdir())
 
 
+@pytest.mark.slow
 def test_an_edited_file_is_away_after_a_removal_and_back_after_an_install(root: Path, package: Path) -> None:
     dpkg(root, "--install", package)
     edited = (root / CONF).read_text() + "server=/corp.example/192.0.2.53\n"
@@ -61,6 +64,7 @@ def test_an_edited_file_is_away_after_a_removal_and_back_after_an_install(root: 
     assert not [path for path in (root / "etc").rglob("*") if "dnsmasq" in path.name]
 
 
+@pytest.mark.slow
 def test_an_unchanged_file_becomes_that_of_the_version_that_follows(root: Path, package: Path, old: Path) -> None:
     dpkg(root, "--install", old)
     before = (root / CONF).read_text()
@@ -70,6 +74,7 @@ def test_an_unchanged_file_becomes_that_of_the_version_that_follows(root: Path, 
     assert dpkg(root, "--verify", NAME) == ""
 
 
+@pytest.mark.slow
 def test_a_file_that_was_there_before_the_package_stays_at_work(root: Path, package: Path) -> None:
     (root / CONF).write_text("server=/consul/127.0.0.1#8600\n")
     dpkg(root, "--install", package)
@@ -77,6 +82,7 @@ def test_a_file_that_was_there_before_the_package_stays_at_work(root: Path, pack
     assert (root / CONF).read_text() == "server=/consul/127.0.0.1#8600\n"
 
 
+@pytest.mark.slow
 def test_a_file_that_somebody_wrote_after_the_removal_is_kept(root: Path, package: Path) -> None:
     dpkg(root, "--install", package)
     dpkg(root, "--remove", NAME)

@@ -76,6 +76,8 @@ def test_what_surrounds_a_build_does_not_matter(
     assert digests(work.dist) == digests(rich_builds[backend].dist)
 
 
+@pytest.mark.slow
+@pytest.mark.needs("fpm", "faketime")
 def test_another_hour_does_not_matter(rich_builds: Builds, tmp_path: Path, cache: Path) -> None:
     """Fpm, tar, gzip and rpmbuild are told that it is tomorrow.
 
@@ -110,6 +112,7 @@ def open_folder() -> Iterator[Path]:
         yield Path(name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_the_user_does_not_matter(rich_builds: Builds, open_folder: Path, backend: str) -> None:
     """Root builds as nobody; anybody else builds as the root of a namespace."""
@@ -117,9 +120,9 @@ def test_the_user_does_not_matter(rich_builds: Builds, open_folder: Path, backen
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
     shutil.copy(RICH, work.root / "rich.toml")
     cached = open_folder / "cache" / "consul-docker-host" / "fpm"
+    expected = digests(rich_builds[backend].dist)
     fpm = find_fpm()
-    assert fpm
-    if fpm.environment:
+    if fpm and fpm.environment:
         shutil.copytree(Path(fpm.environment["GEM_HOME"]).parent, cached, symlinks=True)
     (open_folder / "home").mkdir()
     python = Path(sys.executable)
@@ -138,9 +141,10 @@ def test_the_user_does_not_matter(rich_builds: Builds, open_folder: Path, backen
     argv = [str(python), "-m", "invoke", "build", "--backend", backend, "--settings", "rich.toml"]
     done = run([*other, *argv], cwd=work.root, env=env, check=False)
     assert done.returncode == 0, done.output
-    assert digests(work.dist) == digests(rich_builds[backend].dist)
+    assert digests(work.dist) == expected
 
 
+@pytest.mark.needs("rpm")
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_no_package_holds_the_time_of_its_building(builds: Builds, backend: str) -> None:
     work = builds[backend]
@@ -160,6 +164,7 @@ def test_no_package_holds_the_time_of_its_building(builds: Builds, backend: str)
     assert {seconds for seconds, *_ in stamps.values()} <= {"0", str(epoch)}
 
 
+@pytest.mark.needs("rpm")
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_no_artefact_names_the_place_of_its_building(builds: Builds, tmp_path: Path, backend: str) -> None:
     work = builds[backend]
@@ -179,6 +184,8 @@ def unpacked(path: Path) -> bytes:
     return gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
 
 
+@pytest.mark.needs("rpm")
+@pytest.mark.slow
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_source_date_epoch_is_in_every_stamp(tmp_path: Path, cache: Path, backend: str) -> None:
     work = built(copy_checkout(tmp_path / "checkout"), backend, cache=cache, env={"SOURCE_DATE_EPOCH": "1500000000"})

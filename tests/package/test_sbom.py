@@ -32,6 +32,7 @@ def document_of(package: Path) -> dict[str, Any]:
     return document
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", [".deb", ".rpm"])
 def test_spdx_accepts_the_document_and_no_broken_one(released: Workspace, tmp_path: Path, suffix: str) -> None:
     package = artefact(released, suffix)
@@ -51,6 +52,7 @@ def test_the_document_has_the_files_of_the_deb(released: Workspace) -> None:
     assert packed == {each["fileName"]: sum_of(each, "SHA256") for each in document_of(package)["files"]}
 
 
+@pytest.mark.needs("rpm")
 def test_the_document_has_the_files_of_the_rpm(released: Workspace) -> None:
     package = artefact(released, ".rpm")
     files = read_rpm(package).files.items()

@@ -11,6 +11,8 @@ from tests.support.packages import NAME
 from tests.support.programs.selinux import Policy, policy_with
 from tests.unit.kit import copy_checkout
 
+pytestmark = pytest.mark.slow
+
 RUN = f"/run/{NAME}"
 
 

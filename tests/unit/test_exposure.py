@@ -43,6 +43,7 @@ def test_every_service_has_its_figure(units: Path) -> None:
     assert set(LIMITS) == services - NOT_OURS
 
 
+@pytest.mark.needs("systemd")
 @pytest.mark.parametrize("limit", LIMITS.values(), ids=LIMITS.keys())
 def test_no_service_is_more_exposed_than_its_figure(limit: Limit, units: Path) -> None:
     result = judged(limit, units)
@@ -50,6 +51,7 @@ def test_no_service_is_more_exposed_than_its_figure(limit: Limit, units: Path) -
     assert f"exposure level for {limit.name}: " in result.output
 
 
+@pytest.mark.needs("systemd")
 @pytest.mark.parametrize("limit", LIMITS.values(), ids=LIMITS.keys())
 def test_a_figure_leaves_no_room(limit: Limit, units: Path) -> None:
     """A unit that has become better keeps it. The versions of systemd differ by a tenth or two."""

@@ -14,6 +14,8 @@ from consul_docker_host.core.workspace import ROOT
 from tests.support.speed import scaled
 from tests.unit.kit import OWN_PLUGINS
 
+pytestmark = pytest.mark.slow
+
 TESTS = """
 import dataclasses
 from pathlib import Path

@@ -23,6 +23,8 @@ from consul_docker_host.repository.signing import make_key
 from tests.support.checkout import commit
 from tests.unit.kit import copy_checkout, fake_program, path_with, walk
 
+pytestmark = pytest.mark.slow
+
 WORKFLOW = ROOT / ".github/workflows/50-release.yml"
 SECONDS = 300.0
 
@@ -113,6 +115,7 @@ def runner(tmp_path: Path) -> Iterator[Runner]:
     run(["gpgconf", "--homedir", str(tmp_path / "keys"), "--kill", "all"], check=False)
 
 
+@pytest.mark.needs("gpg", "gpg-agent", "gpgconf")
 def test_two_releases_fill_one_repository(runner: Runner) -> None:
     origin = runner.folder / "origin"
     for version in ("1.0.0", "1.1.0"):

@@ -63,6 +63,7 @@ def test_every_option_explains_itself(task: str, capsys: pytest.CaptureFixture[s
     assert "none" not in shown.partition("Options:")[2].split()
 
 
+@pytest.mark.slow
 def test_the_help_has_the_tasks_and_no_option_without_effect(work: Workspace) -> None:
     shown = inv(work, "--help")
     assert shown.stdout.startswith("Usage: inv [OPTIONS] TASK [TASK OPTIONS]\n\n  build  ")
@@ -95,6 +96,7 @@ MISTAKES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("arguments", "told"), MISTAKES, ids=[" ".join(arguments) for arguments, _ in MISTAKES])
 def test_a_mistake_is_one_message_with_its_remedy_and_exit_code_1(
     work: Workspace, tmp_path: Path, arguments: tuple[str, ...], told: str
@@ -196,6 +198,7 @@ def test_a_bug_keeps_its_traceback() -> None:
         tasks.wired("fails", fails)(Context())
 
 
+@pytest.mark.slow
 def test_a_task_names_what_it_needs_and_how_to_get_it(work: Workspace) -> None:
     project = work.root / "pyproject.toml"
     text = project.read_text(encoding="utf-8")

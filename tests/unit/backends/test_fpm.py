@@ -111,6 +111,7 @@ def backend(tmp_path: Path) -> FpmBackend:
     return FpmBackend(fpm=Fpm(program=program, environment={"GEM_HOME": "/gems", "GEM_PATH": "/gems"}))
 
 
+@pytest.mark.needs("rpm")
 @pytest.mark.parametrize("package_format", FORMATS)
 def test_fpm_sees_nothing_of_the_caller_s_environment(
     plan: Plan, backend: FpmBackend, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, package_format: Format

@@ -210,6 +210,7 @@ def test_an_archive_without_consul_is_told(work: Workspace, release: Path, archi
         build(work, release, archive_key)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "told"),
     [

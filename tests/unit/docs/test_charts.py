@@ -24,6 +24,7 @@ def test_the_marks_are_round_numbers(values: list[float], marks: list[str]) -> N
     assert [text for text, _ in axis(values).marks] == marks
 
 
+@pytest.mark.slow
 @given(st.lists(st.just(0.0) | st.floats(min_value=1e-6, max_value=1e9), min_size=1))
 def test_all_values_are_on_the_axis_in_their_order(values: list[float]) -> None:
     made = axis(values)

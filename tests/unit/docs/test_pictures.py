@@ -57,6 +57,7 @@ def test_names_and_ports_are_those_of_the_settings(tmp_path: Path) -> None:
     assert not [name for name, text in drawn.items() if re.search(r"169\.254\.1\.1|dummy0|8[56]00", text)]
 
 
+@pytest.mark.slow
 def test_a_boot_has_the_order_of_the_picture() -> None:
     units = {
         entry.path.rpartition("/")[2]: read_unit((plan_of(WORK).tree / entry.path).read_text())

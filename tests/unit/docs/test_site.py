@@ -12,6 +12,8 @@ from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.docs.site import build_site
 from tests.unit.kit import built_site
 
+pytestmark = pytest.mark.slow
+
 CONF = "extensions = ['myst_parser']\nhtml_theme = 'furo'\n"
 
 

@@ -12,6 +12,8 @@ import pytest
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT, Workspace
 
+pytestmark = pytest.mark.slow
+
 # pyinfra's own stand-ins for hosts; these say that dpkg is theirs, and nothing else.
 INVENTORY = """
 data = {"cdh_packages": PACKAGES, "fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": {"installed.sh": "deb"}}

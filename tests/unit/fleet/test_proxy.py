@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import sys
 
+import pytest
+
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
@@ -26,6 +28,7 @@ print(received == sent)
 """
 
 
+@pytest.mark.slow
 def test_all_that_is_sent_arrives() -> None:
     path = {"PYTHONPATH": f"{ROOT / 'packaging'}:{ROOT}"}
     assert run([sys.executable, "-c", PROGRAM], env=path, timeout=60).stdout == "True\n"

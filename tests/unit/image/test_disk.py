@@ -14,6 +14,8 @@ from consul_docker_host.image.bake import Root
 from consul_docker_host.image.disk import ALIGNED, SECTOR, Layout, place_boot_files, plan_layout, write_disk
 from consul_docker_host.image.request import ImageFormat, Request
 
+pytestmark = pytest.mark.slow
+
 EPOCH = 1_700_000_000
 REQUEST = Request(
     suite="bookworm",
@@ -76,6 +78,7 @@ def test_the_serial_port_is_named_where_every_machine_has_the_same(
     assert text.count(" ro\n") == (not is_named)
 
 
+@pytest.mark.needs("fdisk", "e2fsprogs", "dosfstools", "mtools", "qemu-utils")
 def test_real_tools_find_the_disk_whole(tmp_path: Path) -> None:
     raw, layout = made(tmp_path, "one")
     table = json.loads(run(["sfdisk", "--json", str(raw)]).stdout)["partitiontable"]
@@ -96,6 +99,7 @@ def test_real_tools_find_the_disk_whole(tmp_path: Path) -> None:
     assert loader == ["::/EFI/BOOT/BOOTX64.EFI", "::/EFI/BOOT/grubx64.efi"]
 
 
+@pytest.mark.needs("fdisk", "e2fsprogs", "dosfstools", "mtools", "qemu-utils")
 def test_nothing_of_the_making_stays_beside_the_disk(tmp_path: Path) -> None:
     made(tmp_path, "one")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["one", "one.raw"]

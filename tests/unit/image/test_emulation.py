@@ -29,6 +29,8 @@ KERNEL = tuple(int(part) for part in os.uname().release.split(".")[:2])
 OWN_REGISTRATIONS = (6, 7)
 
 
+@pytest.mark.slow
+@pytest.mark.needs("root", "qemu-user-static")
 def test_the_smallest_program_is_one_of_its_architecture(tmp_path: Path) -> None:
     for architecture in EXITS:
         (tmp_path / architecture).write_bytes(smallest_program(architecture))
@@ -73,6 +75,8 @@ def registration(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return file
 
 
+@pytest.mark.slow
+@pytest.mark.needs("root", "qemu-user-static")
 @pytest.mark.usefixtures("registration")
 def test_an_emulator_is_registered_for_those_who_enter_and_for_nobody_else(tmp_path: Path) -> None:
     own = runs(OTHER)
@@ -91,6 +95,7 @@ def test_an_emulator_is_registered_for_those_who_enter_and_for_nobody_else(tmp_p
     assert str(tmp_path) not in Path("/proc/self/mountinfo").read_text()
 
 
+@pytest.mark.needs("root")
 def test_an_emulator_that_cannot_be_registered_is_an_error_with_the_reason(tmp_path: Path, registration: Path) -> None:
     registration.write_text(registration.read_text().replace("emulator", "nowhere"))
     with (

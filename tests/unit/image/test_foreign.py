@@ -22,6 +22,8 @@ from consul_docker_host.image.foreign import (
 )
 from tests.unit.image.test_disk import REQUEST
 
+pytestmark = pytest.mark.slow
+
 MIB = 1 << 20
 TABLE = """label: gpt
 start=4096, size=2048, type=21686148-6449-6E6F-744E-656564454649
@@ -44,10 +46,12 @@ def disk(folder: Path, *, kind: str = LINUX, mkfs: str = "mkfs.ext4") -> Path:
     return raw
 
 
+@pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
 def test_the_root_is_the_linux_partition(tmp_path: Path) -> None:
     assert find_root(BASE, disk(tmp_path)) == Place(number=2, start=8192 * 512, size=40 * MIB)
 
 
+@pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
 @pytest.mark.parametrize(
     ("kind", "mkfs", "said"),
     [
@@ -60,6 +64,7 @@ def test_a_disk_without_a_root_that_is_understood_is_told(tmp_path: Path, kind: 
         find_root(BASE, disk(tmp_path, kind=kind, mkfs=mkfs))
 
 
+@pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
 def test_a_file_without_a_table_is_told(tmp_path: Path) -> None:
     file = tmp_path / "notes"
     file.write_text("no disk\n" * 1000)
@@ -67,6 +72,7 @@ def test_a_file_without_a_table_is_told(tmp_path: Path) -> None:
         find_root(BASE, file)
 
 
+@pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
 def test_a_copy_grows_with_its_root_and_the_base_does_not(tmp_path: Path) -> None:
     base, copy = disk(tmp_path), tmp_path / "a,copy"
     before = base.read_bytes()
@@ -82,6 +88,7 @@ def test_a_copy_grows_with_its_root_and_the_base_does_not(tmp_path: Path) -> Non
     assert not made.root.exists()
 
 
+@pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
 def test_a_damaged_root_is_told(tmp_path: Path) -> None:
     base = disk(tmp_path)
     with base.open("r+b") as file:

@@ -120,6 +120,8 @@ def test_google_cloud_gets_a_raw_disk_in_an_archive_of_the_same_bytes(tmp_path: 
     assert [path.name for path in archives[0].parent.iterdir()] == ["x.tar.gz"]
 
 
+@pytest.mark.slow
+@pytest.mark.needs("qemu-utils")
 def test_azure_gets_a_disk_of_a_fixed_size(tmp_path: Path) -> None:
     raw = tmp_path / "x.disk"
     with raw.open("wb") as file:

@@ -52,6 +52,8 @@ def test_a_tar_needs_no_tools_of_disks(tmp_path: Path, monkeypatch: pytest.Monke
 FOREIGN = dataclasses.replace(REQUEST, architecture="arm64")
 
 
+@pytest.mark.slow
+@pytest.mark.needs("root", "mmdebstrap", "fdisk", "e2fsprogs", "dosfstools", "mtools", "qemu-utils")
 def test_all_that_another_architecture_needs_is_in_one_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(emulation, "REGISTRATIONS", tmp_path)
     monkeypatch.setattr(emulation, "runs", lambda _: False)
@@ -69,6 +71,8 @@ def test_all_that_another_architecture_needs_is_in_one_command(tmp_path: Path, m
         check_machine(FOREIGN, tmp_path, has_proof=True)
 
 
+@pytest.mark.slow
+@pytest.mark.needs("root", "mmdebstrap", "fdisk", "e2fsprogs", "dosfstools", "mtools", "qemu-utils")
 def test_a_processor_boots_no_other_architecture_by_itself(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(machine, "is_missing", lambda _: False)
     monkeypatch.setattr(machine, "missing_emulator", lambda _: set())

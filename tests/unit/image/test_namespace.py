@@ -10,6 +10,8 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.image.namespace import hold_root
 
+pytestmark = pytest.mark.needs("root")
+
 MOUNT = 'mount -t tmpfs "$1" root && echo inside >root/file\n'
 
 

@@ -48,6 +48,8 @@ def test_files_reach_a_first_boot_without_any_quoting() -> None:
     assert config["runcmd"] == [["sh", "-c", "echo one"]]
 
 
+@pytest.mark.slow
+@pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
 def test_a_seed_is_a_disk_that_nocloud_reads(tmp_path: Path) -> None:
     seed = tmp_path / "seed.img"
     write_seed(seed, name="proof", user_data=["#cloud-config\n{}\n", {"runcmd": []}])
@@ -75,6 +77,8 @@ def prove_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> No
     proof.prove(Workspace(), REQUEST, image, scratch=tmp_path, is_emulated=True)
 
 
+@pytest.mark.slow
+@pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
 def test_an_image_that_keeps_every_promise_is_accepted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -85,11 +89,15 @@ def test_an_image_that_keeps_every_promise_is_accepted(
     ]
 
 
+@pytest.mark.slow
+@pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
 def test_a_broken_promise_is_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(BuildError, match="1 of 2 checks failed"):
         prove_with("proof: ok one\nproof: broken two: why\nproof: end\n", tmp_path, monkeypatch)
 
 
+@pytest.mark.slow
+@pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
 def test_a_boot_that_never_ends_shows_its_console(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(BuildError, match="the console's last line"):
         prove_with("proof: ok one\n", tmp_path, monkeypatch)

@@ -133,6 +133,8 @@ def test_archives_may_be_addresses_and_lines(work: Workspace) -> None:
     assert asked(work, mirror=f"http://mirror.example/debian, {line}").mirrors == ("http://mirror.example/debian", line)
 
 
+@pytest.mark.slow
+@pytest.mark.needs("fdisk", "qemu-utils")
 def test_an_existing_image_grows_to_what_is_asked_for_and_never_shrinks(work: Workspace) -> None:
     base = work.root / "cloud.raw"
     with base.open("wb") as file:
@@ -231,6 +233,8 @@ def test_a_program_of_no_known_architecture_is_refused(work: Workspace) -> None:
         asked(work, given=f"consul={work.root / 'consul'}")
 
 
+@pytest.mark.slow
+@pytest.mark.needs("fdisk", "qemu-utils")
 def test_an_existing_image_decides_on_the_architecture(work: Workspace) -> None:
     raw, base = work.root / "cloud.raw", work.root / "cloud.qcow2"
     with raw.open("wb") as file:

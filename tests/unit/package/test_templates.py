@@ -164,6 +164,7 @@ def test_every_kind_of_free_text_is_tried() -> None:
     assert "consul.role" not in places
 
 
+@pytest.mark.slow
 @given(hostile_values())
 @example((("services", 0, "tags", 0), "$(id)\"'`%n{{ x }}\\"))
 @example((("package", "maintainer"), "A; `b` = {{ c }} <a@b>"))
@@ -215,6 +216,7 @@ def assert_snippets_say(plan: Plan) -> None:
     assert source["URIs"] == plan.repository.url.rstrip("/") + "/apt"
 
 
+@pytest.mark.slow
 @given(hostile_values())
 @examples(suppress_health_check=SHARED, max_examples=60)
 def test_the_host_reads_back_what_the_builder_wrote(site: Workspace, drawn: Drawn) -> None:
@@ -235,6 +237,7 @@ JUDGED: list[Drawn] = [
 ]
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base")
 @pytest.mark.parametrize(("key", "text"), JUDGED)
 def test_the_real_parsers_accept_odd_values_as_well(site: Workspace, key: Key, text: str) -> None:
     plan = rendered(Settings.model_validate(changed(TABLES, key, text)), site)
@@ -255,6 +258,7 @@ PACKAGED: list[dict[str, str]] = [
 ]
 
 
+@pytest.mark.needs("rpm")
 @pytest.mark.parametrize("package", PACKAGED)
 def test_the_rpm_holds_the_values_as_they_are(site: Workspace, tmp_path: Path, package: dict[str, str]) -> None:
     plan = rendered(Settings.model_validate(merge(TABLES, {"package": package})), site)

@@ -34,6 +34,7 @@ def test_a_package_url_has_the_version_of_its_format(plan: Plan) -> None:
     assert package_url(plan, "rpm") == f"pkg:rpm/consul-docker-host@{plan.version}-1?arch=noarch"
 
 
+@pytest.mark.slow
 def test_documents_are_only_written_for_the_packages_of_these_settings(work: Workspace, tmp_path: Path) -> None:
     settings = project_settings(work)
     with pytest.raises(BuildError, match=r"\.deb: is missing"):

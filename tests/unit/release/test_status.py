@@ -93,6 +93,7 @@ def test_a_build_that_depends_on_its_directory_is_named(checkout: Workspace) -> 
     assert fault(lambda: status.check_builds(checkout)) == "two builds differ in a.deb"
 
 
+@pytest.mark.needs("gpg", "gpg-agent", "gpgconf")
 def test_the_repository_has_a_key_that_hosts_accept(checkout: Workspace, tmp_path: Path) -> None:
     assert "is missing" in fault(lambda: status.check_key(checkout))
     place = checkout.root / status.KEY_FILE

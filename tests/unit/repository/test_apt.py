@@ -36,6 +36,7 @@ def items(pool: Path) -> list[Item]:
     return [read_deb(path, str(path.relative_to(pool))) for path in sorted(pool.rglob("*.deb"))]
 
 
+@pytest.mark.needs("apt-utils")
 def test_the_index_says_what_apt_ftparchive_says(pool: Path) -> None:
     ours = {
         stanza["Filename"]: dict(stanza)

@@ -14,6 +14,8 @@ from consul_docker_host.repository.publish import warnings
 from consul_docker_host.repository.signing import Key
 from tests.unit.kit import ARCHIVE_KEY, copy_checkout, fake_program, inv, path_with, snapshot
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def ready(tmp_path_factory: pytest.TempPathFactory, archive_key: Path) -> Workspace:
@@ -171,6 +173,7 @@ def test_a_link_in_the_repository_s_place_is_not_replaced(site: Workspace, archi
     assert (site.dist / "repository").is_symlink()
 
 
+@pytest.mark.needs("gpg", "gpg-agent", "gpgconf")
 def test_a_key_is_made_with_a_warning_and_the_way_on(work: Workspace, tmp_path: Path) -> None:
     made = inv(work, "repo.key", "--folder", str(tmp_path / "key"))
     assert made.returncode == 0, made.output

@@ -65,6 +65,7 @@ def test_inline_carries_every_file_of_the_package_but_documentation_byte_for_byt
         assert file["content"] == (plan.tree / entry.path).read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 def test_inline_is_readable(plan: Plan) -> None:
     """Comments and line breaks are those of the files, so that a reader of user data sees what will run.
 
@@ -204,6 +205,7 @@ def test_the_package_snippet_stays_small(plan: Plan) -> None:
     assert len(cloudinit.package_snippet(plan, SCRIPTS, {"deb": DEB, "rpm": RPM})) < 3072
 
 
+@pytest.mark.slow
 @given(st.text())
 def test_a_file_s_text_comes_back_from_yaml_as_it_was(text: str) -> None:
     assert read_yaml(dump({"content": cloudinit.block(text)})) == {"content": text}

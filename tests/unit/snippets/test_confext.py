@@ -14,6 +14,8 @@ from consul_docker_host.snippets.confext import release_text, write_confext
 from tests.unit.kit import plan_of
 
 
+@pytest.mark.slow
+@pytest.mark.needs("squashfs-tools")
 def test_the_image_has_the_configuration_alone_with_its_modes(plan: Plan, tmp_path: Path) -> None:
     image = write_confext(plan, tmp_path)
     assert image == tmp_path / "consul-docker-host.raw"
@@ -36,6 +38,8 @@ def test_consul_reads_the_services_of_a_new_image_without_a_restart(work: Worksp
     assert 'EXTENSION_RELOAD_OR_RESTART_UNITS="consul.service"\n' in text
 
 
+@pytest.mark.slow
+@pytest.mark.needs("squashfs-tools")
 def test_the_same_tree_gives_the_same_bytes(plan: Plan, tmp_path: Path) -> None:
     folders = tmp_path / "a", tmp_path / "b"
     for folder in folders:

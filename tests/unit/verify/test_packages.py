@@ -36,6 +36,7 @@ def with_consul(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables")
 @pytest.mark.usefixtures("_no_packages", "with_consul")
 def test_a_sound_tree_passes_every_judge(work: Workspace, capsys: pytest.CaptureFixture[str]) -> None:
     packages.verify(work, project_settings(work), builders=BUILDERS)
@@ -73,6 +74,7 @@ def test_a_user_without_the_validators_is_told_which_were_not_asked(
     assert "not installed, so not asked: lintian, rpmlint; --strict installs them" in capsys.readouterr().out
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables")
 @pytest.mark.usefixtures("with_consul")
 def test_what_any_judge_says_is_told_after_all_were_asked(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
     def judged(*_: object) -> Iterator[Result]:

@@ -68,6 +68,7 @@ BROKEN = [
 ]
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
 @pytest.mark.parametrize(("program", "path", "old", "new"), BROKEN, ids=[f"{case[0]}-{case[3]}" for case in BROKEN])
 def test_what_the_real_program_refuses_is_not_packed(
     work: Workspace, program: str, path: str, old: str, new: str
@@ -81,11 +82,13 @@ def test_what_the_real_program_refuses_is_not_packed(
     assert str(caught.value).startswith(f"{program}: /")
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
 def test_units_are_judged_in_a_folder_of_any_name(tmp_path: Path) -> None:
     plan = plan_of(copy_checkout(tmp_path / '100% (of) $HOME, "ü" \\ a\' b'))
     assert answers(plan)["systemd-analyze"].verdict is Verdict.accepted
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
 def test_the_real_programs_accept_the_tree_and_remember_it(work: Workspace) -> None:
     plan = plan_of(work)
     first = answers(plan)
@@ -203,6 +206,7 @@ def test_complaints_of_the_machine_s_own_units_are_not_ours(
     assert PROGRAMS["systemd-analyze"].validate(plan).verdict is Verdict.accepted
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
 def test_a_program_of_another_package_is_not_missed(work: Workspace) -> None:
     """The building machine needs no dnsmasq; our own programs must be in the tree."""
     drop_in = work.files / "usr/lib/systemd/system/dnsmasq.service.d/50-consul-docker-host.conf"
@@ -247,6 +251,8 @@ def test_a_program_that_refuses_everything_refuses_no_package(
     assert "Exec format error" in answers(plan)[program].reason
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
+@pytest.mark.slow
 def test_files_that_only_a_host_has_are_judged_by_samples(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
     assert CONSUL, "it is needed here: ./inv setup.system"
     monkeypatch.setenv("PATH", path_with(CONSUL.parent))
@@ -263,6 +269,7 @@ def consul() -> Path:
     return CONSUL
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
 @pytest.mark.parametrize("is_rich", [False, True], ids=["default", "rich"])
 def test_consul_knows_every_key_and_none_is_deprecated(
     work: Workspace, tmp_path: Path, consul: Path, is_rich: bool
@@ -273,6 +280,7 @@ def test_consul_knows_every_key_and_none_is_deprecated(
     assert "deprecated" not in result.output
 
 
+@pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
 def test_consul_knows_the_keys_of_certificates_and_none_is_deprecated(tmp_path: Path, consul: Path) -> None:
     """They are left out above: a sample of a certificate is none."""
     file = tmp_path / "tls.json"
