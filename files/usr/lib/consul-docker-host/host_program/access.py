@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+from collections.abc import Mapping
 from typing import Any
 
 from host_program import endpoints
@@ -92,3 +93,9 @@ def settings(host: Host, *, has_own_list: bool) -> dict[str, Any]:
     if level(host) == READ:
         http["allow_write_http_from"] = ["127.0.0.0/8", "::1/128", f"{host.built_in.address}/32"]
     return {"http_config": http} if http else {}
+
+
+def document(host: Host, given: Mapping[str, Any], below: Mapping[str, Any]) -> dict[str, Any]:  # noqa: ARG001
+    """Return Consul's settings for this host, given the administrator's keys and the package's lower layer."""
+    # A list of their own replaces ours, because Consul would join the two.
+    return settings(host, has_own_list="CONSUL_ACCESS" not in host.lines and "http_config.block_endpoints" in given)

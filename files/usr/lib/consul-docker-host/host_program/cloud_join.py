@@ -18,7 +18,7 @@ import time
 from typing import Any
 
 from host_program.agent_config import PACKAGED_UNIT, without_secrets
-from host_program.consul_layers import is_living, join_addresses
+from host_program.consul_address import is_living, join_addresses
 from host_program.files import read_text, write_private
 from host_program.programs import background, have, patience, run
 from host_program.settings import LIBRARY, RUN, Host, is_address

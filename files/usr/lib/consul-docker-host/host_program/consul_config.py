@@ -16,6 +16,7 @@ from host_program import (
     account,
     agent_config,
     cloud_join,
+    consul_address,
     consul_layers,
     consul_names,
     consul_version,
@@ -61,7 +62,7 @@ def main(host: Host, arguments: list[str]) -> int:
 
 def _render(host: Host, *, option: str) -> int:
     if option == "--now":
-        consul_layers.note_address(host)
+        consul_address.note_address(host)
     is_new = not option and cloud_join.find(host)
     rendering = Rendering(host)
     rendering.render()
@@ -99,7 +100,7 @@ class Rendering:
         """Write the files of all settings."""
         for name in FOLDERS:
             os.makedirs(self.host.path(f"{RUN}/{name}"), mode=0o750, exist_ok=True)
-        if consul_layers.is_living(self.host):
+        if consul_address.is_living(self.host):
             self._note_api()
         layers = consul_layers.decide(self.host, self.theirs)
         grpc = layers.below.get("grpc", {}).get("addresses", {})
@@ -197,7 +198,7 @@ class Rendering:
 
     def _is_theirs(self, key: str) -> bool:
         """Return whether the administrator's files set the key, or may rely on its default, as Consul ran before us."""
-        return self.theirs.has(key) or consul_layers.is_living(self.host)
+        return self.theirs.has(key) or consul_address.is_living(self.host)
 
     def _put_token(self, key: str, purpose: str) -> None:
         if not are_usable(self.host, key):
@@ -211,7 +212,7 @@ class Rendering:
         """Store copies, so that Consul can read them whoever owns the originals, also after these are removed."""
         named = [key for key in CERTIFICATES if self.host.values[key]]
         layer = self._layer_of(*CERTIFICATES)
-        if not named or (layer == BELOW and consul_layers.is_living(self.host)):
+        if not named or (layer == BELOW and consul_address.is_living(self.host)):
             self._put_in(layer, "tls", None)
             for entry in os.scandir(self.host.path(f"{RUN}/tls")):
                 os.unlink(entry.path)

@@ -11,38 +11,34 @@ time to live of DNS answers.
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from host_program import access, agent_config
-from host_program.agent_config import EVERYWHERE, LOOPBACK, PACKAGED_UNIT, AgentConfig
+from host_program import access, agent_config, consul_dns
+from host_program.agent_config import EVERYWHERE, LOOPBACK, AgentConfig
+from host_program.consul_address import (  # noqa: F401 - earlier releases had these names here
+    DEFAULT_ROUTE,
+    LIVING,
+    is_living,
+    join_addresses,
+    note_address,
+    own_address,
+)
 from host_program.files import read_text
-from host_program.programs import run
-from host_program.settings import LIBRARY, STATE, Host, is_address
+from host_program.settings import LIBRARY, Host
 
 BELOW, ABOVE = LAYERS = tuple(os.path.basename(layer) for layer in agent_config.LAYERS)
-# The mark of a Consul that ran before the package was installed, written before the package's files are unpacked. It
-# holds the address that the agent advertised then, once that is known.
-LIVING = f"{STATE}/living-consul"
 Document = dict[str, Any]
 
-# A Consul that is bound to every IPv4 address still looks for the one at which other hosts reach it.
-ANY_IPV4 = "0.0.0.0"  # noqa: S104 - nothing is bound
 # Where dnsmasq answers at our address.
 DNSMASQ_PORT = 53
 SERVER_KEYS = ("server", "bootstrap", "bootstrap_expect")
-DEFAULT_ROUTE = '{{ GetDefaultInterfaces | include "type" "IPv4" | limit 1 | attr "address" }}'
-# Consul counts these networks as private, and link-local addresses too, so with ours it finds more than one and exits.
-PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16")
 # The only source of go-sockaddr's templates that yields link-local addresses, such as ours:
 # https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template
 SOURCE = re.compile(r"\bGetAllInterfaces\b")
-# Interfaces of container engines and virtual machines: no other host reaches their addresses.
-INNER = re.compile(r"(?:docker|br-[0-9a-f]{12}|veth|podman|cni|flannel|cali|virbr|lxc|lxd|incus|nomad|dummy|lo$)")
 
 
 class Layers(NamedTuple):
@@ -52,36 +48,18 @@ class Layers(NamedTuple):
     above: dict[str, Document]
 
 
-def is_living(host: Host) -> bool:
-    """Return whether Consul ran on this host before the package was installed."""
-    return os.path.exists(host.path(LIVING))
-
-
-def note_address(host: Host) -> None:
-    """Note the address that a Consul advertises which ran before the package was installed, as long as it is known."""
-    if not is_living(host) or read_text(host.path(LIVING), limit=64).strip():
-        return
-    from host_program import agent_api  # noqa: PLC0415 - only the first rendering needs it
-
-    address = agent_api.ask(host, "agent/self").text("Member", "Addr")
-    if address:
-        with contextlib.suppress(OSError), open(host.path(LIVING), "w", encoding="ascii") as file:
-            file.write(f"{address}\n")
-
-
 def decide(host: Host, theirs: AgentConfig) -> Layers:
     """Return the documents without secrets of both layers."""
     given = {key: value.value for key, value in theirs.values.items()}
     below = _built_in_documents(host)
     if is_living(host):
-        below["agent"] = {"dns_config": below["agent"].get("dns_config", {})}
+        below["agent"] = consul_dns.for_existing_agent(below["agent"])
         below.pop("extra", None)
     else:
         # Also beside a file that cannot be read: it outranks these values, and may be gone when Consul reads them.
         below["host"] = _host_below(host, given)
         if "CONSUL_ACCESS" not in host.lines:
-            # A list of their own replaces ours, because Consul would join the two.
-            below["access"] = access.settings(host, has_own_list="http_config.block_endpoints" in given)
+            below["access"] = access.document(host, given, below)
         # Whoever asks a server's gRPC port is given private keys, if ACLs are off. No other host reaches it, because
         # it follows client_addr, which has only our address beside this one. An agent that is not a server has no
         # such port unless a file names it.
@@ -96,7 +74,10 @@ def decide(host: Host, theirs: AgentConfig) -> Layers:
     address = own_address(host, given, is_cautious=is_cautious)
     if address:
         below["address"] = address
-    return Layers(below, _above(host, given))
+    above = _above(host, given)
+    if "CONSUL_ACCESS" in host.lines:
+        above["access"] = access.document(host, given, below)
+    return Layers(below, above)
 
 
 def _is_server(host: Host, given: Mapping[str, Any]) -> bool:
@@ -153,8 +134,6 @@ def _above(host: Host, given: Mapping[str, Any]) -> dict[str, Document]:
     servers = join_addresses(host.values["RETRY_JOIN"]) if "RETRY_JOIN" in host.lines else []
     if servers:
         above["join"] = {"retry_join": servers}
-    if "CONSUL_ACCESS" in host.lines:
-        above["access"] = access.settings(host, has_own_list=False)
     if "ACL" in host.lines:
         above["acl"] = acl_settings(host.values["ACL"])
     union = listeners(host, given)
@@ -238,95 +217,6 @@ def _pattern(host: Host) -> str:
 def _includes(host: Host, value: str) -> bool:
     words = set(value.split())
     return bool(words & EVERYWHERE) or host.built_in.address in words
-
-
-def own_address(host: Host, given: Mapping[str, Any], *, is_cautious: bool) -> Document:
-    """Return the address at which other hosts reach this one, unless a line or the administrator sets it.
-
-    Without one, Consul takes the only private address, and exits because ours counts as another one.
-    """
-    # The script of an agent in a container passes the address.
-    if host.built_in.consul_unit != PACKAGED_UNIT:
-        return {}
-    bound = str(given.get("bind_addr") or "").strip()
-    is_theirs = given.get("advertise_addr") or bound not in {"", ANY_IPV4}
-    if is_theirs or ("HOST_IP" in host.lines and host.values["HOST_IP"]):
-        return {}
-    # Theirs outranks a bind_addr of this layer, and leaves open which address is advertised.
-    key = "advertise_addr" if bound else "bind_addr"
-    built_in = host.built_in.keys["HOST_IP"].value
-    if is_cautious:
-        former = _former_address(host)
-        # Consul goes on listening on every address, as it did.
-        return {"advertise_addr": former} if former else {}
-    if built_in and "HOST_IP" not in host.lines:
-        return {key: built_in}
-    if host.root or _has_default_route():
-        return {key: DEFAULT_ROUTE}
-    address = _address_to(join_addresses(host.values["RETRY_JOIN"])) or _only_address(host) or _source("-6")
-    return {key: address} if address else {}
-
-
-def _former_address(host: Host) -> str:
-    """Return the address that a living Consul advertised, or the one that it would have found without ours."""
-    noted = read_text(host.path(LIVING), limit=64).strip()
-    addresses = _addresses(host)
-    if noted and noted in addresses:
-        return noted
-    from host_program.packet import is_within  # noqa: PLC0415 - only a Consul that ran before the package needs it
-
-    private = [each for each in addresses if any(is_within(each, network) for network in PRIVATE)]
-    return private[0] if len(private) == 1 else ""
-
-
-def _has_default_route() -> bool:
-    """Return whether the main table has a default route for IPv4, without a program, because each boot waits for it."""
-    routes = [line.split("\t") for line in read_text("/proc/net/route").splitlines()[1:]]
-    # The second field is the network, and the eighth its mask.
-    return any(fields[1] == fields[7] == "00000000" for fields in routes)
-
-
-def _address_to(servers: Iterable[str]) -> str:
-    """Return the address from which this host reaches the first server that is given by its address."""
-    for server in servers:
-        text = server.strip("[]")
-        with_port = re.fullmatch(r"([0-9.]+):\d+", text)
-        target = with_port[1] if with_port else text
-        if not is_address(target):
-            continue
-        source = _source("-6" if ":" in target else "-4", target)
-        if source:
-            return source
-    return ""
-
-
-def _source(family: str, target: str = "2001:db8::1") -> str:
-    match = re.search(r" src (\S+)", run("ip", family, "-o", "route", "get", target).out)
-    return match[1] if match and not match[1].startswith("fe80:") else ""
-
-
-def _only_address(host: Host) -> str:
-    addresses = _addresses(host, has_inner=False)
-    return addresses[0] if len(addresses) == 1 else ""
-
-
-def _addresses(host: Host, *, has_inner: bool = True) -> list[str]:
-    """Return this host's IPv4 addresses, without ours and those of the loopback interface."""
-    addresses = []
-    for line in run("ip", "-4", "-o", "address", "show", "up").out.splitlines():
-        fields = line.split()
-        if len(fields) < 4 or fields[1] in {"lo", host.built_in.interface}:
-            continue
-        address = fields[3].partition("/")[0]
-        if address != host.built_in.address and (has_inner or not INNER.match(fields[1])):
-            addresses.append(address)
-    return addresses
-
-
-def join_addresses(text: str) -> list[str]:
-    """Return the servers to join; cloud auto-join contains blanks, so only a ; separates its entries."""
-    pattern = ";" if "provider=" in text else r"[;,\s]+"
-    return [part.strip() for part in re.split(pattern, text) if part.strip()]
 
 
 def acl_settings(policy: str) -> Document:

@@ -18,7 +18,7 @@ from typing import Any
 
 from host_program import agent_api, consul_version, docker, effective, listeners
 from host_program.agent_config import EVERYWHERE, PACKAGED_UNIT, put
-from host_program.consul_layers import is_living
+from host_program.consul_address import is_living
 from host_program.effective import Effective
 from host_program.files import read_text
 from host_program.local import is_local
