@@ -75,6 +75,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "-4 -o route show table all via 169.254.1.1",
         "-o -4 route show table all",
         "-o -6 route show default",
+        "-o address show up to 10.1.2.3",
         "-o link show",
         "-o link show dev dummy0",
         "-o link show type bridge",

@@ -72,6 +72,16 @@ def test_the_host_s_own_address_comes_first(host: FakeHost) -> None:
     assert " -bind=10.9.9.9 " in docker_runs(calls)[0]
 
 
+@pytest.mark.parametrize(("listed", "wanted"), [("2: eth0 inet 10.1.2.3/24", "10.1.2.3"), ("", "10.4.4.4")])
+def test_the_agent_keeps_its_address_while_the_host_has_it(host, listed, wanted):
+    calls = host.fake("docker")
+    host.script("agent", "run")
+    route = "192.0.2.1 via 10.4.4.1 dev eth1 src 10.4.4.4 uid 0"
+    host.fake("ip", f'case "$*" in *route*) echo "{route}" ;; *) echo "{listed}" ;; esac')
+    host.script("agent", "run")
+    assert f" -bind={wanted} " in docker_runs(calls)[1]
+
+
 def test_the_agents_user_is_made_once(host: FakeHost) -> None:
     host.fake("docker")
     record = host.fake("useradd")

@@ -1,4 +1,4 @@
-"""Choose the address at which other hosts reach the agent."""
+"""Choose the address at which other hosts reach the agent, and keep it for as long as the host has it."""
 
 from __future__ import annotations
 
@@ -9,13 +9,18 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from host_program.agent_config import PACKAGED_UNIT
-from host_program.files import read_text
+from host_program.files import read_text, replace_file
+from host_program.output import Failure
 from host_program.programs import run
 from host_program.settings import STATE, Host, is_address
 
 # The mark of a Consul that ran before the package was installed, written before the package's files are unpacked. It
 # holds the address that the agent advertised then, once that is known.
 LIVING = f"{STATE}/living-consul"
+# The address with which the agent last started; empty if the administrator has set one.
+LAST = f"{STATE}/consul.address"
+# Asks for the first IPv4 address of an interface: netdevice(7).
+SIOCGIFADDR = 0x8915
 # A Consul that is bound to every IPv4 address still looks for the one at which other hosts reach it.
 ANY_IPV4 = "0.0.0.0"  # noqa: S104 - nothing is bound
 DEFAULT_ROUTE = '{{ GetDefaultInterfaces | include "type" "IPv4" | limit 1 | attr "address" }}'
@@ -31,15 +36,30 @@ def is_living(host: Host) -> bool:
 
 
 def note_address(host: Host) -> None:
-    """Note the address that a Consul advertises which ran before the package was installed, as long as it is known."""
-    if not is_living(host) or read_text(host.path(LIVING), limit=64).strip():
+    """Note the address of a running agent that this release of the package has not started."""
+    notes = [LIVING] if is_living(host) and not read_text(host.path(LIVING), limit=64).strip() else []
+    if not host.root and not os.path.exists(LAST):
+        notes.append(LAST)
+    if not notes:
         return
     from host_program import agent_api  # noqa: PLC0415 - only the first rendering needs it
 
     address = agent_api.ask(host, "agent/self").text("Member", "Addr")
-    if address:
-        with contextlib.suppress(OSError), open(host.path(LIVING), "w", encoding="ascii") as file:
-            file.write(f"{address}\n")
+    for note in notes if address else ():
+        _write(host.path(note), address)
+
+
+def remember(host: Host, document: Mapping[str, Any], *, is_start: bool) -> None:
+    """Note the address that own_address has chosen for a start; forget it when the administrator sets one."""
+    if host.root or host.built_in.consul_unit != PACKAGED_UNIT or (document and not is_start):
+        return
+    address = next(iter(document.values()), "")
+    _write(LAST, _default_address() if address == DEFAULT_ROUTE else address)
+
+
+def _write(path: str, address: str) -> None:
+    with contextlib.suppress(Failure):
+        replace_file(path, f"{address}\n".encode())
 
 
 def own_address(host: Host, given: Mapping[str, Any], *, is_cautious: bool) -> dict[str, Any]:
@@ -57,16 +77,22 @@ def own_address(host: Host, given: Mapping[str, Any], *, is_cautious: bool) -> d
     # Theirs outranks a bind_addr of this layer, and leaves open which address is advertised.
     key = "advertise_addr" if bound else "bind_addr"
     built_in = host.built_in.keys["HOST_IP"].value
+    last = "" if host.root else read_text(LAST, limit=64).strip()
     if is_cautious:
-        former = _former_address(host)
+        former = last if _has_address(last) else _former_address(host)
         # Consul goes on listening on every address, as it did.
         return {"advertise_addr": former} if former else {}
-    if built_in and "HOST_IP" not in host.lines:
-        return {key: built_in}
-    if host.root or _has_default_route():
-        return {key: DEFAULT_ROUTE}
-    address = _address_to(join_addresses(host.values["RETRY_JOIN"])) or _only_address(host) or _source("-6")
+    address = built_in if built_in and "HOST_IP" not in host.lines else _choose(host, last)
     return {key: address} if address else {}
+
+
+def _choose(host: Host, last: str) -> str:
+    # The template follows a changed address even where Python is broken, so it is preferred if it gives the same.
+    if last and last != _default_address() and _has_address(last):
+        return last
+    if host.root or _default_interface():
+        return DEFAULT_ROUTE
+    return _address_to(join_addresses(host.values["RETRY_JOIN"])) or _only_address(host) or _source("-6")
 
 
 def _former_address(host: Host) -> str:
@@ -81,11 +107,27 @@ def _former_address(host: Host) -> str:
     return private[0] if len(private) == 1 else ""
 
 
-def _has_default_route() -> bool:
-    """Return whether the main table has a default route for IPv4, without a program, because each boot waits for it."""
+def _default_interface() -> str:
+    """Return the interface of the default route for IPv4, without a program, because each boot waits for it."""
     routes = [line.split("\t") for line in read_text("/proc/net/route").splitlines()[1:]]
     # The second field is the network, and the eighth its mask.
-    return any(fields[1] == fields[7] == "00000000" for fields in routes)
+    return next((fields[0] for fields in routes if fields[1] == fields[7] == "00000000"), "")
+
+
+def _default_address() -> str:
+    """Return what the template DEFAULT_ROUTE yields now; empty if nothing."""
+    import fcntl  # noqa: PLC0415
+    import socket  # noqa: PLC0415 - see listeners.py
+
+    request = os.fsencode(_default_interface()).ljust(40, b"\0")
+    with contextlib.suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        return socket.inet_ntoa(fcntl.ioctl(probe, SIOCGIFADDR, request)[20:24])
+    return ""
+
+
+def _has_address(address: str) -> bool:
+    """Return whether an interface that is up has the address; a bind would also succeed with ip_nonlocal_bind."""
+    return bool(address) and address in re.findall(r" inet6? ([^/ ]+)", run("ip", "-o", "address", "show", "up").out)
 
 
 def _address_to(servers: Iterable[str]) -> str:

@@ -69,6 +69,8 @@ def _render(host: Host, *, option: str) -> int:
     if is_new:
         cloud_join.heal_guard(host)
     mark = host.path(f"{RUN}/consul.whole")
+    if option != "--render":
+        consul_address.remember(host, rendering.address, is_start=not option)
     if rendering.is_complete:
         _touch(mark)
         if option != "--render":
@@ -95,6 +97,7 @@ class Rendering:
         self.is_complete = True
         self.has_tokens = True
         self.theirs = agent_config.read(host)
+        self.address: dict[str, Any] = {}
 
     def render(self) -> None:
         """Write the files of all settings."""
@@ -103,6 +106,7 @@ class Rendering:
         if consul_address.is_living(self.host):
             self._note_api()
         layers = consul_layers.decide(self.host, self.theirs)
+        self.address = layers.below.get("address", {})
         grpc = layers.below.get("grpc", {}).get("addresses", {})
         if "grpc_tls" in grpc and not consul_version.knows(self.host, consul_version.GRPC_TLS):
             del grpc["grpc_tls"]
