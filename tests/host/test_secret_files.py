@@ -165,7 +165,7 @@ def test_the_agents_token_is_nobody_elses(host: FakeHost) -> None:
 )
 def test_acls_are_a_matter_of_the_host(host: FakeHost, line: str, expected: object) -> None:
     host.configure(f"{line}\n")
-    output = host.script("render", "consul").stderr
+    output = host.script("render", "consul", code=0 if expected else 78).stderr
     path = host.root / RENDERED / "acl.json"
     assert (json.loads(path.read_text()) if path.exists() else None) == expected
     assert ('ACL: "on" must be off, allow or deny' in output) == (line == "ACL=on")

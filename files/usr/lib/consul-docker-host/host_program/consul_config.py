@@ -24,19 +24,20 @@ from host_program import (
 )
 from host_program.consul_layers import ABOVE, BELOW, LAYERS
 from host_program.effective import Effective
-from host_program.files import give_to_group, read_bytes, write_private
+from host_program.files import give_to_group, read_bytes, replace_file, write_private
 from host_program.json_files import find_fault
-from host_program.output import report, say, warn
-from host_program.programs import have, run
-from host_program.secret_files import file_fault, file_warning, line_problem, read_secret, read_word
-from host_program.settings import OTHER_AGENT, RUN, STATE, Host
+from host_program.output import Failure, report, say, warn
+from host_program.secret_files import file_fault, file_warning, line_problem, read_secret, read_word, tls_problem
+from host_program.settings import APPLY, OTHER_AGENT, RUN, STATE, Host
 
 # The script "render" takes every other code as a sign that Python did not run.
 DONE, KEPT = 0, 10
 KEPT_SETTINGS = "the running configuration is kept"
+LAST_ACCESS = f"{RUN}/access"
 FOLDERS = (*LAYERS, "tls")
 # The files of settings that are not secret; a layer may lack any of them.
 DOCUMENTS = ("agent", "client", "extra", "address", "host", "join", "acl", "access", "grpc", "listeners")
+PROTECTIONS = ("acl", "access")
 # For each key of a token's file: Consul's purpose of the token. None of them is Consul's default token, because that
 # would give every program on the host the agent's rights.
 TOKENS = {
@@ -68,23 +69,35 @@ def _render(host: Host, *, option: str) -> int:
     rendering.render()
     if is_new:
         cloud_join.heal_guard(host)
-    mark = host.path(f"{RUN}/consul.whole")
     if option != "--render":
         consul_address.remember(host, rendering.address, is_start=not option)
+    mark = host.path(f"{RUN}/consul.whole")
     if rendering.is_complete:
         _touch(mark)
+        _note_access(host)
         if option != "--render":
             _keep_copy(host, rendering.group)
     if option:
         return DONE if rendering.is_complete and rendering.has_tokens else KEPT
     # Consul may start with its former settings, but with a part of the new ones it could do harm.
     if not os.path.exists(mark):
+        warn(f"Consul is not started until that is fixed; then: {APPLY}")
         return KEPT
     # Consul names the file that it cannot read, but not the line.
     fault = find_fault(host.root, *rendering.theirs.files)
     if fault:
         warn(fault)
     return DONE
+
+
+def _note_access(host: Host) -> None:
+    """Write the level of the last good CONSUL_ACCESS line, which the guard keeps while that line is mistyped."""
+    path = host.path(LAST_ACCESS)
+    with contextlib.suppress(FileNotFoundError, Failure):
+        if "CONSUL_ACCESS" in host.lines:
+            replace_file(path, f"{host.values['CONSUL_ACCESS']}\n".encode())
+        else:
+            os.unlink(path)
 
 
 class Rendering:
@@ -114,13 +127,13 @@ class Rendering:
             if "join" in documents:
                 documents["join"] = cloud_join.replace(self.host, documents["join"])
             for name in DOCUMENTS:
-                self._put(layer, name, documents.get(name))
-        self._put_gossip_key()
+                if not (self.host.unprotected and name in PROTECTIONS):
+                    self._put(layer, name, documents.get(name))
+        self._put_protections()
         for key, purpose in TOKENS.items():
             self._put_token(key, purpose)
         if self.host.built_in.registrator:
             self.has_tokens &= put_registrator_token(self.host, KEPT_SETTINGS)
-        self._put_certificates()
         self._hand_over()
         self._name_servers()
 
@@ -188,6 +201,15 @@ class Rendering:
         for each in LAYERS:
             self._put(each, name, value if each == layer else None)
 
+    def _put_protections(self) -> None:
+        """Store the gossip key and the certificates. A mistyped line keeps all protections, as its key is a guess."""
+        for key, problem in self.host.unprotected:
+            report(f"{problem.place}: {key}: the line has a mistake; {KEPT_SETTINGS}")
+            self.is_complete = False
+        if not self.host.unprotected:
+            self._put_gossip_key()
+            self._put_certificates()
+
     def _put_gossip_key(self) -> None:
         key = "GOSSIP_KEY_FILE"
         layer = self._layer_of(key)
@@ -220,11 +242,7 @@ class Rendering:
             self._put_in(layer, "tls", None)
             for entry in os.scandir(self.host.path(f"{RUN}/tls")):
                 os.unlink(entry.path)
-        elif len(named) < len(CERTIFICATES):
-            names = "CA_FILE, CERT_FILE and KEY_FILE"
-            report(str(self.host.problem(named[0], f"{names} go together; {KEPT_SETTINGS}")))
-            self.is_complete = False
-        elif are_usable(self.host, *CERTIFICATES) and belong_together(self.host):
+        elif belong_together(self.host) and are_usable(self.host, *CERTIFICATES):
             for key, name in CERTIFICATES.items():
                 self._store(f"tls/{name}", read_secret(self.host, key))
             self._put_in(layer, "tls", tls_settings(self.host.path(f"{RUN}/tls")))
@@ -254,16 +272,11 @@ def are_usable(host: Host, *keys: str, consequence: str = KEPT_SETTINGS) -> bool
 
 
 def belong_together(host: Host) -> bool:
-    """Return whether the private key belongs to the certificate, if openssl is installed; report a wrong one."""
-    if not have("openssl"):
-        return True
-    certificate = run("openssl", "x509", "-noout", "-pubkey", "-in", host.path(host.values["CERT_FILE"]))
-    key = run("openssl", "pkey", "-pubout", "-in", host.path(host.values["KEY_FILE"]))
-    if certificate.is_ok and key.is_ok and certificate.out == key.out:
-        return True
-    reason = f"{host.values['KEY_FILE']} is not the key of {host.values['CERT_FILE']}"
-    report(str(host.problem("KEY_FILE", f"{reason}; {KEPT_SETTINGS}")))
-    return False
+    """Return whether all three files of TLS are named and match; report it if they do not."""
+    problem = tls_problem(host)
+    if problem:
+        report(f"{problem}; {KEPT_SETTINGS}")
+    return problem is None
 
 
 def put_registrator_token(host: Host, consequence: str) -> bool:

@@ -9,6 +9,7 @@ import stat
 
 from host_program import shared_directory
 from host_program.agent_config import without_secrets
+from host_program.programs import have, run
 from host_program.settings import FILE, WRONG, Host, Problem
 from host_program.shared_directory import ForeignLinkError
 
@@ -16,6 +17,7 @@ from host_program.shared_directory import ForeignLinkError
 LENGTH_LIMIT = 8 * 1024 * 1024
 GOSSIP_KEY = re.compile(rb"[A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{32}|[A-Za-z0-9+/]{43}=")
 TOKEN = re.compile(rb"[!-~]+")
+TLS_KEYS = ("CA_FILE", "CERT_FILE", "KEY_FILE")
 PRIVATE_KEY = re.compile(rb"-BEGIN .*PRIVATE KEY-")
 
 
@@ -78,6 +80,20 @@ def line_problem(host: Host) -> Problem | None:
     is_open = bool(status.st_mode & 0o004 or (status.st_mode & 0o040 and status.st_gid))
     reason = f"users other than root can read its password or key: chmod 0600 {FILE}"
     return host.problem("RETRY_JOIN", reason) if is_open else None
+
+
+def tls_problem(host: Host) -> Problem | None:
+    """Return the problem if only some files of TLS are named, or if openssl finds that the key is another one's."""
+    named = [key for key in TLS_KEYS if host.values[key]]
+    if named and len(named) < len(TLS_KEYS):
+        return host.problem(named[0], "CA_FILE, CERT_FILE and KEY_FILE go together")
+    if not named or not have("openssl") or any(file_fault(host, key) for key in named):
+        return None
+    certificate = run("openssl", "x509", "-noout", "-pubkey", "-in", host.path(host.values["CERT_FILE"]))
+    key = run("openssl", "pkey", "-pubout", "-in", host.path(host.values["KEY_FILE"]))
+    if certificate.is_ok and key.is_ok and certificate.out == key.out:
+        return None
+    return host.problem("KEY_FILE", f"{host.values['KEY_FILE']} is not the key of {host.values['CERT_FILE']}")
 
 
 def _is_open(status: os.stat_result) -> bool:

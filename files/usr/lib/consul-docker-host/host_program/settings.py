@@ -1,7 +1,7 @@
 """Load the settings of this host: the package's built-in values, overridden by /etc/default/consul-docker-host.
 
-The file is parsed and never executed. A wrong line affects only its own key. The shell scripts read the lines in the
-same way, and a test compares the two.
+The file is parsed and never executed. A wrong line affects only its own key, unless it was meant to protect Consul
+(protections.py). The shell scripts read the lines in the same way, and a test compares the two.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import re
 from collections.abc import Callable
 from typing import NamedTuple
 
+from host_program import protections
 from host_program.files import LIMIT, open_regular, read_text
 from host_program.output import Failure
 
@@ -100,7 +101,8 @@ class Problem(NamedTuple):
 class Host(NamedTuple):
     """One host: the prefix of every path (empty on a running host), and its settings.
 
-    ``lines`` has the line number of each key that the settings file sets.
+    ``lines`` has the line number of each key that the settings file sets. ``unprotected`` has each protecting key that
+    only a wrong line tries to set, with that line's problem.
     """
 
     root: str
@@ -108,6 +110,7 @@ class Host(NamedTuple):
     values: dict[str, str]
     problems: tuple[Problem, ...]
     lines: dict[str, int]
+    unprotected: tuple[tuple[str, Problem], ...] = ()
 
     def path(self, place: str) -> str:
         """Return the path with the host's prefix."""
@@ -132,17 +135,25 @@ def load_host(root: str) -> Host:
     values = {name: key.value for name, key in built_in.keys.items()}
     problems = []
     lines: dict[str, int] = {}
+    unprotected: dict[str, Problem] = {}
     for number, line in enumerate(read_lines(root + FILE), start=1):
         parsed = parse_line(line, number, built_in.keys, lambda server: fault_of_server(server, root, built_in.address))
+        embedded = protections.embedded_key(line)
+        if embedded:
+            parsed = Problem(f"{FILE}:{number}", "", f"{embedded}= must begin a line of its own")
         if isinstance(parsed, Problem):
             problems.append(parsed)
+            intended = embedded or protections.intended_key(line, built_in.keys)
+            if intended:
+                unprotected[intended] = parsed
             if parsed.key in built_in.secrets:
                 values[parsed.key] = WRONG
                 lines[parsed.key] = number
         elif parsed:
             values[parsed[0]] = parsed[1]
             lines[parsed[0]] = number
-    return Host(root=root, built_in=built_in, values=values, problems=tuple(problems), lines=lines)
+            unprotected.pop(parsed[0], None)
+    return Host(root, built_in, values, tuple(problems), lines, tuple(unprotected.items()))
 
 
 def read_built_in(root: str) -> BuiltIn:

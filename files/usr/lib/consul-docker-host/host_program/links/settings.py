@@ -7,23 +7,28 @@ from collections.abc import Iterator
 
 from host_program.effective import KEYS, assignment
 from host_program.facts import Facts
-from host_program.finding import Finding, ok, warn
+from host_program.finding import Finding, broken, ok, warn
 from host_program.output import shorten
 from host_program.settings import APPLY, FILE
 
 # The generator's drop-in, which has our directories; it has no effect on a drop-in with a later name.
 GENERATED = "zz-consul-docker-host.conf"
+UNPROTECTED = "Consul keeps its last good protections, and does not start after a reboot"
 
 
 def check(facts: Facts) -> Iterator[Finding]:
-    """Check the lines; a wrong line affects only its own key, so it is only a warning."""
+    """Check the lines; a wrong one is a warning, unless Consul would lack a protection without it."""
     if not facts.settings_file.is_readable:
         yield warn(f"only root can read {FILE}", "sudo consul-docker-host check")
     elif not facts.settings_file.problems:
         without_effect = _without_effect(facts)
         yield from [without_effect] if without_effect else list(_outranked(facts)) or [ok(f"{FILE} is valid")]
+    unprotected = {problem: key for key, problem in facts.settings_file.unprotected}
     for problem in facts.settings_file.problems:
-        yield warn(shorten(str(problem)), f"fix the line or the file{_hint(facts, problem.reason)}, then: {APPLY}")
+        key = unprotected.get(problem)
+        hint = f" (write it as {key}=VALUE)" if key and key != problem.key else _hint(facts, problem.reason)
+        text, remedy = shorten(str(problem)), f"fix the line or the file{hint}, then: {APPLY}"
+        yield broken(f"{text}; {UNPROTECTED}", remedy) if key else warn(text, remedy)
 
 
 def _hint(facts: Facts, reason: str) -> str:
