@@ -420,6 +420,20 @@ FAULTS = {
         "/usr/share/consul-docker-host/policies/registrator.hcl, then: consul-docker-host apply",
         answers=(("agent.services", ""), ("agent.checks", ""), ("http_code", "403")),
     ),
+    "a misspelt option of the registrar": Fault(
+        link="registrator",
+        state="warn",
+        text="/etc/default/consul-docker-host:1: REGISTRATOR_OPTIONS: -explict is not an option",
+        remedy="correct or remove it, then: consul-docker-host apply",
+        files=settings("REGISTRATOR_OPTIONS=-explict\n"),
+    ),
+    "the agent cannot remove a service from the catalogue": Fault(
+        link="registrator",
+        state="warn",
+        text="the catalogue and DNS have services whose containers have ended: gone",
+        remedy="set AGENT_TOKEN_FILE=",
+        answers=(("catalog.node.host-a?stale", '{"Services": {"gone": {"Meta": {"docker-container": "0"}}}}'),),
+    ),
     "another Registrator": Fault(
         link="registrator",
         state="warn",

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import json
+import time
 from typing import Any
 from urllib.parse import unquote
 
 import pytest
 
 from host_program.agent_api import Answer
-from host_program.registrar import catalogue, engine, metrics
+from host_program.registrar import catalogue, engine, metrics, stopping
 from host_program.registrar.contract import Publisher, describe, split_tags
 from host_program.registrar.engine import Event, Listed, is_stop
-from host_program.registrar.main import Hints, Registrar, parse_options, read_options
+from host_program.registrar.main import Hints, Registrar, left_out, parse_options, read_options
 from host_program.settings import load_host
 from tests.host.conftest import FakeHost
 
@@ -207,8 +208,9 @@ def test_five_hundred_ports_are_five_hundred_services() -> None:
 @pytest.mark.parametrize("port", ["8000-8010/tcp", "/tcp", "99999/tcp", "0/tcp", "80/sctp"])
 def test_an_odd_port_is_left_out_alone(port: str) -> None:
     ports = {port: [{"HostIp": "", "HostPort": "1"}], **WEB}
-    (service,) = describe(container(ports=ports), Publisher("host", "10.0.0.1")).services
+    (service,), (reason,) = describe(container(ports=ports), Publisher("host", "10.0.0.1"))
     assert service.port == 7080
+    assert reason.startswith(f"port {port} is not published")
 
 
 def test_a_signal_is_kept_until_its_container_is_looked_at() -> None:
@@ -387,6 +389,68 @@ def test_a_difference_that_no_event_announced_is_counted(
     text = metrics.read(registrar.host)
     assert "\n# TYPE consul_docker_host_registrar_missed_total counter\n" in text
     assert "\nconsul_docker_host_registrar_missed_total 1\n" in text
+
+
+def test_a_container_that_takes_minutes_to_stop_stays_out(
+    host: FakeHost, agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The time of "docker stop -t" is not known, and the registrar may be restarted meanwhile."""
+    Engine(monkeypatch, "web")
+    (host.root / "run/consul-docker-host").mkdir(parents=True, exist_ok=True)
+    registrar = look(host)
+    registrar.look({"web": Event("web", "kill", "15")}, is_everything=False)
+    registrar.correct()
+    clock = time.monotonic
+    monkeypatch.setattr(time, "monotonic", lambda: clock() + 300)
+    assert left_out(look(host).seen) == [("web", "was asked to stop; if it is to go on, restart it")]
+    assert agent.services == {}
+    monkeypatch.setattr(time, "monotonic", lambda: clock() + stopping.SECONDS)
+    look(host)
+    assert len(agent.services) == 1
+
+
+def test_a_service_that_consul_has_removed_for_its_failures_comes_back_as_critical(
+    host: FakeHost, agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    Engine(monkeypatch, "web")
+    one = container(SERVICE_CHECK_TTL="20s", SERVICE_CHECK_INITIAL_STATUS="passing", SERVICE_ID="web")
+    monkeypatch.setattr(engine, "inspect", lambda *_: {"web": one})
+    registrar = look(host)
+    for last, again in (("critical", "critical"), ("passing", "passing")):
+        agent.checks["service:web"] = {"Status": last, "ServiceID": "web"}
+        registrar.look({}, is_everything=True)
+        agent.services.clear()
+        agent.checks.clear()
+        registrar.look({}, is_everything=True)
+        registrar.correct(is_announced=False)
+        assert agent.services["web"]["Checks"][0]["Status"] == again
+    assert registrar.count().missed == 1
+
+
+@pytest.mark.parametrize(("override", "tags"), [("true", ["theirs"]), ("false", ["ours"])])
+def test_tags_of_other_programs_stay_if_the_container_allows_them(
+    host: FakeHost, agent: Agent, monkeypatch: pytest.MonkeyPatch, override: str, tags: list[str]
+) -> None:
+    Engine(monkeypatch, "web")
+    one = container(SERVICE_ENABLE_TAG_OVERRIDE=override, SERVICE_TAGS="ours", SERVICE_ID="web")
+    monkeypatch.setattr(engine, "inspect", lambda *_: {"web": one})
+    look(host)
+    agent.services["web"]["Tags"] = ["theirs"]
+    look(host)
+    assert agent.services["web"]["Tags"] == tags
+
+
+def test_of_two_containers_with_one_id_the_older_one_is_told(
+    host: FakeHost, agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    Engine(monkeypatch, "1", "2")
+    both = {
+        name: container(SERVICE_ID="a") | {"Name": name, "State": {"Running": True, "StartedAt": name}} for name in "12"
+    }
+    monkeypatch.setattr(engine, "inspect", lambda *_: both)
+    assert left_out(look(host).seen) == [
+        ("1", "nginx is not published: the younger container 2 has the same SERVICE_ID")
+    ]
 
 
 @pytest.mark.parametrize("ident", ["postgres", "Postgres"])

@@ -13,16 +13,18 @@ NATIVE = "native"
 
 
 def engine_command(
-    engine: str, registrator: Path, folder: Path, *, socket: Path, consul: str, resync: int = 1
+    engine: str, registrator: Path, folder: Path, *, socket: Path, consul: str, resync: int = 1, options: str = ""
 ) -> tuple[list[str], dict[str, str]]:
     """Return the command and the variables of an engine: the package's own program, or Registrator's at its path.
 
     Registrator looks at everything each ``resync`` seconds.
     """
     if engine != NATIVE:
-        options = ["-ip", ADDRESS, "-cleanup", "-resync", str(resync), "-retry-attempts", "-1", "-deregister", "always"]
-        return [str(registrator), *options, f"consul://{consul}"], {"DOCKER_HOST": f"unix://{socket}"}
-    return native_command(folder, socket=socket, consul=consul, settings=f"HOST_IP={ADDRESS}\n")
+        flags = ["-ip", ADDRESS, "-cleanup", "-resync", str(resync), "-retry-attempts", "-1", "-deregister", "always"]
+        flags += options.split()
+        return [str(registrator), *flags, f"consul://{consul}"], {"DOCKER_HOST": f"unix://{socket}"}
+    settings = f"HOST_IP={ADDRESS}\nREGISTRATOR_OPTIONS='{options}'\n"
+    return native_command(folder, socket=socket, consul=consul, settings=settings)
 
 
 def native_command(

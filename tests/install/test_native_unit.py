@@ -81,6 +81,7 @@ def test_a_closed_cluster_lets_it_in_by_the_shipped_policy(server: Host) -> None
     server.run(f"echo REGISTRATOR_TOKEN_FILE=/root/registrator.token >>/etc/default/{NAME}; {NAME} apply")
     server.wait_until(lambda: registrator(server).get("state") == "ok", 20)
     assert ":web:80" in server.output(f"{SERVICES} -H @/root/all")
+    assert ":web:80" in server.output("curl --silent -H @/root/all http://127.0.0.1:8500/v1/catalog/service/nginx")
 
 
 def test_a_new_token_needs_no_restart(server: Host) -> None:

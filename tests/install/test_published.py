@@ -52,6 +52,7 @@ KINDS: dict[str, dict[str, str]] = {
     "--expose 80 --label SERVICE_NETWORK=NETWORK": {"one:80": "tiny CONTAINER"},
     "--expose 80 --label SERVICE_NETWORK=nowhere": {},
     "--publish 80 --label SERVICE_NAME=a --env SERVICE_NAME=b": {"one:80": "a 10.1.2.3"},
+    "--publish 80 --publish 81 --label SERVICE_IGNORE=1 --env SERVICE_70-80_IGNORE=": {"one:80": "tiny-80 10.1.2.3"},
     "--publish 80 --label SERVICE_ALSO=api": {"one:80": "tiny 10.1.2.3", "one:80:name:api": "api 10.1.2.3"},
     "--publish 80 --label 'SERVICE_NAME=a\x1bb'": {},
     "--publish 80 --label SERVICE_REGION=$(printf %0600d 0)": {"one:80": "tiny 10.1.2.3"},
@@ -310,6 +311,16 @@ def test_containers_on_a_network_of_podman_reach_the_guarded_address(world: Worl
     host.end("dnsmasq")
     host.docker("rm --force stays")
     guard("down")
+
+
+def test_a_template_reads_the_real_container(world: World) -> None:
+    tags = 'h-{{.Config.Hostname}},{{slice .ID 0 12}},{{(index .NetworkSettings.Ports "80/tcp" 0).HostPort}}'
+    ident = world.host.docker(
+        f"run --detach --name one --hostname box7 --publish 7080:80 -l 'SERVICE_TAGS={tags}' {IMAGE}"
+    )
+    world.host.wait_until(lambda: "one:80" in world.services(), "it is published", SOON)
+    (service,) = world.host.ask("agent/services").values()
+    assert service["Tags"] == ["h-box7", ident[:12], "7080"]
 
 
 def test_the_command_names_what_is_left_out_and_why(world: World) -> None:

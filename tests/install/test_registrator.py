@@ -17,50 +17,11 @@ from typing import Any
 import pytest
 
 from tests.install.native import ADDRESS, NATIVE, engine_command
+from tests.install.registrator_kinds import FURTHER, HOSTNAME, TWO, UDP, container, service, summary
 from tests.support.programs.registrator import World, running_world
 from tests.support.speed import scaled
 
 pytestmark = pytest.mark.short_form_on("debian-13")
-
-HOSTNAME = Path("/proc/sys/kernel/hostname").read_text(encoding="ascii").strip()
-PUBLISHED: dict[str, list[dict[str, str]] | None] = {"80/tcp": [{"HostPort": "32768"}]}
-TWO = {**PUBLISHED, "443/tcp": [{"HostPort": "32769"}]}
-UDP = {"53/udp": [{"HostPort": "32770"}]}
-
-
-def container(
-    *environment: str,
-    ports: dict[str, Any] = PUBLISHED,
-    network: str = "bridge",
-    exposed: tuple[str, ...] = (),
-    labels: dict[str, str] | None = None,
-) -> dict[str, Any]:
-    """Return what Docker tells of a container named `web`."""
-    number = b"web".hex() * 8
-    return {
-        "Id": number,
-        "Name": "/web",
-        "Config": {
-            "Image": "registry.example:5000/site/nginx:1.2",
-            "Env": list(environment),
-            "Labels": labels or {},
-            "ExposedPorts": {port: {} for port in (*ports, *exposed)},
-            "Hostname": "web",
-        },
-        "State": {"Running": True},
-        "HostConfig": {"NetworkMode": network},
-        "NetworkSettings": {
-            "Ports": ports,
-            "IPAddress": "172.17.0.2",
-            "Networks": {network: {"IPAddress": "172.17.0.2"}},
-        },
-    }
-
-
-def service(name: str, port: int = 32768, *, identity: str = "web:80", **more: object) -> dict[str, Any]:
-    """Return what Consul is told; ``more`` are tags, meta and check where there are any."""
-    return {"ID": f"{HOSTNAME}:{identity}", "Name": name, "Address": ADDRESS, "Port": port, **more}
-
 
 # By what is special about it: the container, and the services that it becomes.
 KINDS: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
@@ -87,7 +48,7 @@ KINDS: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
     "named for a protocol": (container("SERVICE_80_UDP_NAME=no", "SERVICE_80_TCP_NAME=yes"), [service("yes")]),
     "tagged": (container("SERVICE_TAGS=a,b"), [service("nginx", Tags=["a", "b"])]),
     "described": (
-        container("SERVICE_REGION=eu", "SERVICE_80_Zone=x", labels={"SERVICE_TIER": "front"}),
+        container("SERVICE_NAME=nginx", "SERVICE_REGION=eu", "SERVICE_80_Zone=x", labels={"SERVICE_TIER": "front"}),
         [service("nginx", Meta={"region": "eu", "tier": "front", "zone": "x"})],
     ),
     "with an ID": (container("SERVICE_ID=own"), [service("nginx") | {"ID": "own"}]),
@@ -121,10 +82,6 @@ KINDS: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
 CROWD = 100
 # Registrator publishes these at an address where nothing answers.
 LEFT_OUT = {"without a network"}
-# The marks of the package's own program.
-MARKS = ("docker-container", "docker-checks")
-# What the package's own program adds to each check.
-GUARDS = ("CheckID", "DisableRedirects")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -163,17 +120,7 @@ def running(request: pytest.FixtureRequest, registrator: Path, tmp_path: Path) -
 
 def told(world: World) -> list[dict[str, Any]]:
     """Return what was registered, without what says nothing."""
-    found = []
-    for one in world.services.values():
-        kept = {key: one.get(key) for key in ("ID", "Name", "Address", "Port", "Tags", "Meta", "Check")}
-        kept["Check"] = kept["Check"] or next(iter(one.get("Checks") or ()), None)
-        kept["Meta"] = {key: value for key, value in (kept["Meta"] or {}).items() if key not in MARKS}
-        if kept["Check"]:
-            kept["Check"] = {key: value for key, value in kept["Check"].items() if value and key not in GUARDS}
-        kept["Tags"] = sorted(kept["Tags"] or [])
-        if "Address" in one:
-            found.append({key: value for key, value in kept.items() if value})
-    return sorted(found, key=lambda one: str(one["ID"]))
+    return summary(list(world.services.values()))
 
 
 def start(running: Running, one: dict[str, Any]) -> None:
@@ -195,6 +142,34 @@ def test_a_container_becomes_its_services(running: Running, kind: str) -> None:
     del running.world.containers[one["Id"]]
     running.world.events.put({"status": "die", "id": one["Id"], "Action": "die"})
     running.wait_until(lambda: told(running.world) == [])
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Give a real Registrator all further kinds, and the package's own program two; tests/host has its others."""
+    if "further" in metafunc.fixturenames:
+        kinds = [(NATIVE, kind) for kind in ("-tags", "-ip")]
+        kinds += [("image", kind) for kind in FURTHER if metafunc.config.getoption("registrator")]
+        metafunc.parametrize(("engine", "further"), kinds)
+
+
+def test_a_further_kind_becomes_its_services(registrator: Path, tmp_path: Path, engine: str, further: str) -> None:
+    options, one, expected = FURTHER[further]
+    world = World()
+    # Both programs remove it when they have registered what runs.
+    world.services[f"{HOSTNAME}:ghost:80"] = {"ID": f"{HOSTNAME}:ghost:80", "Name": "ghost"}
+    world.containers[one["Id"]] = one
+    with running_world(world, tmp_path) as (socket, consul), (tmp_path / "log").open("wb") as log:
+        argv, variables = engine_command(engine, registrator, tmp_path, socket=socket, consul=consul, options=options)
+        with subprocess.Popen(argv, env=variables, stdout=log, stderr=log) as process:
+            try:
+                started = Running(world=world, process=process, engine=engine)
+                started.wait_until(lambda: bool(world.removed) and len(told(world)) >= len(expected))
+            finally:
+                process.kill()
+    found = told(world)
+    # Registrator also takes the key of a range for metadata of the ports outside it.
+    found = summary(each | {"Meta": {k: v for k, v in each.get("Meta", {}).items() if "-" not in k}} for each in found)
+    assert found == summary(expected)
 
 
 @pytest.mark.parametrize("running", [NATIVE], indirect=True)

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from host_program import units
 from host_program.facts import Facts
 from host_program.facts.docker import REGISTRATOR
-from host_program.finding import Finding, broken, ok, warn
+from host_program.facts.published import Published
+from host_program.finding import Finding, broken, ok, starting, warn
 from host_program.links import reasons
 from host_program.output import shorten
 from host_program.settings import APPLY, FILE, OTHER_REGISTRAR
@@ -18,6 +19,9 @@ from host_program.settings import APPLY, FILE, OTHER_REGISTRAR
 ITS_ID = re.compile(r"^[^:]+:[^:]+:[0-9]+")
 LOCAL_PORT = re.compile(r"(?:^| )127\.[0-9.]*:")
 POLICY = "/usr/share/consul-docker-host/policies/registrator.hcl"
+AGENT_POLICY = "/usr/share/consul-docker-host/policies/agent.hcl"
+# An agent that has started before its cluster had a leader tries its first sync again after up to 30 s.
+SYNC_SECONDS = 45
 OPEN_PORT = re.compile(r"(?:^| )(?:0\.0\.0\.0|\[::\]):")
 
 
@@ -93,19 +97,45 @@ def _compared(facts: Facts) -> Finding:
         return ok(f"waits: {published.fault}")
     if published.fault:
         return warn(f"the catalogue cannot be compared: {published.fault}", 'fix "consul" and "docker" first')
-    right = published.total - len(published.wrong)
+    return _differing(facts, published) or _equal(facts, published)
+
+
+def _differing(facts: Facts, published: Published) -> Finding | None:
+    """Return what the agent or the cluster's catalogue has otherwise than the containers; None if nothing."""
+    if published.options:
+        return warn(shorten(published.options[0]), f"correct or remove it, then: {APPLY}")
     if published.wrong:
-        text = f"{max(right, 0)} of {published.total} services are right in Consul, not these: "
+        right = max(published.total - len(published.wrong), 0)
+        text = f"{right} of {published.total} services are right in Consul, not these: "
         return warn(text + shorten(" ".join(published.wrong)), f"journalctl -u {units.REGISTRATOR} has the reasons")
-    more = (
-        f"; {published.left_out} ports or settings left out: consul-docker-host services" if published.left_out else ""
+    if not published.unsynced and not published.stale:
+        return None
+    if facts.unit(facts.host.built_in.consul_unit).is_younger_than(SYNC_SECONDS):
+        return starting("Consul has just started, and has not written the containers' services into the catalogue yet")
+    if published.unsynced:
+        return warn(
+            f"the agent has services that the catalogue and DNS lack: {shorten(' '.join(published.unsynced))}",
+            f"with ACLs, set REGISTRATOR_TOKEN_FILE= in {FILE} to a file with a token of the policy {POLICY}; "
+            f"then: systemctl restart {units.REGISTRATOR}",
+        )
+    return warn(
+        f"the catalogue and DNS have services whose containers have ended: {shorten(' '.join(published.stale))}",
+        f"with ACLs, set AGENT_TOKEN_FILE= in {FILE} to a file with a token of the policy {AGENT_POLICY}, then: "
+        f"{APPLY}; the agent removes them at its next sync",
     )
+
+
+def _equal(facts: Facts, published: Published) -> Finding:
+    """Return the finding that all services are there, with what is not published or not known."""
+    total = published.total
+    parts = [f"{total} of {total} services are in Consul" if total else "no container has services"]
+    if published.unverified:
+        parts.append(f"{published.unverified} seen only at the agent, because the catalogue cannot be read")
+    if published.left_out:
+        parts.append(f"{published.left_out} ports or settings left out: consul-docker-host services")
     if facts.docker.is_beside_podman:
-        more += "; those of Podman are not registered beside Docker's"
-    services = (
-        f"{right} of {published.total} services are in Consul" if published.total else "no container has services"
-    )
-    return ok(f"{services}{more}")
+        parts.append("those of Podman are not registered beside Docker's")
+    return ok("; ".join(parts))
 
 
 def _left(facts: Facts) -> Finding:

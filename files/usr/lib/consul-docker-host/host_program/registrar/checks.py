@@ -14,6 +14,14 @@ STATUSES = {"passing", "warning", "critical"}
 OFF = {"", "0", "false", "no"}
 INTERVAL = "10s"
 SCRIPTS = ("check_cmd", "check_script")
+# A service has one check: the first of these that is set.
+KINDS = ("check_http", "check_https", "check_ttl", "check_tcp", "check_grpc")
+SWITCHES = ("check_tcp", "check_grpc", "check_grpc_use_tls", "check_tls_skip_verify")
+TIMINGS = ("check_interval", "check_timeout", "check_deregister_after")
+KEYS = {
+    *("check", "check_http_method", "check_https_method", "check_initial_status"),
+    *(*SCRIPTS, *KINDS, *SWITCHES, *TIMINGS),
+}
 
 
 def read_checks(
@@ -23,6 +31,7 @@ def read_checks(
     reasons = [f"{_name(key)} is not run; use a HEALTHCHECK of the container" for key in SCRIPTS if settings.get(key)]
     if settings.get("check") == "none":
         return [], []
+    reasons += _surprises(settings)
     check = _find(settings, join_port(address, port), reasons)
     if not check:
         return [], reasons
@@ -31,6 +40,8 @@ def read_checks(
     timings = {"check_deregister_after": "DeregisterCriticalServiceAfter"}
     if "TTL" not in check:
         check["Interval"] = INTERVAL
+        if _is_on(settings, "check_tls_skip_verify"):
+            check["TLSSkipVerify"] = True
         timings |= {"check_interval": "Interval", "check_timeout": "Timeout"}
     for key, field in timings.items():
         if _is_valid(settings, key, DURATION, "a duration such as 10s", reasons):
@@ -41,6 +52,16 @@ def read_checks(
     elif status:
         reasons.append(f"{_name('check_initial_status')} must be passing, warning or critical")
     return [check], reasons
+
+
+def _surprises(settings: dict[str, str]) -> list[str]:
+    """Return the settings that have no effect, or another one than in Registrator."""
+    off = [key for key in SWITCHES if settings.get(key) and not _is_on(settings, key)]
+    kinds = [key for key in KINDS if settings.get(key) and key not in off]
+    return [
+        *(f"{_name(key)}={settings[key]} is off, although Registrator takes any value for on" for key in off),
+        *(f"{_name(key)} is not used: a service has one check, here {_name(kinds[0])}" for key in kinds[1:]),
+    ]
 
 
 def join_port(address: str, port: int) -> str:
@@ -59,8 +80,6 @@ def _find(settings: dict[str, str], place: str, reasons: list[str]) -> dict[str,
         check: dict[str, Any] = {"HTTP": f"{scheme}://{place}{settings[key]}"}
         if _is_valid(settings, f"{key}_method", METHOD, "a method such as HEAD", reasons):
             check["Method"] = settings[f"{key}_method"]
-        if scheme == "https" and _is_on(settings, "check_tls_skip_verify"):
-            check["TLSSkipVerify"] = True
         return check
     if settings.get("check_ttl"):
         is_right = _is_valid(settings, "check_ttl", DURATION, "a duration such as 30s", reasons)

@@ -8,13 +8,17 @@ from __future__ import annotations
 import json
 import re
 import zlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from host_program.registrar.checks import read_checks
-from host_program.settings import PORT_LIMIT, is_address
+from host_program.registrar.checks import OFF, read_checks
+from host_program.registrar.keys import for_port, full_name, read_labels, read_settings, withhold, without_port
+from host_program.registrar.options import Publisher
+from host_program.registrar.ports import Port, explain, find_ports, own_address
+from host_program.registrar.ports import split_ports as split_ports  # noqa: PLC0414 - a released name
+from host_program.registrar.template import UNFILLED, Templates
+from host_program.settings import is_address
 
-PREFIX = "SERVICE_"
 NOT_META = {"also", "id", "name", "tags"}
 # Consul refuses a service with other keys or values: https://developer.hashicorp.com/consul/api-docs/agent/service#meta
 META_KEY = re.compile(r"(?!consul-)[A-Za-z0-9_-]{1,128}")
@@ -40,30 +44,9 @@ GROUPS = {
 # https://github.com/hashicorp/nomad/blob/main/drivers/docker/driver.go
 NOMAD = "com.hashicorp.nomad.alloc_id"
 IMAGE_ID = re.compile("[0-9a-f]{12,64}")
-# The addresses that stand for every one, by whether the host's own is an IPv6 address.
-EVERY = {False: {"", "0.0.0.0"}, True: {"", "::"}}  # noqa: S104 - nothing is bound
-PORT = re.compile(r"([1-9][0-9]{0,4})(?:/(tcp|udp))?")
-HEALTH = {"starting": "warning", "healthy": "passing", "unhealthy": "critical"}
-
-
-class Publisher(NamedTuple):
-    """How this host publishes: its name, the address at which others reach it, and the options of Registrator.
-
-    A container may have the address at which it is published in the label ``address_label``. Only containers with all
-    labels of ``labels`` are published; a label without a value may have any. With ``may_redirect`` a container may lead
-    Consul's checks to other programs. ``health`` has the states of checks for Docker's; without them a container's
-    HEALTHCHECK does not count.
-    """
-
-    name: str
-    address: str
-    tags: tuple[str, ...] = ()
-    is_internal: bool = False
-    is_explicit: bool = False
-    address_label: str = ""
-    labels: tuple[str, ...] = ()
-    may_redirect: bool = False
-    health: Mapping[str, str] = HEALTH
+# Consul registers other names, but its DNS does not find them: it takes what comes before a dot for a tag.
+DNS_LABEL = re.compile("[A-Za-z0-9_-]{1,63}")
+TAG_SEPARATOR = re.compile(r"(?<!\\),|\n")
 
 
 class Service(NamedTuple):
@@ -93,6 +76,16 @@ class Service(NamedTuple):
         return f"service:{self.ident}"
 
     @property
+    def has_dns_name(self) -> bool:
+        """Whether DNS can be asked for its name."""
+        return DNS_LABEL.fullmatch(self.name) is not None
+
+    @property
+    def is_tagged_by_others(self) -> bool:
+        """Whether other programs may change its tags in the catalogue."""
+        return self.meta.get("enable_tag_override") == "true"
+
+    @property
     def entry(self) -> tuple[object, ...]:
         """What the agent lists of it."""
         return self.name, self.address, self.port, self.tags, self.meta
@@ -113,6 +106,7 @@ class Service(NamedTuple):
             "Tags": list(self.tags),
             "Meta": self.meta,
             "Checks": checks,
+            "EnableTagOverride": self.is_tagged_by_others,
         }
 
 
@@ -123,14 +117,13 @@ class Published(NamedTuple):
     reasons: tuple[str, ...] = ()
 
 
-class Port(NamedTuple):
-    """A port of a container, and where others reach it; ``reason`` is why they do not."""
+class Source(NamedTuple):
+    """What the services of a container are made of."""
 
-    number: int
-    protocol: str
-    address: str = ""
-    outside: int = 0
-    reason: str = ""
+    container: dict[str, Any]
+    publisher: Publisher
+    labels: dict[str, str]
+    templates: Templates
 
 
 def describe(container: dict[str, Any], publisher: Publisher) -> Published:
@@ -140,28 +133,73 @@ def describe(container: dict[str, Any], publisher: Publisher) -> Published:
         return Published()
     if state.get("Paused"):
         return Published(reasons=("is paused",))
-    settings = read_settings(container)
-    labels = _labels(container)
-    if settings.get("ignore") or NOMAD in labels or not _is_chosen(labels, publisher.labels):
+    settings, labels = read_settings(container), read_labels(container)
+    if NOMAD in labels or not _is_chosen(labels, publisher.labels):
         return Published()
     if len(settings) > SETTINGS_LIMIT:
         return Published(reasons=(f"is not published: more than {SETTINGS_LIMIT} variables and labels are SERVICE_*",))
+    settings, withheld = (settings, []) if publisher.has_all_variables else withhold(container, settings)
+    source = Source(container, publisher, labels, Templates(container, has_all_variables=publisher.has_all_variables))
+    ports = find_ports(container, settings, publisher)
+    services, reasons = _publish(source, ports, settings)
+    if services:
+        unused = without_port(settings, (port[:2] for port in ports[:PORTS_LIMIT]))
+        reasons += [f"{name} has no effect: the container publishes no such port of its own" for name in unused]
+    if services or not (settings.get("ignore") or (publisher.is_explicit and not settings)):
+        reasons += explain(container, settings, has_ports=bool(ports))
+    return Published(tuple(services), (*_limited(reasons), *(withheld if services else ())))
+
+
+def _publish(source: Source, ports: list[Port], settings: dict[str, str]) -> tuple[list[Service], list[str]]:
+    """Return the services of all ports, and what is wrong with their settings."""
     services: list[Service] = []
     reasons: list[str] = []
     size = 0
-    ports = find_ports(container, settings, publisher)
-    for position, port in enumerate(ports):
-        if port.reason:
-            reasons.append(port.reason)
-            continue
-        named, faults = _services(container, port, settings, publisher, is_group=len(ports) > 1)
+    chosen = list(_choose(source.publisher, ports, settings, reasons))
+    # Consul has one service for each ID.
+    owners = {fold(own["id"]): port for port, own, _ in chosen if own.get("id")}
+    for position, (port, own, suffixes) in enumerate(chosen):
+        if own.get("id") and owners[fold(own["id"])] != port:
+            own["id"] += _port_part(port)
+            reasons.append(f"SERVICE_ID is the same for several ports, so port {port.number} has the ID {own['id']}")
+        named, faults = _services(source, port, own, suffixes)
         size += sum(len(json.dumps(service.definition)) for service in named)
         if position >= PORTS_LIMIT or size > SIZE_LIMIT:
             reasons.insert(0, f"port {port.number} and those after it are not published: they are too many or too long")
             break
         reasons += faults
         services += named
-    return Published(tuple(services), _limited(reasons))
+    return services, reasons
+
+
+def _choose(
+    publisher: Publisher, ports: list[Port], settings: dict[str, str], reasons: list[str]
+) -> Iterator[tuple[Port, dict[str, str], dict[str, str]]]:
+    """Yield the ports to publish, each with its settings and the suffixes of its names; at most one too many."""
+    count = 0
+    for position, port in enumerate(ports):
+        if position * len(settings) > PORTS_LIMIT * SETTINGS_LIMIT:
+            reasons.insert(0, f"port {port.number} and those after it are not published: they are too many")
+            return
+        common, special = for_port(settings, port.number, port.protocol)
+        own = {**common, **special}
+        if own.get("ignore"):
+            if own["ignore"].lower() in OFF:
+                reasons.append(f"SERVICE_IGNORE={own['ignore']} ignores, as any value does; make it empty to publish")
+        elif own.get("name") or not publisher.is_explicit:
+            if port.reason:
+                reasons.append(port.reason)
+                continue
+            # A name for all ports ends with the port, one for this port alone does not.
+            suffix = f"-{port.number}" if len(ports) > 1 else ""
+            yield port, own, {key: "" if key in special else suffix for key in ("name", "also")}
+            count += 1
+            if count > PORTS_LIMIT:
+                return
+
+
+def _port_part(port: Port) -> str:
+    return f":{port.number}" + (":udp" if port.protocol == "udp" else "")
 
 
 def _limited(reasons: list[str]) -> tuple[str, ...]:
@@ -171,146 +209,98 @@ def _limited(reasons: list[str]) -> tuple[str, ...]:
     return (*unique[:REASONS_LIMIT], *([f"and {more} more reasons"] if more > 0 else []))
 
 
-def _labels(container: dict[str, Any]) -> dict[str, str]:
-    labels = (container.get("Config") or {}).get("Labels") or {}
-    return {str(name): str(value) for name, value in labels.items()}
-
-
 def _is_chosen(labels: dict[str, str], wanted: tuple[str, ...]) -> bool:
     """Return whether a container has all labels, each given as NAME or NAME=VALUE."""
     pairs = [each.partition("=") for each in wanted]
     return all(name in labels and (not sign or labels[name] == value) for name, sign, value in pairs)
 
 
-def read_settings(container: dict[str, Any]) -> dict[str, str]:
-    """Return what the variables SERVICE_* say, and the labels, which outrank them; the keys are in lower case."""
-    config = container.get("Config") or {}
-    variables = [str(line).partition("=")[::2] for line in config.get("Env") or ()]
-    return {
-        name[len(PREFIX) :].lower(): value
-        for name, value in (*variables, *_labels(container).items())
-        if name.startswith(PREFIX) and value
-    }
-
-
-def for_port(settings: dict[str, str], port: int, protocol: str) -> tuple[dict[str, str], dict[str, str]]:
-    """Return the settings for every port, and those for one: SERVICE_80_TCP_NAME outranks SERVICE_80_NAME."""
-    common = {key: value for key, value in settings.items() if not key.partition("_")[0].isdigit()}
-    own = {key.partition("_")[2]: value for key, value in settings.items() if key.startswith(f"{port}_")}
-    named = {key[len(protocol) + 1 :]: value for key, value in own.items() if key.startswith(f"{protocol}_")}
-    return common, {**{key: value for key, value in own.items() if not key.startswith(("tcp_", "udp_"))}, **named}
-
-
-def find_ports(container: dict[str, Any], settings: dict[str, str], publisher: Publisher) -> list[Port]:
-    """Return the container's ports that others may reach, in their order."""
-    network = container.get("NetworkSettings") or {}
-    bindings = network.get("Ports") or {}
-    # SERVICE_PORTS is for a container in the host's network whose image exposes none.
-    exposed = split_ports(
-        [*((container.get("Config") or {}).get("ExposedPorts") or ()), *settings.get("ports", "").split(",")]
-    )
-    chosen = settings.get("network", "")
-    mode = str((container.get("HostConfig") or {}).get("NetworkMode") or "")
-    if mode == "host":
-        ports = [Port(*port, publisher.address, port[0]) for port in exposed]
-    elif chosen or publisher.is_internal:
-        address = _own_address(network.get("Networks") or {}, chosen)
-        reason = "" if address else f"has no address in the network {chosen}" if chosen else "has no address"
-        ports = [Port(*port, address, port[0], reason) for port in exposed | split_ports(bindings)]
-    elif mode.startswith("container:"):
-        # Podman lists the ports of a pod with each of its containers.
-        ports = []
-    else:
-        ports = [
-            _outside(port, bindings[name], publisher.address)
-            for name in bindings
-            for port in split_ports([name])
-            if bindings[name]
-        ]
-    return sorted(ports)
-
-
-def split_ports(names: Iterable[str]) -> set[tuple[int, str]]:
-    """Return the numbers and protocols of names such as 80/tcp; others, such as ranges, are left out."""
-    matches = [PORT.fullmatch(name.strip()) for name in names]
-    ports = {(int(match[1]), match[2] or "tcp") for match in matches if match}
-    return {port for port in ports if port[0] <= PORT_LIMIT}
-
-
-def _own_address(networks: dict[str, Any], chosen: str) -> str:
-    """Return the container's address in a network; without a name, in the first one that has an address."""
-    named = [networks.get(chosen)] if chosen else list(networks.values())
-    return next((each["IPAddress"] for each in named if each and each.get("IPAddress")), "")
-
-
-def _outside(port: tuple[int, str], bindings: list[dict[str, str]], address: str) -> Port:
-    """Return where other hosts reach a published port: not at 127.0.0.1, and at the host's address if at any."""
-    number, protocol = port
-    every = EVERY[":" in address]
-    for binding in bindings:
-        bound, outside = binding.get("HostIp") or "", int(binding.get("HostPort") or 0)
-        if not outside:
-            continue
-        if bound in every:
-            return Port(number, protocol, address, outside)
-        if bound not in {*EVERY[False], "::", "::1"} and not bound.startswith("127."):
-            return Port(number, protocol, bound, outside)
-    at = " and ".join(dict.fromkeys(binding.get("HostIp") or "" for binding in bindings))
-    return Port(number, protocol, reason=f"port {number} is published only at {at}, which other hosts do not reach")
-
-
 def _services(
-    container: dict[str, Any], port: Port, settings: dict[str, str], publisher: Publisher, *, is_group: bool
+    source: Source, port: Port, own: dict[str, str], suffixes: dict[str, str]
 ) -> tuple[list[Service], list[str]]:
     """Return the services of a port, one for each of its names, and what is wrong with its settings."""
-    common, special = for_port(settings, port.number, port.protocol)
-    own = {**common, **special}
-    if own.get("ignore") or (publisher.is_explicit and not own.get("name")):
-        return [], []
-    # A name for all ports ends with the port, one for this port alone does not.
-    ends = {key: f"-{port.number}" if is_group and key not in special else "" for key in ("name", "also")}
-    name = (own.get("name") or _default_name(container)) + ends["name"]
-    first, reasons = _service(container, port, own, publisher, name)
+    name = (own.get("name") or _default_name(source.container)) + suffixes["name"]
+    first, reasons = _service(source, port, own, name)
     if first is None:
         return [], reasons
-    names = [f"{each}{ends['also']}" for each in split_tags(own.get("also", ""))]
+    names = [f"{each}{suffixes['also']}" for each in _split(own.get("also", ""))]
     faults = {name: _name_fault(name, "SERVICE_ALSO") for name in names if name != first.name}
     # No container's name has a colon, so no other service has these IDs.
     others = [
         first._replace(ident=f"{first.ident}:name:{name}", name=name) for name, fault in faults.items() if not fault
     ]
+    reasons += [
+        f'DNS cannot find "{each.name}": set a SERVICE_NAME of at most 63 letters, digits, - and _'
+        for each in (first, *others)
+        if not each.has_dns_name
+    ]
     return [first, *others], [*reasons, *filter(None, faults.values())]
 
 
-def _service(
-    container: dict[str, Any], port: Port, own: dict[str, str], publisher: Publisher, name: str
-) -> tuple[Service | None, list[str]]:
+def _service(source: Source, port: Port, own: dict[str, str], name: str) -> tuple[Service | None, list[str]]:
     """Return the service of a port by its own settings, and what is wrong with them."""
-    is_udp = port.protocol == "udp"
-    container_name = str(container.get("Name") or "").lstrip("/")
-    default = f"{publisher.name}:{container_name}:{port.number}" + (":udp" if is_udp else "")
+    container, publisher = source.container, source.publisher
+    default = f"{publisher.name}:{str(container.get('Name') or '').lstrip('/')}{_port_part(port)}"
     ident = own.get("id") or default
     fault = _name_fault(name, "SERVICE_NAME") or _name_fault(ident, "SERVICE_ID")
     if ident != default and fold(ident).startswith(fold(f"{publisher.name}:")):
         fault = "SERVICE_ID must not begin with this host's name, as the IDs of other containers do"
     if fault:
         return None, [f"port {port.number} is not published: {fault}"]
-    labels = _labels(container)
-    address = labels.get(publisher.address_label, "").partition("/")[0]
-    address = address if is_address(address) else port.address
-    tags = [*split_tags(own.get("tags", "")), *publisher.tags, *(["udp"] if is_udp else [])]
-    checks, reasons = read_checks(own, address, port.outside, may_redirect=publisher.may_redirect)
-    groups = {key: labels[name] for key, names in GROUPS.items() for name in names if labels.get(name)}
-    meta = {**groups, **{key: value for key, value in own.items() if key not in NOT_META}}
-    wrong = sorted(key for key, value in meta.items() if not is_meta(key, value))
-    reasons += [f"SERVICE_{key.upper()} is not added, because Consul refuses it" for key in wrong]
-    kept = dict([each for each in sorted(meta.items()) if each[0] not in wrong][:META_LIMIT])
-    kept[CONTAINER] = str(container.get("Id"))[:12]
+    reasons: list[str] = []
+    address = _address(source, port, own, reasons)
+    tags = [*_tags(source, own, reasons), *(["udp"] if port.protocol == "udp" else [])]
+    checks, faults = read_checks(own, address, port.outside, may_redirect=publisher.may_redirect)
+    reasons += faults
+    meta = _meta(source, own, reasons)
     status = str((((container.get("State") or {}).get("Health")) or {}).get("Status") or "")
     health = publisher.health.get(status, "") if own.get("check") != "none" else ""
     if checks or health:
-        kept[CHECKS] = f"{zlib.crc32(json.dumps([checks, bool(health)], sort_keys=True).encode()):08x}"
-    return Service(ident, name, address, port.outside, tuple(tags), kept, tuple(checks), health), reasons
+        meta[CHECKS] = f"{zlib.crc32(json.dumps([checks, bool(health)], sort_keys=True).encode()):08x}"
+    return Service(ident, name, address, port.outside, tuple(tags), meta, tuple(checks), health), reasons
+
+
+def _address(source: Source, port: Port, own: dict[str, str], reasons: list[str]) -> str:
+    """Return the address of a port's service: that of a label, the container's own, or the published one."""
+    label = source.publisher.address_label
+    given = source.labels.get(label, "").partition("/")[0]
+    if is_address(given):
+        return given
+    if given:
+        reasons.append(f"the label {label} is not used: it must be an IP address")
+    address = own_address(source.container, own.get("network", "")) if source.publisher.is_at_container else ""
+    if address and port.outside != port.number:
+        reasons.append(
+            f"-ip-from-container gives the container's address with the host's port {port.outside}, "
+            f"but it listens at {port.number}; use -internal"
+        )
+    return address or port.address
+
+
+def _tags(source: Source, own: dict[str, str], reasons: list[str]) -> Iterator[str]:
+    """Yield the container's tags and the host's, with their templates filled in."""
+    for key, text in (("SERVICE_TAGS", own.get("tags", "")), *(("-tags", each) for each in source.publisher.tags)):
+        filled, faults = source.templates.fill(text)
+        reasons += [f"a tag of {key} is left out, because of its template: {fault}" for fault in faults]
+        if not all(tag.isprintable() or (faults and UNFILLED in tag) for tag in _split(filled)):
+            reasons.append(f"a tag of {key} is left out: it contains a character that cannot be printed")
+        yield from split_tags(filled)
+
+
+def _meta(source: Source, own: dict[str, str], reasons: list[str]) -> dict[str, str]:
+    """Return the metadata of a service, with the mark of its container."""
+    labels = source.labels
+    groups = {key: labels[name] for key, names in GROUPS.items() for name in names if labels.get(name)}
+    meta = {**groups, **{key: value for key, value in own.items() if key not in NOT_META}}
+    wrong = {key for key, value in meta.items() if not is_meta(key, value)}
+    reasons += [
+        f"{full_name(key)} is not added: metadata needs a key of letters, digits, - and _ that does not begin with "
+        f"consul-, and one line of at most {META_VALUE_LIMIT} bytes"
+        for key in sorted(wrong)
+    ]
+    right = sorted(meta.keys() - wrong)
+    reasons += [f"{full_name(key)} is not added: a service has at most {META_LIMIT} keys" for key in right[META_LIMIT:]]
+    return {**{key: meta[key] for key in right[:META_LIMIT]}, CONTAINER: str(source.container.get("Id"))[:12]}
 
 
 def _name_fault(text: str, key: str) -> str:
@@ -338,10 +328,13 @@ def _default_name(container: dict[str, Any]) -> str:
     return name if is_named else str(container.get("Name") or "").lstrip("/")
 
 
+def _split(text: str) -> list[str]:
+    return [part.replace("\\,", ",").strip() for part in TAG_SEPARATOR.split(text) if part.strip()]
+
+
 def split_tags(text: str) -> list[str]:
-    r"""Return the tags of a list with commas; a comma that belongs to a tag is written as \,."""
-    tags = [tag.replace("\\,", ",") for tag in re.split(r"(?<!\\),", text)]
-    return [tag for tag in tags if tag and tag.isprintable()]
+    r"""Return the tags of a list with commas or line ends, trimmed; a comma that belongs to a tag is written as \,."""
+    return [tag for tag in _split(text) if tag.isprintable()]
 
 
 def is_meta(key: str, value: str) -> bool:

@@ -31,7 +31,9 @@ def missed(host: Host) -> tuple[str, ...]:
     if not any(seen.name == REGISTRATOR for seen in in_time):
         return ()
     registered = registrar.catalogue.services
-    names = {seen.name for seen in in_time for service in seen.published.services if service.ident not in registered}
+    # One service shows that it has heard of a container; it does not have all that the package's own program has.
+    idents = {seen.name: {service.ident for service in seen.published.services} for seen in in_time}
+    names = {name for name, own in idents.items() if own and own.isdisjoint(registered)}
     return () if names and registrar.catalogue.lacks_token() else tuple(sorted(names))
 
 

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import os
 import threading
 import time
 from typing import Any, NamedTuple
 
-from host_program import access
 from host_program.output import say, shorten
-from host_program.registrar import UnansweredError, engine, metrics
+from host_program.registrar import UnansweredError, engine, metrics, options
 from host_program.registrar.catalogue import Catalogue
-from host_program.registrar.checks import STATUSES
-from host_program.registrar.contract import HEALTH, Published, Publisher, Service, describe, fold
+from host_program.registrar.contract import Published, Service, describe, fold
 from host_program.registrar.metrics import Metrics
+from host_program.registrar.options import parse_options as parse_options  # noqa: PLC0414 - a released name
+from host_program.registrar.options import read_options
+from host_program.registrar.stopping import Stopping
 from host_program.settings import Host
 
 # Everything is looked at this often (s), because an event may be lost.
@@ -22,10 +22,9 @@ INTERVAL = 10.0
 FEW = 8
 # While Consul or the engine does not answer, it is asked again after 1 s, later after 5.
 PAUSES = (1.0, 5.0)
-# Docker kills a container this long after the request to stop, by default.
-GRACE = 10.0
 ADDRESS_SECONDS = 60.0
 PAUSED = Published(reasons=("is paused",))
+STOPPING = Published(reasons=("was asked to stop; if it is to go on, restart it",))
 
 
 class Seen(NamedTuple):
@@ -82,9 +81,9 @@ class Registrar:
         self.seen: dict[str, Seen] = {}
         self.catalogue = Catalogue(host)
         self._publisher = read_options(host)
+        self._has_fixed_address = bool(self._publisher.address)
         self._asked_at = 0.0
-        # By container: the start of the run that is about to end, and when that is no longer expected.
-        self._stopping: dict[str, tuple[str, float]] = {}
+        self._stopping = Stopping(host)
         # The names of containers that the engine has not described yet, by their IDs.
         self.unknown: dict[str, str] = {}
         # Whether the engine has not described a container that had an event.
@@ -96,11 +95,12 @@ class Registrar:
 
     def correct(self, *, is_announced: bool = True) -> None:
         """Make the catalogue equal to what was seen, by an event or, if not ``is_announced``, by a regular look."""
-        before = self.catalogue.corrected
+        self._stopping.save()
+        before = self.catalogue.corrected - self.catalogue.expected
         refused = self.catalogue.make_equal(wanted(self.seen), self.unknown)
         self._refused = len(refused)
         if not is_announced:
-            self._missed += self.catalogue.corrected - before
+            self._missed += self.catalogue.corrected - self.catalogue.expected - before
         self._report(refused)
 
     def count(self) -> Metrics:
@@ -109,7 +109,7 @@ class Registrar:
             containers=len(self.seen),
             services=len(wanted(self.seen)),
             refused=self._refused,
-            not_published=sum(len(each.published.reasons) for each in self.seen.values()),
+            not_published=len(left_out(self.seen)),
             corrected=self.catalogue.corrected,
             missed=self._missed,
             last_look=int(time.time()),
@@ -122,7 +122,6 @@ class Registrar:
         if is_everything:
             self.catalogue.read()
             self._find_address(now)
-            self._stopping = {ident: each for ident, each in self._stopping.items() if each[1] > now}
         # Docker does not describe a container that was paused during its health check, and all others would wait for
         # that. Its list shows a pause later than the event, so the event is enough.
         paused = {ident for ident, event in hints.items() if event.action == "pause" and ident in self.seen}
@@ -132,6 +131,7 @@ class Registrar:
             listed = engine.running(self.host)
             self.seen = {ident: seen for ident, seen in self.seen.items() if ident in listed}
             self.unknown = {}
+            self._stopping.keep(listed)
             # A question about each container that has ended would delay those that have just started.
             hints = {ident: event for ident, event in hints.items() if ident in listed}
             for ident in [ident for ident, each in listed.items() if each.is_paused or ident in paused]:
@@ -162,14 +162,14 @@ class Registrar:
         state = container.get("State") or {}
         started = str(state.get("StartedAt") or "")
         if event and engine.is_stop(container, event):
-            grace = (container.get("Config") or {}).get("StopTimeout") or GRACE
-            self._stopping[ident] = started, time.monotonic() + grace
-        run, end = self._stopping.get(ident, ("", 0.0))
-        is_stopping = run == started and end > time.monotonic()
+            self._stopping.add(ident, container)
+        is_stopping = self._stopping.has(ident, container)
         try:
-            published = Published() if is_stopping else describe(container, self._publisher)
+            published = describe(container, self._publisher)
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             published = Published(reasons=(f"cannot be read: {error}",))
+        if is_stopping:
+            published = STOPPING if published.services else Published()
         # Without a line, the next look at everything looks at it again: the list may be older than this.
         is_settled = (
             state.get("Running") and not is_stopping and not state.get("Restarting") and not state.get("Paused")
@@ -179,7 +179,7 @@ class Registrar:
 
     def _find_address(self, now: float) -> None:
         """Ask the agent now and then for the address that it advertises, unless the settings name one."""
-        if self.host.values["HOST_IP"] or (self._publisher.address and now - self._asked_at < ADDRESS_SECONDS):
+        if self._has_fixed_address or (self._publisher.address and now - self._asked_at < ADDRESS_SECONDS):
             return
         self._asked_at = now
         try:
@@ -195,7 +195,7 @@ class Registrar:
 
     def _report(self, refused: dict[str, str]) -> None:
         """Report what is new since the last look: what is not published, and why."""
-        lines = {f"{seen.name}: {reason}" for seen in self.seen.values() for reason in seen.published.reasons}
+        lines = {f"{name}: {reason}" for name, reason in left_out(self.seen) if reason not in STOPPING.reasons}
         lines |= {f"{ident} is not changed in Consul: {reason}" for ident, reason in refused.items()}
         say(*(shorten(line) for line in sorted(lines - self._reported)))
         self._reported = lines
@@ -208,47 +208,25 @@ def wanted(seen: dict[str, Seen]) -> dict[str, Service]:
     return {service.ident: service for service in services.values()}
 
 
-def read_options(host: Host) -> Publisher:
-    """Return how Registrator's options in the settings want containers to be published."""
-    options = parse_options(f"{host.built_in.registrator_flags} {host.values['REGISTRATOR_OPTIONS']}".split())
-    return Publisher(
-        name=os.uname().nodename,
-        address=host.values["HOST_IP"],
-        tags=tuple(tag for tag in options.get("tags", "").split(",") if tag),
-        is_internal=options.get("internal", "false") != "false",
-        is_explicit=options.get("explicit", "false") != "false",
-        address_label=options.get("useIpFromLabel", ""),
-        labels=tuple(label for label in options.get("label", "").split(",") if label),
-        # At this level a container registers any check itself, and the start page of many programs redirects.
-        may_redirect=access.level(host) == access.OPEN,
-        health=_read_health(options),
-    )
-
-
-def _read_health(options: dict[str, str]) -> dict[str, str]:
-    """Return which state of a check each state of a HEALTHCHECK is; none if they do not count on this host."""
-    if options.get("healthcheck", "true") == "false":
-        return {}
-    starting = options.get("starting", "")
-    return {**HEALTH, "starting": starting} if starting in STATUSES else HEALTH
-
-
-def parse_options(words: list[str]) -> dict[str, str]:
-    """Return the values of options in Go's notation: -name, -name value, -name=value, or with two dashes."""
-    options: dict[str, str] = {}
-    name = ""
-    for word in words:
-        if word.startswith("-") and not word[1:].isdigit():
-            name, _, value = word.lstrip("-").partition("=")
-            options[name] = value
-        elif name:
-            options[name] = word
-    return options
+def left_out(seen: dict[str, Seen]) -> list[tuple[str, str]]:
+    """Return what is not published and why, each with the name of its container."""
+    by_age = sorted(seen.values(), key=lambda each: each.started)
+    owners = {fold(service.ident): each.name for each in by_age for service in each.published.services}
+    reasons = []
+    for each in sorted(by_age, key=lambda each: each.name):
+        reasons += [(each.name, reason) for reason in each.published.reasons]
+        reasons += [
+            (each.name, f"{service.name} is not published: the younger container {owner} has the same SERVICE_ID")
+            for service in each.published.services
+            if (owner := owners[fold(service.ident)]) != each.name
+        ]
+    return reasons
 
 
 def main(host: Host, arguments: list[str]) -> int:
     """Run until systemd ends this program. The services stay, because their containers still answer."""
     del arguments
+    say(*options.faults(host), *options.differences(host))
     hints, registrar = Hints(), Registrar(host)
     threading.Thread(target=_listen, args=(host, hints), daemon=True).start()
     reported, failures, due = "", 0, 0.0
