@@ -35,11 +35,12 @@ def read(host: Host, place: Place | None, idents: Collection[str]) -> Synced:
     tokens = list(dict.fromkeys(read_token(host, key) for key in TOKENS))
     names = (ask(host, "agent/self", token=token, at=place).text("Config", "NodeName") for token in tokens)
     node = next(filter(None, names), host.values["NODE_NAME"] or os.uname().nodename)
+    # Any server may answer, as for DNS.
+    path = f"catalog/node/{quote(node, safe='', errors='replace')}?stale"
     entries: dict[str, tuple[Any, ...]] = {}
     readable: set[str] = set()
     for token in tokens:
-        # Any server may answer, as for DNS.
-        answer = ask(host, f"catalog/node/{quote(node, safe='')}?stale", token=token, seconds=SECONDS, at=place)
+        answer = ask(host, path, token=token, seconds=SECONDS, at=place)
         services = answer.pick("Services")
         if not answer.is_ok and not answer.is_refused:
             break
