@@ -55,6 +55,20 @@ def test_a_fresh_host_blocks_what_no_container_may_ask_for(host: FakeHost) -> No
     assert NAMES_ONLY not in rules(host)
 
 
+@pytest.mark.parametrize("level", ["open", "read", "dns"])
+def test_transactions_are_not_blocked(host: FakeHost, level: str) -> None:
+    """Vault and Terraform store their data by them."""
+    host.configure(f"CONSUL_ACCESS={level}\n")
+    assert not "/v1/txn".startswith(tuple(layers(host)[1]["http_config"]["block_endpoints"]))
+
+
+def test_full_restricts_nothing(host: FakeHost) -> None:
+    usual = rules(host)
+    host.configure("CONSUL_ACCESS=full\n")
+    assert layers(host) == ({}, {})
+    assert rules(host) == usual
+
+
 def test_read_restricts_writing_to_the_host(host: FakeHost) -> None:
     host.configure("CONSUL_ACCESS=read\n")
     below, above = layers(host)
@@ -84,7 +98,7 @@ def test_bridges_of_a_line_get_names_alone_as_well(host: FakeHost) -> None:
 def test_a_wrong_level_is_named_and_changes_nothing(host: FakeHost) -> None:
     host.configure("CONSUL_ACCESS=none\n")
     assert [str(problem) for problem in loaded(host).problems] == [
-        '/etc/default/consul-docker-host:1: CONSUL_ACCESS: "none" must be open, read or dns'
+        '/etc/default/consul-docker-host:1: CONSUL_ACCESS: "none" must be full, open, read or dns'
     ]
     assert layers(host)[0] != {}
     assert NAMES_ONLY not in rules(host)

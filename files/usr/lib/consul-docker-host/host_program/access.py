@@ -1,4 +1,4 @@
-"""Decide what containers may do with Consul's API: the three levels, and the settings of Consul that hold them.
+"""Decide what containers may do with Consul's API: the levels, and the settings of Consul that enforce them.
 
 Consul applies ``http_config`` to every listener of an agent, so what containers may not ask for is closed to programs
 of the host as well. Root has the command ``consul-docker-host consul`` for it (root_agent.py). docs/security.md lists
@@ -12,12 +12,17 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from host_program import endpoints
+from host_program import agent_config, endpoints
 from host_program.agent_api import Answer
 from host_program.effective import Effective
 from host_program.settings import STATE, Host
 
-OPEN, READ, NAMES_ONLY = "open", "read", "dns"
+FULL, OPEN, READ, NAMES_ONLY = "full", "open", "read", "dns"
+# The levels at which a container may change things.
+WRITING = (FULL, OPEN)
+LIST = "http_config.block_endpoints"
+# The keys that decide whether ACLs deny by default.
+ACL_KEYS = ENABLED, POLICY = "acl.enabled", "acl.default_policy"
 # The mark of a host whose Consul ran before the package and listened where no container could reach it. Our address
 # would be a new way to all that it answers, so the guard lets containers ask for names only. The script "guard" reads
 # it as well.
@@ -46,8 +51,9 @@ BLOCKED = (
     "/v1/operator/raft/transfer-leader",
     "/v1/peering/",
     "/v1/snapshot",
-    "/v1/txn",
 )
+# Under ACLs that deny by default, only this endpoint needs no token: it gives the first caller all rights.
+BLOCKED_UNDER_ACLS = ("/v1/acl/bootstrap",)
 # What a container can do if the agent does not block the endpoint.
 WORST = {
     "/v1/operator/keyring": "read the gossip key",
@@ -87,15 +93,53 @@ def given_away(itself: Answer) -> list[str]:
     return [gain for endpoint, gain in WORST.items() if not endpoint.startswith(blocked)]
 
 
-def settings(host: Host, *, has_own_list: bool) -> dict[str, Any]:
+def choice(host: Host, effective_config: Effective) -> str:
+    """Return the administrator's setting that replaces the built-in list of endpoints; empty if there is none."""
+    if level(host) == FULL:
+        return "CONSUL_ACCESS=full"
+    if "CONSUL_ACCESS" not in host.lines and effective_config.theirs.has(LIST):
+        return f"block_endpoints in {effective_config.theirs.source(LIST)}"
+    return ""
+
+
+def settings(host: Host, *, has_own_list: bool, is_denying: bool = False) -> dict[str, Any]:
     """Return Consul's settings for the level of this host, without the list of endpoints if there is another one."""
-    http: dict[str, Any] = {} if has_own_list else {"block_endpoints": list(BLOCKED)}
+    http: dict[str, Any] = {}
+    if not has_own_list and level(host) != FULL:
+        http["block_endpoints"] = list(BLOCKED_UNDER_ACLS if is_denying else BLOCKED)
     if level(host) == READ:
         http["allow_write_http_from"] = ["127.0.0.0/8", "::1/128", f"{host.built_in.address}/32"]
     return {"http_config": http} if http else {}
 
 
-def document(host: Host, given: Mapping[str, Any], below: Mapping[str, Any]) -> dict[str, Any]:  # noqa: ARG001
+def document(host: Host, given: Mapping[str, Any], below: Mapping[str, Any]) -> dict[str, Any]:
     """Return Consul's settings for this host, given the administrator's keys and the package's lower layer."""
     # A list of their own replaces ours, because Consul would join the two.
-    return settings(host, has_own_list="CONSUL_ACCESS" not in host.lines and "http_config.block_endpoints" in given)
+    has_own_list = "CONSUL_ACCESS" not in host.lines and LIST in given
+    return settings(host, has_own_list=has_own_list, is_denying=denies_by_default(host, given, below))
+
+
+def denies_by_default(host: Host, given: Mapping[str, Any], below: Mapping[str, Any]) -> bool:
+    """Return whether Consul starts with ACLs that deny by default; each source overrides those before it."""
+    values: dict[str, Any] = {}
+    # Consul reads the files of a directory in the order of their names.
+    for name in sorted(below):
+        values.update(_acl_values(below[name]))
+    theirs = {key: given[key] for key in ACL_KEYS if key in given}
+    values.update(theirs)
+    if "ACL" in host.lines:
+        values.update({ENABLED: host.values["ACL"] != "off", POLICY: host.values["ACL"]})
+        if any(values[key] != theirs[key] for key in theirs):
+            # The flag -hcl overrides every file, and with them this line.
+            config = agent_config.read(host)
+            values.update({key: theirs[key] for key in theirs if config.source(key).startswith("-hcl")})
+    return values.get(ENABLED) is True and values.get(POLICY) == "deny"
+
+
+def _acl_values(built_in: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the ACL settings of one of the package's documents by their dotted keys."""
+    values = {POLICY: built_in["acl_default_policy"]} if "acl_default_policy" in built_in else {}
+    acl = built_in.get("acl")
+    if isinstance(acl, dict):
+        values.update({f"acl.{name.lower()}": value for name, value in acl.items()})
+    return values

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from host_program import agent_api, dns, docker_dns, output, podman_dns, units
+from host_program import agent_api, block_list, dns, docker_dns, output, podman_dns, units
 from host_program.agent_api import Answer
 from host_program.background import Later
 from host_program.programs import run
@@ -27,6 +27,7 @@ def main(host: Host, arguments: list[str]) -> int:
     itself = Later(lambda: agent_api.ask(host, "agent/self"))
     parts = [
         Later(lambda: list(node(host, itself.get()))),
+        Later(lambda: list(api(host, itself.get()))),
         Later(lambda: list(services(host, itself.get()))),
         Later(lambda: list(address(host))),
         Later(lambda: list(cache(host))),
@@ -75,6 +76,13 @@ def _member(member: dict[str, Any]) -> str:
     tags = member.get("Tags")
     role = "server" if isinstance(tags, dict) and tags.get("role") == "consul" else "client"
     return f"{output.shorten(str(member.get('Name')))}  {output.shorten(str(member.get('Addr')))}  {state}  {role}"
+
+
+def api(host: Host, itself: Answer) -> Rows:
+    """Yield which endpoints are blocked, if any are."""
+    text = block_list.describe(host, itself)
+    if text:
+        yield "api", text
 
 
 def services(host: Host, itself: Answer) -> Rows:
