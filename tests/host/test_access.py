@@ -387,7 +387,7 @@ def test_a_first_join_is_told_the_setting_that_also_holds_after_a_boot(
     host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The second agent reaches the cluster through this host's, which is in none."""
-    monkeypatch.setattr(agent_api, "ask", lambda *_: Answer(200, ""))
+    monkeypatch.setattr(agent_api, "ask", lambda *_, **__: Answer(200, ""))
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     with pytest.raises(Failure, match=r"set RETRY_JOIN='10\.0\.0\.9 10\.0\.0\.10' in /etc/default/consul-docker-host"):
-        root_agent.main(loaded(host), ["join", "-token-file=/x", "10.0.0.9", "10.0.0.10"])
+        root_agent.run_refused(loaded(host), ["join", "-token-file=/x", "10.0.0.9", "10.0.0.10"])

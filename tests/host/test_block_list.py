@@ -10,6 +10,7 @@ from host_program import access, agent_config, block_list, consul_layers
 from host_program.agent_api import Answer
 from host_program.settings import load_host
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost
+from tests.host.faults_living import LAYERS
 from tests.host.healthy import DATA, HealthyHost, in_process
 
 FILE = "/etc/default/consul-docker-host"
@@ -123,3 +124,44 @@ def test_check_accepts_the_administrators_choice(
     assert (found["state"], found.get("remedy", "")) == ("ok", "")
     assert "containers can read the gossip key" in found["text"]
     assert found["text"].endswith(f"as {choice} allows")
+
+
+LEAVE = "[Service]\nExecStop=/usr/bin/consul leave\n"
+DROP_IN, BACKUP = f"{UNIT}.d/stop.conf", "etc/systemd/system/backup.service"
+VENDOR = {"usr/lib/systemd/system/consul.service": unit(LAYERS)}
+
+
+@pytest.mark.parametrize(
+    ("files", "blocked", "text", "remedy"),
+    [
+        ({DROP_IN: LEAVE}, ALL, f"ExecStop= in /{DROP_IN}:2 runs consul leave", "set leave_on_terminate = true"),
+        ({DROP_IN: f"{LEAVE}KillSignal=SIGINT\n"}, ALL, "runs consul leave", "set skip_leave_on_interrupt = false"),
+        ({DROP_IN: "[Service]\nExecStop=-/bin/sh -c 'consul leave; sleep 1'\n"}, ALL, "runs consul leave", LIFT),
+        ({BACKUP: "[Service]\nExecStart=consul snapshot save /x\n"}, ALL, f"/{BACKUP}:2", "host consul snapshot"),
+        ({DROP_IN: LEAVE}, BOOTSTRAP, "", ""),
+        ({DROP_IN: LEAVE}, [], "", ""),
+        ({DROP_IN: f"{LEAVE}ExecStop=\n"}, ALL, "", ""),
+        ({DROP_IN: "[Service]\nExecReload=/usr/bin/consul reload\n"}, ALL, "", ""),
+        ({BACKUP: "[Service]\nExecStart=consul-docker-host consul snapshot save /x\n"}, ALL, "", ""),
+        ({BACKUP: "[Service]\nExecStop=/usr/bin/docker exec other consul leave\n"}, ALL, "", ""),
+        ({BACKUP: "[Service]\nExecStop=consul leave -http-addr=127.0.0.1:18500\n"}, ALL, "", ""),
+    ],
+)
+def test_check_names_a_line_of_a_unit_that_the_agent_refuses(
+    healthy: HealthyHost,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    files: dict[str, str],
+    blocked: list[str],
+    text: str,
+    remedy: str,
+) -> None:
+    write(healthy.host, {**VENDOR, **files})
+    itself = json.loads(DATA["agent.self"]) | {"DebugConfig": {"HTTPBlockEndpoints": blocked}}
+    healthy.set_answer("agent.self", json.dumps(itself))
+    # A short list without ACLs is a warning of its own.
+    report = json.loads(
+        in_process(healthy, monkeypatch, capsys)("check", "--json", code=int(bool(text) or blocked != ALL))
+    )
+    found = [item for item in report["links"] if item["name"] == "consul" and item["state"] != "ok"]
+    assert [(text in item["text"], remedy in item["remedy"]) for item in found] == [(True, True)] * bool(text)

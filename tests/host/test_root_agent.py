@@ -7,7 +7,7 @@ import os
 
 import pytest
 
-from host_program import agent_api, effective, root_agent
+from host_program import access, agent_api, agent_place, consul_commands, effective, root_agent
 from host_program.output import Failure
 from host_program.settings import load_host
 from tests.host.conftest import COMMAND, FakeHost, needs_root
@@ -17,6 +17,14 @@ LISTENING = """  sl  local_address rem_address   st tx_queue rx_queue tr tm->whe
    0: 0101FEA9:2134 00000000:0000 0A 00000000:00000000 00:00000000 00000000 {user} 0 1
    1: 0100007F:206D 00000000:0000 0A 00000000:00000000 00:00000000 00000000 {user} 0 1
 """
+
+
+def blocking(monkeypatch: pytest.MonkeyPatch, paths: tuple[str, ...]) -> None:
+    """Let the agent say that it blocks these paths."""
+    itself = agent_api.Answer(200, {"DebugConfig": {"HTTPBlockEndpoints": list(paths)}})
+    monkeypatch.setattr(agent_api, "ask", lambda *_, **__: itself)
+    for name in ("CONSUL_HTTP_ADDR", "CONSUL_HTTP_TOKEN", "CONSUL_HTTP_TOKEN_FILE"):
+        monkeypatch.delenv(name, raising=False)
 
 
 @needs_root
@@ -67,6 +75,7 @@ def test_a_gossip_key_in_a_file_is_in_no_list_of_processes(
     calls = host.replace("consul", "exit 0")
     monkeypatch.setenv("PATH", f"{host.fakes}:/usr/bin:/bin")
     monkeypatch.setattr(os, "geteuid", lambda: 0)
+    blocking(monkeypatch, access.BLOCKED)
     agent = root_agent.RootAgent("/run/socket", ("consul",), dict(os.environ))
     monkeypatch.setattr(root_agent, "running", lambda _: contextlib.nullcontext(agent))
     sent: list[tuple[str, bytes]] = []
@@ -86,3 +95,71 @@ def test_a_gossip_key_in_a_file_is_in_no_list_of_processes(
     # A key itself goes to Consul's command, as before.
     root_agent.main(found, ["keyring", action, "b2xk"])
     assert calls.read_text() == f"keyring {action} b2xk\n"
+
+
+ORDINARY = (
+    *("acl token list", "operator raft list-peers", "operator autopilot state", "peering list", "reload"),
+    *("snapshot inspect x", "snapshot save -h", "leave -help", "kv get snapshot", "version"),
+    *("snapshot save -http-addr=192.0.2.1:8500 x", "leave -http-addr 127.0.0.1:18500"),
+)
+FOR_ROOT = (
+    *("snapshot save x", "keyring -list", "config list -kind x", "intention list", "connect ca get-config"),
+    *("operator autopilot get-config", "operator raft remove-peer", "peering read -name x", "force-leave x"),
+    *("services export -name x", "snapshot save -http-addr=localhost:8500 x"),
+)
+
+
+@pytest.mark.parametrize(
+    ("blocked", "second"),
+    [(access.BLOCKED, (*FOR_ROOT, "acl bootstrap")), (access.BLOCKED_UNDER_ACLS, ("acl bootstrap",)), ((), ())],
+    ids=["no ACLs", "ACLs", "full"],
+)
+def test_only_a_blocked_command_gets_a_second_agent(
+    host: FakeHost, monkeypatch: pytest.MonkeyPatch, blocked: tuple[str, ...], second: tuple[str, ...]
+) -> None:
+    blocking(monkeypatch, blocked)
+    host.replace("consul", 'echo "${CONSUL_HTTP_ADDR:-}" >"$0.asked"; exit 7')
+    monkeypatch.setenv("PATH", f"{host.fakes}:/usr/bin:/bin")
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    agent = root_agent.RootAgent("/none", ("consul",), {**os.environ, "CONSUL_HTTP_ADDR": "second"})
+    monkeypatch.setattr(root_agent, "running", lambda _: contextlib.nullcontext(agent))
+    found, asked = load_host(str(host.root)), {}
+    for command in (*ORDINARY, *FOR_ROOT, "acl bootstrap"):
+        assert root_agent.main(found, command.split()) == 7, command
+        asked[command] = (host.fakes / "consul.asked").read_text().strip()
+    assert {command for command in asked if asked[command] == "second"} == set(second)
+    assert (host.fakes / "consul.calls").read_text().splitlines() == list(asked)
+    # Any user may run what is not blocked.
+    monkeypatch.setattr(os, "geteuid", lambda: NOBODY)
+    assert root_agent.main(found, ["operator", "raft", "list-peers"]) == 7
+    for command in second:
+        with pytest.raises(Failure, match="needs root"):
+            root_agent.main(found, command.split())
+
+
+@pytest.mark.parametrize("command", ["connect proxy -service x", "join -wan 10.0.0.9", "force-leave -wan x.dc2"])
+def test_what_no_second_agent_can_do_names_the_setting(
+    host: FakeHost, monkeypatch: pytest.MonkeyPatch, command: str
+) -> None:
+    blocking(monkeypatch, access.BLOCKED)
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    with pytest.raises(Failure, match="set CONSUL_ACCESS=full in /etc/default/consul-docker-host"):
+        root_agent.main(load_host(str(host.root)), command.split())
+
+
+def test_the_command_reaches_an_agent_at_its_socket(host: FakeHost, monkeypatch: pytest.MonkeyPatch) -> None:
+    blocking(monkeypatch, ())
+    monkeypatch.setattr(agent_place, "find", lambda _: "/run/consul/http.sock")
+    host.replace("consul", 'echo "$CONSUL_HTTP_ADDR" >"$0.asked"')
+    monkeypatch.setenv("PATH", f"{host.fakes}:/usr/bin:/bin")
+    assert root_agent.main(load_host(str(host.root)), ["keyring", "-list"]) == 0
+    assert (host.fakes / "consul.asked").read_text() == "unix:///run/consul/http.sock\n"
+
+
+def test_tokens_have_the_order_of_consuls_command(host: FakeHost, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CONSUL_HTTP_TOKEN", "variable")
+    assert consul_commands.token(["leave"]) == "variable"
+    monkeypatch.setenv("CONSUL_HTTP_TOKEN_FILE", str(host.write("a", "file of variable\n")))
+    assert consul_commands.token(["leave"]) == "file of variable"
+    assert consul_commands.token(["leave", "--token", "option"]) == "option"
+    assert consul_commands.token(["leave", f"-token-file={host.write('b', 'file')}", "-token=option"]) == "file"

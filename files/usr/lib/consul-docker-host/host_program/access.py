@@ -12,7 +12,7 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from host_program import agent_config, endpoints
+from host_program import agent_api, agent_config, endpoints
 from host_program.agent_api import Answer
 from host_program.effective import Effective
 from host_program.settings import STATE, Host
@@ -84,13 +84,31 @@ def given_away(itself: Answer) -> list[str]:
     config = itself.pick("DebugConfig")
     if not isinstance(config, dict) or "HTTPBlockEndpoints" not in config:
         return []
-    if (
-        config.get("ACLsEnabled") is True
-        and itself.text("DebugConfig", "ACLResolverSettings", "ACLDefaultPolicy") == "deny"
-    ):
+    if _is_denying(itself):
         return []
     blocked = tuple(str(each) for each in config["HTTPBlockEndpoints"] or ())
     return [gain for endpoint, gain in WORST.items() if not endpoint.startswith(blocked)]
+
+
+def _is_denying(itself: Answer) -> bool:
+    policy = itself.text("DebugConfig", "ACLResolverSettings", "ACLDefaultPolicy")
+    return itself.pick("DebugConfig", "ACLsEnabled") is True and policy == "deny"
+
+
+def are_acls_ignored(host: Host, itself: Answer) -> bool:
+    """Return whether a client is set to deny by default, but allows everything because its servers have no ACLs."""
+    if not _is_denying(itself) or itself.pick("Config", "Server") is not False:
+        return False
+    status, body = agent_api.fetch(host, "acl/token/self?stale")
+    return status != agent_api.OK and b"ACL support disabled" in body
+
+
+def blocked_by(itself: Answer, effective_config: Effective) -> list[str]:
+    """Return the paths that the running agent blocks; if it does not say, those of its configuration."""
+    config = itself.pick("DebugConfig")
+    if isinstance(config, dict) and "HTTPBlockEndpoints" in config:
+        return [str(each) for each in config["HTTPBlockEndpoints"] or ()]
+    return effective_config.config.texts(LIST)
 
 
 def choice(host: Host, effective_config: Effective) -> str:

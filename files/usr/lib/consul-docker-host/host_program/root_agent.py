@@ -1,4 +1,6 @@
-"""Run commands of Consul for root that the host's own agent refuses, because containers could send them as well.
+"""Run commands of Consul, for root also those that the host's agent refuses because containers could send them too.
+
+A command that the agent accepts goes straight to Consul's own program.
 
 Consul refuses an endpoint on all listeners of an agent or on none, and cannot exempt a Unix socket. So these commands
 are sent through a second agent: a client of the same cluster that lives as long as the command. Its API is a Unix
@@ -12,19 +14,31 @@ import os
 import shutil
 import socket
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from typing import Any
 
-from host_program import agent_api, consul_version, docker, effective, listeners
+from host_program import (
+    access,
+    agent_api,
+    agent_place,
+    consul_commands,
+    consul_version,
+    docker,
+    effective,
+    listeners,
+    quorum,
+)
+from host_program.agent_api import Place
 from host_program.agent_config import EVERYWHERE, PACKAGED_UNIT, put
 from host_program.consul_address import is_living
+from host_program.consul_commands import bracketed
 from host_program.effective import Effective
 from host_program.files import read_text
 from host_program.local import is_local
-from host_program.output import Failure, shorten, warn
+from host_program.output import Failure, shorten
 from host_program.programs import background, have, pass_cleaned, pass_through
-from host_program.settings import FILE, RUN, Host
+from host_program.settings import APPLY, FILE, RUN, Host
 
 USAGE = 3
 OK = agent_api.OK
@@ -39,8 +53,8 @@ SHARED = (
     *("auto_encrypt.tls", "auto_encrypt.dns_san", "auto_encrypt.ip_san", "protocol", "segment", "partition"),
     *("gossip_lan", "serf_lan_allowed_cidrs", "license_path"),
 )
-# The commands that go through the second agent, and the subcommands that change only the agent that is asked.
-ELSEWHERE = {"acl", "config", "force-leave", "intention", "join", "keyring", "operator", "peering", "snapshot"}
+# The commands that concern the agent itself, so that its unit can stand in for the API.
+OF_UNIT = {"leave", "monitor", "reload"}
 # The changes of a keyring, each with the method of the API.
 CHANGES = {"-install": "POST", "-use": "PUT", "-remove": "DELETE"}
 # Commands that print the names of members and services.
@@ -49,41 +63,86 @@ NAMING = {"catalog", "members", "operator"}
 CAPTURES = ("agent", "host", "members", "metrics", "pprof")
 # These variables say where and how the agent is asked, and root's shell may have them.
 PLACES = ("CONSUL_HTTP_ADDR", "CONSUL_HTTP_SSL", "CONSUL_HTTP_SSL_VERIFY", "CONSUL_CACERT", "CONSUL_CAPATH")
+# The options of `docker exec` for Consul's command in a container.
+PASSED = ("--env=CONSUL_HTTP_ADDR", "--env=CONSUL_HTTP_TOKEN", "--interactive")
 
 
 def main(host: Host, arguments: list[str]) -> int:
     """Run a command of Consul."""
     if not arguments:
         raise Failure("consul takes a command of Consul, such as: consul keyring -list", USAGE)
-    if os.geteuid() != 0:
-        raise Failure("consul needs root: sudo consul-docker-host consul ...")
-    verb = arguments[0]
+    config, name = effective.read(host), consul_commands.name_of(arguments)
+    chosen = consul_commands.option(arguments, "http-addr") or os.environ.get("CONSUL_HTTP_ADDR", "")
+    if consul_commands.is_other_agent(host, config, chosen):
+        return run_consul(program(host), *arguments, environment=os.environ)
+    place = agent_place.find(host) or (host.built_in.address, host.built_in.http_port)
+    # A pre-existing Consul may run as any user.
+    if not (name and is_living(host)):
+        refuse_stranger(host, place)
+    api = quorum.Api(host, place, consul_commands.token(arguments))
+    variables = {} if chosen else consul_commands.variables(place)
+    own = RootAgent(place, program(host), {**variables, **os.environ})
+    if not name and arguments[0] != "debug":
+        return own.run(*arguments)
+    itself = api.read("agent/self")
+    blocked = access.blocked_by(itself, config)
+    if arguments[0] == "debug":
+        is_chosen = any(each.lstrip("-").startswith("capture") for each in arguments)
+        is_limited = not is_chosen and consul_commands.is_blocked(["monitor"], blocked)
+        return own.run(*arguments, *(f"-capture={each}" for each in CAPTURES if is_limited))
+    # Root controls the unit, and needs no token for that.
+    lacks_token = name in OF_UNIT and os.geteuid() == 0 and _lacks_token(api)
+    is_refused = lacks_token or consul_commands.is_blocked(arguments, blocked)
+    if is_refused and os.geteuid() != 0:
+        raise Failure(f"consul {name} needs root, because the agent blocks it: sudo consul-docker-host consul ...")
+    if name == "leave":
+        return leave(host, arguments, api=api, stock=None if is_refused else own)
+    if is_refused:
+        return run_refused(host, arguments)
+    return change_keyring(host, own, arguments, is_second=False) if name == "keyring" else own.run(*arguments)
+
+
+def run_refused(host: Host, arguments: list[str]) -> int:
+    """Run a command that this host's agent refuses: by its unit, or by the second agent."""
     refuse_settings(host, arguments)
-    if verb in ELSEWHERE or arguments[:2] == ["connect", "ca"]:
-        with running(host) as agent:
-            return change_keyring(host, agent, arguments) if verb == "keyring" else agent.run(*arguments)
-    unit = host.built_in.consul_unit
+    verb, unit = arguments[0], host.built_in.consul_unit
     if verb == "monitor":
         follow = ("journalctl", "--follow", "--lines=0", "--output=short", f"--unit={unit}")
         return pass_through(*follow, environment=os.environ)
     if verb == "reload":
         return pass_through("systemctl", "reload", unit, environment=os.environ)
-    if verb == "leave":
-        return leave(host)
-    if verb == "debug" and not any(each.lstrip("-").startswith("capture") for each in arguments):
-        arguments = [*arguments, *(f"-capture={each}" for each in CAPTURES)]
-    place = f"{host.built_in.address}:{host.built_in.http_port}"
-    user = listeners.stranger(host)
+    with running(host) as agent:
+        return change_keyring(host, agent, arguments) if verb == "keyring" else agent.run(*arguments)
+
+
+def _lacks_token(api: quorum.Api) -> bool:
+    return not api.token and agent_api.ask(api.host, "agent/self", token="", at=api.place).is_refused
+
+
+def refuse_stranger(host: Host, place: Place) -> None:
+    """Raise Failure if a local user's program listens at our address, or at the endpoint that answers."""
+    shown, user = f"{host.built_in.address}:{host.built_in.http_port}", listeners.stranger(host)
+    owner = listeners.owner(place[:2], host.root) if isinstance(place, tuple) else None
+    if not user and owner is not None and owner not in listeners.trusted(host) and not is_living(host):
+        shown, user = f"{place[0]}:{place[1]}", f"user {owner}"
     if user:
-        raise Failure(f"{place} is held by a program of {user}, which would receive your token: end it first")
-    return run_consul(program(host), *arguments, environment={"CONSUL_HTTP_ADDR": place, **os.environ})
+        held = f"{shown} is held by a program of {user}, which would receive your token"
+        raise Failure(f"Consul does not run on this host, and {held}: end it first")
 
 
 def refuse_settings(host: Host, arguments: list[str]) -> None:
-    """Raise Failure if the command changes what this host's settings decide, naming the setting."""
+    """Raise Failure if the second agent cannot stand in for this host's, naming the setting that helps."""
+    full = f"set CONSUL_ACCESS=full in {FILE}, then: {APPLY}"
     if arguments[:2] == ["acl", "set-agent-token"]:
         raise Failure(f"the agent takes no token from its API: name its file in {FILE}: AGENT_TOKEN_FILE=, then apply")
-    if arguments[0] != "join" or "-wan" in arguments:
+    if arguments[:2] == ["connect", "proxy"]:
+        raise Failure(
+            f"the agent blocks the certificates of the service mesh: use ACLs that deny by default, or {full}"
+        )
+    if arguments[0] in {"join", "force-leave"} and {"-wan", "--wan", "-wan=true"}.intersection(arguments):
+        other = "set retry_join_wan in a file of /etc/consul.d, or " if arguments[0] == "join" else ""
+        raise Failure(f"the agent blocks {arguments[0]} -wan: {other}{full}")
+    if arguments[0] != "join":
         return
     # The second agent reaches a cluster only through this host's.
     leader = agent_api.ask(host, "status/leader")
@@ -92,9 +151,10 @@ def refuse_settings(host: Host, arguments: list[str]) -> None:
         raise Failure(f"this host has not joined: set RETRY_JOIN='{servers}' in {FILE}, then: consul-docker-host apply")
 
 
-def change_keyring(host: Host, agent: RootAgent, arguments: list[str]) -> int:
+def change_keyring(host: Host, agent: RootAgent, arguments: list[str], *, is_second: bool = True) -> int:
     """Run `consul keyring`, or read the key from a file: everybody can read the arguments of Consul's own command."""
-    share_keys(host, agent)
+    if is_second:
+        share_keys(host, agent)
     action, *words = arguments[1:] or [""]
     if action not in CHANGES or len(words) != 1 or not words[0].startswith("@"):
         return agent.run(*arguments)
@@ -110,7 +170,7 @@ def change_keyring(host: Host, agent: RootAgent, arguments: list[str]) -> int:
 
 def send_to_keyring(host: Host, agent: RootAgent, method: str, key: str = "") -> tuple[int, bytes]:
     """Send a gossip key to every member of the cluster, or ask for their keys; return the status and the answer."""
-    token = agent.environment.get("CONSUL_HTTP_TOKEN", "")
+    token = consul_commands.token(())
     content = json.dumps({"Key": key}).encode() if key else b""
     options: dict[str, Any] = {"token": token, "content": content, "seconds": 60, "at": agent.socket}
     return agent_api.fetch(host, "operator/keyring", method=method, **options)
@@ -137,38 +197,30 @@ def share_keys(host: Host, agent: RootAgent) -> None:
             send_to_keyring(host, agent, "PUT", key)
 
 
-def leave(host: Host) -> int:
-    """End this host's agent, and take its node out of the cluster; a server is also removed from the Raft peers."""
-    unit = host.built_in.consul_unit
-    itself = agent_api.ask(host, "agent/self")
-    name = itself.text("Config", "NodeName")
-    others = [
-        f"{_bracketed(member['Addr'])}:{member['Port']}"
-        for member in agent_api.ask(host, "agent/members").value or ()
-        if member.get("Name") != name and member.get("Status") == 1
-    ]
-    if itself.pick("Config", "Server") is not True:
-        # A client leaves whenever it is stopped.
-        return pass_through("systemctl", "stop", unit, environment=os.environ)
-    if not others:
-        warn("no other member is alive, so there is nothing to leave; Consul is stopped")
-        return pass_through("systemctl", "stop", unit, environment=os.environ)
-    with running(host, join=others) as agent:
-        code = pass_through("systemctl", "stop", unit, environment=os.environ)
-        return code or agent.run("force-leave", name)
+def leave(
+    host: Host, arguments: Sequence[str] = (), *, api: quorum.Api | None = None, stock: RootAgent | None = None
+) -> int:
+    """Take this host's agent out of its cluster and stop it; raise Failure if the cluster would lose its quorum.
+
+    ``stock`` is the agent if it accepts Consul's own command.
+    """
+    from host_program import leaving  # noqa: PLC0415 - that module needs the second agent
+
+    api = api or quorum.Api(host, agent_place.find(host) or agent_api.endpoint(host), consul_commands.token(arguments))
+    return leaving.leave(api, arguments, stock)
 
 
 def program(host: Host) -> tuple[str, ...]:
     """Return how Consul's command is started; an agent in a container brings its own."""
     if host.built_in.consul_unit == PACKAGED_UNIT or have("consul"):
         return ("consul",)
-    return ("docker", "exec", "--interactive", "consul-docker-host-agent", "consul")
+    return ("docker", "exec", *PASSED, "consul-docker-host-agent", "consul")
 
 
 class RootAgent:
-    """The second agent: where it answers, and how Consul's command is run against it."""
+    """An agent: where it answers, and how Consul's command is run against it."""
 
-    def __init__(self, socket_path: str, command: tuple[str, ...], environment: dict[str, str]) -> None:
+    def __init__(self, socket_path: Place, command: tuple[str, ...], environment: dict[str, str]) -> None:
         self.socket = socket_path
         self.command = command
         self.environment = environment
@@ -236,8 +288,7 @@ def commands(host: Host, directory: str) -> tuple[tuple[str, ...], tuple[str, ..
     options = ("--rm", f"--name={name}", "--net=host", "--user=0:0", "--security-opt=label=disable", *volumes)
     image = docker.local_image(host.values["CONSUL_IMAGE"])
     start = ("docker", "run", *options, "--entrypoint=consul", image, *arguments)
-    passed = ("--env=CONSUL_HTTP_ADDR", "--env=CONSUL_HTTP_TOKEN", "--interactive")
-    return start, ("docker", "exec", *passed, name, "consul")
+    return start, ("docker", "exec", *PASSED, name, "consul")
 
 
 def configuration(host: Host, effective_config: Effective, directory: str, join: list[str]) -> dict[str, Any]:
@@ -316,10 +367,10 @@ def place_of(host: Host, effective_config: Effective) -> tuple[str, str]:
     member: Any = agent_api.ask(host, "agent/self").pick("Member") if is_consul else None
     advertised = member.get("Addr") if isinstance(member, dict) else None
     if isinstance(advertised, str) and is_local(advertised):
-        return advertised, f"{_bracketed(advertised)}:{member['Port']}"
+        return advertised, f"{bracketed(advertised)}:{member['Port']}"
     listening = listeners.addresses(host, port, users) - {host.built_in.address}
     for address in sorted(listening - EVERYWHERE):
-        return address, f"{_bracketed(address)}:{port}"
+        return address, f"{bracketed(address)}:{port}"
     if listening:
         return "0.0.0.0", f"127.0.0.1:{port}"  # noqa: S104 - the agent of this host listens there as well
     raise Failure(f"Consul does not run on this host: systemctl start {host.built_in.consul_unit}")
@@ -372,7 +423,3 @@ def wait_for_cluster(host: Host, socket_path: str, process: Any, log: str) -> No
 
 def _without_tokens(variables: dict[str, str]) -> dict[str, str]:
     return {name: value for name, value in variables.items() if not name.startswith("CONSUL_")}
-
-
-def _bracketed(address: str) -> str:
-    return f"[{address}]" if ":" in address else address

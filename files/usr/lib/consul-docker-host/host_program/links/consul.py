@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from host_program import consul_version, endpoints
+from host_program import access, blocked_units, consul_commands, consul_version, endpoints
 from host_program.facts import Facts
 from host_program.facts.consul import PACKAGED_UNIT
 from host_program.facts.processes import Process
 from host_program.finding import OK, WARN, Finding, broken, ok, starting, stopping, warn
 from host_program.links import reasons
-from host_program.settings import FILE
+from host_program.settings import APPLY, FILE
 
 INSTALL = "install consul from HashiCorp's repository"
 FIX = "fix that file"
@@ -32,8 +32,43 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield stopping("is leaving its cluster", f"if it does not start again by itself: systemctl start {name}")
     elif facts.consul.agent.advertised:
         yield _running(facts)
+        yield from _blocked_commands(facts)
+        if access.are_acls_ignored(facts.host, facts.consul.agent.itself):
+            yield warn(
+                "ACLs deny by default here, but the servers have none, so every request is allowed",
+                f"set ACL=deny in {FILE} on the servers, or ACL=off here, then: {APPLY}",
+            )
     else:
         yield _silent(facts)
+
+
+def _blocked_commands(facts: Facts) -> Iterator[Finding]:
+    """Yield a finding for each line of a unit with a command that the agent refuses."""
+    host, config = facts.host, facts.consul.effective
+    blocked = access.blocked_by(facts.consul.agent.itself, config)
+    for entry, command in blocked_units.find(host, config, blocked):
+        remedy = f"{_instead(facts, command)}, then: systemctl daemon-reload"
+        if command == "leave":
+            remedy += f" && systemctl restart {host.built_in.consul_unit}"
+        elif command in {"join", "acl set-agent-token"}:
+            remedy += f" && {APPLY}"
+        if not consul_commands.is_blocked(command.split(), config.theirs.texts(access.LIST)):
+            remedy += f"; or set CONSUL_ACCESS=full in {FILE}, then: {APPLY}"
+        yield warn(f"{entry.key}= in {entry.place} runs consul {command}, which the agent blocks", remedy)
+
+
+def _instead(facts: Facts, command: str) -> str:
+    if command == "leave":
+        is_interrupt = blocked_units.is_stopped_by_interrupt(facts.host)
+        setting = "skip_leave_on_interrupt = false" if is_interrupt else "leave_on_terminate = true"
+        return f"remove that line, and set {setting} in Consul's configuration, which makes it leave at each stop"
+    if command == "join":
+        return f"remove that line, and set RETRY_JOIN= in {FILE}, or retry_join_wan in Consul's configuration"
+    if command == "acl set-agent-token":
+        return f"remove that line, and set AGENT_TOKEN_FILE= in {FILE}"
+    if command == "connect proxy":
+        return "use ACLs that deny by default"
+    return f"run it as root, as consul-docker-host consul {command}"
 
 
 def _running(facts: Facts) -> Finding:
