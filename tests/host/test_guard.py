@@ -1314,6 +1314,7 @@ OWN_FILE = ROOT / "tests/golden/default/usr/lib/consul-docker-host/consul.d/agen
         ("", "", False),
         ("CONSUL_ACCESS=read\n", "", True),
         ("CONSUL_ACCESS=dns\n", "", True),
+        ("CONSUL_ACCESS=full\n", "", False),
         ("CONSUL_ACCESS=read\n", 'watches = [{ type = "keyprefix" }]', False),
         ("CONSUL_ACCESS=read\n", '{"enable_local_script_checks": true}', False),
         ("CONSUL_ACCESS=read\n", "enable_script_checks = false", True),
