@@ -81,7 +81,7 @@ def main(host: Host, arguments: list[str]) -> int:
         refuse_stranger(host, place)
     api = quorum.Api(host, place, consul_commands.token(arguments))
     variables = {} if chosen else consul_commands.variables(place)
-    own = RootAgent(place, program(host), {**variables, **os.environ})
+    own = RootAgent("", program(host), {**variables, **os.environ}, place)
     if not name and arguments[0] != "debug":
         return own.run(*arguments)
     itself = api.read("agent/self")
@@ -172,7 +172,7 @@ def send_to_keyring(host: Host, agent: RootAgent, method: str, key: str = "") ->
     """Send a gossip key to every member of the cluster, or ask for their keys; return the status and the answer."""
     token = consul_commands.token(())
     content = json.dumps({"Key": key}).encode() if key else b""
-    options: dict[str, Any] = {"token": token, "content": content, "seconds": 60, "at": agent.socket}
+    options: dict[str, Any] = {"token": token, "content": content, "seconds": 60, "at": agent.place}
     return agent_api.fetch(host, "operator/keyring", method=method, **options)
 
 
@@ -220,8 +220,11 @@ def program(host: Host) -> tuple[str, ...]:
 class RootAgent:
     """An agent: where it answers, and how Consul's command is run against it."""
 
-    def __init__(self, socket_path: Place, command: tuple[str, ...], environment: dict[str, str]) -> None:
+    def __init__(
+        self, socket_path: str, command: tuple[str, ...], environment: dict[str, str], place: Place | None = None
+    ) -> None:
         self.socket = socket_path
+        self.place = place or socket_path
         self.command = command
         self.environment = environment
 
