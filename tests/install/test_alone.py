@@ -12,7 +12,7 @@ from tests.support.containers import upstream
 from tests.support.containers.bed import Bed
 from tests.support.containers.host import Host
 from tests.support.containers.upstream import Upstream
-from tests.support.packages import ADDRESS, DIG, NAME, NEXT, Installer
+from tests.support.packages import ADDRESS, BLOCKS, DIG, NAME, NEXT, Installer
 
 # What apt-get prints is judged; test_rpm tells it of rpm.
 pytestmark = [pytest.mark.family("deb"), pytest.mark.sequence]
@@ -35,7 +35,7 @@ def test_the_install_prints_only_what_is_next(host: Host, installer: Installer) 
     # dpkg's terminal ends some lines with two carriage returns, which are no empty line to a reader.
     own = result.stdout.replace("\r", "").partition(f"Setting up {NAME}")[2].splitlines()[1:]
     words = ("Created symlink", "Processing triggers")
-    assert [line for line in own if not line.startswith(words)] == [NEXT]
+    assert [line for line in own if not line.startswith(words)] == [BLOCKS, NEXT]
     assert result.stderr.replace(APT_UTILS, "").strip() == ""
 
 

@@ -17,6 +17,11 @@ from tests.support.tested import DIST
 
 NAME = "consul-docker-host"
 ADDRESS = "169.254.1.1"
+# What an installation says about the built-in list of endpoints.
+BLOCKS = (
+    "consul-docker-host: Consul blocks 21 API endpoints (snapshot, keyring, leave, service mesh);"
+    " to lift that, set CONSUL_ACCESS=full in /etc/default/consul-docker-host"
+)
 # The last line of a first installation.
 NEXT = "consul-docker-host: next: consul-docker-host check"
 INSTALL_SECONDS = 180.0

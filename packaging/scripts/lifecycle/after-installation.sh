@@ -61,6 +61,7 @@ take_effect() {
         consul-docker-host plan --brief 2>/dev/null || true
         /usr/lib/consul-docker-host/apply --package || true
     fi
+    consul-docker-host block-list 2>/dev/null || true
     # A running watch still runs the script of the former version.
     systemctl --no-block try-restart consul-docker-host-watch.service >/dev/null 2>&1 || true
     systemctl --no-block reload NetworkManager.service >/dev/null 2>&1 || true

@@ -87,15 +87,13 @@ Docker is never restarted.""",
         parses=True,
         usage="COMMAND [ARGUMENTS]",
         details="""
-Containers use the API of this host's agent, so the agent does not answer what
-is only for root. This command starts an agent of its own for a moment, which
-answers only root, and leaves the cluster afterwards:
-  acl, config, connect ca, force-leave, intention, join, keyring, operator,
-  peering, snapshot
+A command that this host's agent accepts runs as without "consul-docker-host".
+For one that it blocks, root gets a second agent for a moment. Without ACLs:
+  acl bootstrap, config, connect ca, force-leave, intention, join, keyring,
+  peering, snapshot, and parts of operator
 With @FILE in place of a key, keyring reads it from the file.
-These concern the agent itself, and go to its unit:
-  leave, monitor, reload
-All other commands of Consul ask the agent, as without "consul-docker-host".""",
+A blocked monitor follows the journal. leave takes the agent out of its cluster
+and stops it, unless the cluster would lose its quorum.""",
     ),
     "services": Command(
         target="registrar.services:main",
@@ -146,6 +144,7 @@ containers still run. At its next start it registers them again.""",
 # Commands for this package's scripts have no help, and they may change in any version.
 INTERNAL = {
     "advertise": Command("scripts:print_advertised_address"),
+    "block-list": Command("block_list:main"),
     "cut-off": Command("cut_off:main", hidden=("--first",)),
     "docker-bridges": Command("docker:print_bridges"),
     "problems": Command("scripts:report_problems"),

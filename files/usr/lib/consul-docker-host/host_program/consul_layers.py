@@ -63,9 +63,10 @@ def decide(host: Host, theirs: AgentConfig) -> Layers:
         # Whoever asks a server's gRPC port is given private keys, if ACLs are off. No other host reaches it, because
         # it follows client_addr, which has only our address beside this one. An agent that is not a server has no
         # such port unless a file names it.
-        below["grpc"] = {"addresses": {"grpc": LOOPBACK}}
-        if "ports.grpc_tls" in given or _is_server(host, given):
-            below["grpc"]["addresses"]["grpc_tls"] = LOOPBACK
+        if access.level(host) != access.FULL:
+            below["grpc"] = {"addresses": {"grpc": LOOPBACK}}
+            if "ports.grpc_tls" in given or _is_server(host, given):
+                below["grpc"]["addresses"]["grpc_tls"] = LOOPBACK
         servers = join_addresses(host.built_in.keys["RETRY_JOIN"].value)
         if servers and "RETRY_JOIN" not in host.lines and not given.get("retry_join"):
             below["join"] = {"retry_join": servers}

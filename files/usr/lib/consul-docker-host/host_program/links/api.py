@@ -44,6 +44,8 @@ def _answering(facts: Facts, at: str) -> Finding:
     given_away = access.given_away(agent.itself)
     if not given_away:
         return ok(text)
+    if choice := access.choice(host, facts.consul.effective):
+        return ok(f"{text}; containers can {', '.join(given_away)}, as {choice} allows")
     settings = f"systemctl restart {host.built_in.consul_unit}"
     if facts.consul.is_unchanged:
         settings = f"set CONSUL_ACCESS=dns in {FILE}, which leaves them names only, then: consul-docker-host apply"
