@@ -12,6 +12,10 @@ LAYERS = (
     "-config-dir=/run/consul-docker-host/base.d -config-dir=/etc/consul.d -config-dir=/run/consul-docker-host/consul.d"
 )
 SITE = "etc/consul.d/site.hcl"
+AT_SOCKET = (
+    'set addresses.http = "unix:///opt/consul/http.sock", unix_sockets.mode = "600" and ports.http = 8500 in '
+    "/etc/consul.d/site.hcl:1, then: systemctl restart consul.service"
+)
 NOT_JOINED = (("agent.self", CLIENT), ("status.leader", ""), ("dns-8600-name", EMPTY), ("dns-53-name", EMPTY))
 AFTER_JOINED = "dns dnsmasq resolver"
 ACL = f'client_addr = "{ADDRESS}"\nacl {{\n  default_policy = "deny"\n  enabled = true\n}}\n'
@@ -64,29 +68,60 @@ def not_joined(reason: str, text: str, remedy: str, *, own: str = "RETRY_JOIN=10
 
 
 FAULTS = {
-    "HTTP is off": Fault(
+    "HTTPS does not answer": Fault(
         link="api",
         state="broken",
-        text="HTTP is off: ports.http = -1 in /etc/consul.d/site.hcl:3",
-        remedy="make it 8500, then: systemctl restart consul.service",
+        text="no answer to HTTPS at 127.0.0.1:8501",
+        remedy="systemctl restart consul.service",
         files=living("ports {\n  https = 8501\n  http = -1\n}\n"),
+        answers=(("agent.self", ""),),
+    ),
+    "HTTPS requires a client certificate, and the agent has none": Fault(
+        link="api",
+        state="broken",
+        text="HTTPS at 127.0.0.1:8501 requires a client certificate (verify_incoming)",
+        remedy=AT_SOCKET,
+        files=living("ports { https = 8501, http = -1 }\nverify_incoming = true\nauto_encrypt { tls = true }\n"),
         answers=(("agent.self", ""),),
     ),
     "HTTP is off, and Consul still starts": Fault(
         link="api",
         state="broken",
         text="HTTP is off: ports.http = 0 in /etc/consul.d/site.hcl:1",
-        remedy="make it 8500, then: systemctl restart consul.service",
+        remedy=AT_SOCKET,
         files=living("ports { http = 0 }\n"),
         answers=(("agent.self", ""), ("units", units(consul="loaded activating start"))),
     ),
-    "the API has another port": Fault(
+    "a private API has a plain HTTP port until Consul restarts": Fault(
         link="api",
         state="warn",
-        text=f"no answer at http://{ADDRESS}:8500, but at http://{ADDRESS}:8555: "
-        f'client_addr = "{ADDRESS}" in /etc/consul.d/site.hcl:1, -http-port 8555 in consul.service',
-        remedy=f"give programs and containers CONSUL_HTTP_ADDR={ADDRESS}:8555",
-        files=living(f'client_addr = "{ADDRESS}"\n', f"/usr/bin/consul agent {LAYERS} -http-port=8555"),
+        text=f"still serves plain HTTP at {ADDRESS}:8500",
+        remedy="older settings: systemctl restart consul.service",
+        files=living('addresses { http = "unix:///opt/consul/http.sock" }\n'),
+        answers=(
+            ("agent.self", DATA["agent.self"][:-1] + f', "DebugConfig": {{"HTTPAddrs": ["tcp://{ADDRESS}:8500"]}}}}'),
+        ),
+    ),
+    "the API has another port than Registrator's image uses": Fault(
+        link="api",
+        state="warn",
+        text=f"answers at http://{ADDRESS}:8555, where Registrator's image does not find it",
+        remedy="set REGISTRATOR_ENGINE=native in",
+        files=(
+            *living(f'client_addr = "{ADDRESS}"\n', f"/usr/bin/consul agent {LAYERS} -http-port=8555"),
+            *settings("REGISTRATOR_ENGINE=image\n"),
+        ),
+        answers=(("http-at", f"{ADDRESS} 8555"),),
+    ),
+    "the API has moved since CONSUL_HTTP_ADDR was set": Fault(
+        link="environment",
+        state="warn",
+        text="CONSUL_HTTP_ADDR in /etc/environment is from before Consul's API moved",
+        remedy="consul-docker-host apply",
+        files=(
+            *living(f'client_addr = "{ADDRESS}"\nports {{ http = 8555 }}\n'),
+            ("run/consul-docker-host/api-moved", "Consul serves its API at port 8555\n"),
+        ),
         answers=(("http-at", f"{ADDRESS} 8555"),),
     ),
     "the API has another port and address": Fault(

@@ -137,6 +137,7 @@ LISTENING = {
     "LISTEN 0 4096 127.0.0.1:8500 0.0.0.0:*\n": False,
     "LISTEN 0 4096 169.254.1.1:8500 0.0.0.0:*\nLISTEN 0 4096 127.0.0.1:8500 0.0.0.0:*\n": True,
     "LISTEN 0 4096 *:8500 *:*\n": True,
+    "LISTEN 0 4096 127.0.0.1:8600 0.0.0.0:*\n": False,
     "": True,
 }
 
@@ -229,11 +230,17 @@ def test_a_login_shell_with_a_proxy_has_the_exception(host: FakeHost, before: st
     [
         ("ports { http = -1, https = 8500 }\n", "only with TLS"),
         ("ports { http = 8321 }\n", "at port 8321"),
+        ('addresses { http = "unix:///run/consul.sock" }\n', "at a Unix socket"),
+        ('addresses { http = "unix:///run/consul.sock 127.0.0.1" }\n', ""),
         ('client_addr = "0.0.0.0"\n', ""),
     ],
 )
-def test_programs_are_not_sent_to_a_port_with_another_service(host: FakeHost, text: str, obstacle: str) -> None:
-    host.write("var/lib/consul-docker-host/living-consul", "")
+@pytest.mark.parametrize("ran_before", [True, False])
+def test_programs_are_not_sent_to_a_port_with_another_service(
+    host: FakeHost, text: str, obstacle: str, ran_before: bool
+) -> None:
+    if ran_before:
+        host.write("var/lib/consul-docker-host/living-consul", "")
     for path, content in living(text):
         host.write(path, content)
     host.write("run/consul-docker-host/listening", "LISTEN 0 0 0.0.0.0:8500 0.0.0.0:*\n")

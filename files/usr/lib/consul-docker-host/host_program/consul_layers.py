@@ -17,7 +17,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from host_program import access, agent_config, consul_dns
+from host_program import access, agent_config, consul_dns, private_api
 from host_program.agent_config import EVERYWHERE, LOOPBACK, AgentConfig
 from host_program.consul_address import (  # noqa: F401 - earlier releases had these names here
     DEFAULT_ROUTE,
@@ -166,7 +166,8 @@ def listeners(host: Host, given: Mapping[str, Any]) -> Document:
     """Return their listening addresses with ours added; empty where ours is included already.
 
     Consul's DNS at port 53 leaves our address to dnsmasq, because the second of two programs could not start. A value
-    may be a template of go-sockaddr, so the texts are joined and not parsed.
+    may be a template of go-sockaddr, so the texts are joined and not parsed. A private API stays as it is, unless a
+    line opens it: see private_api.py.
     """
     document: Document = {}
     if "client_addr" in given and not _includes(host, str(given["client_addr"])):
@@ -176,6 +177,12 @@ def listeners(host: Host, given: Mapping[str, Any]) -> Document:
         for name in ("http", "dns")
         if given.get(f"addresses.{name}") and not _includes(host, str(given[f"addresses.{name}"]))
     }
+    if private_api.is_private(given) and not private_api.is_opened(host, given):
+        addresses.pop("http", None)
+    elif private_api.is_off(given):
+        document["ports"] = {"http": host.built_in.http_port}
+        # If our template alone yielded nothing, Consul would take client_addr, which may be the network.
+        addresses["http"] = _with_ours(host, LOOPBACK)
     if given.get("ports.dns") == DNSMASQ_PORT:
         own = str(given.get("addresses.dns") or given.get("client_addr") or LOOPBACK)
         if not EVERYWHERE.intersection(own.split()):

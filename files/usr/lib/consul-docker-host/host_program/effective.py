@@ -44,6 +44,7 @@ KEYS = {
     "encrypt": "GOSSIP_KEY_FILE",
     "http_config": "CONSUL_ACCESS",
     "node_name": "NODE_NAME",
+    "ports.http": "CONSUL_ACCESS",
     "retry_join": "RETRY_JOIN",
     "server": "ROLE",
     "tls.defaults.ca_file": "CA_FILE",

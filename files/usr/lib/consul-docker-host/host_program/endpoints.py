@@ -26,8 +26,13 @@ class Endpoint(NamedTuple):
 
     @property
     def sockets(self) -> tuple[str, ...]:
-        """The paths of its Unix sockets."""
-        return tuple(each[len("unix://") :] for each in self.addresses if each.startswith("unix://"))
+        """The paths of its Unix sockets; without a port, Consul opens none."""
+        return tuple(each[len("unix://") :] for each in self.addresses if self.port and each.startswith("unix://"))
+
+    @property
+    def has_tcp(self) -> bool:
+        """Whether it listens at any IP address."""
+        return bool(self.port and self.connectable)
 
     def serves(self, address: str, port: int) -> bool:
         """Return whether it listens at the address and port, as far as the configuration says so."""
@@ -56,7 +61,7 @@ class Endpoint(NamedTuple):
     @property
     def shown(self) -> str:
         """Where it listens, for people."""
-        if not self.port and not self.sockets:
+        if not self.port:
             return "nowhere"
         tcp = [f"{each}:{self.port}" for each in self.addresses if not each.startswith("unix://")]
         if not self.is_certain:
@@ -104,11 +109,15 @@ def addition(host: Host) -> str:
 def invitation(host: Host) -> str:
     """Return how an administrator lets a Consul listen at our address whose command we do not change.
 
-    It is empty if a program listens there already, because Consul cannot bind an address twice.
+    It is empty if a program listens there already, because Consul cannot bind an address twice. An agent that has no
+    API at the usual port is judged by its DNS.
     """
-    if listeners.addresses(host, host.built_in.http_port) & {host.built_in.address, *EVERYWHERE}:
+    ours = {host.built_in.address, *EVERYWHERE}
+    api = listeners.addresses(host, host.built_in.http_port)
+    has_dns = bool(listeners.addresses(host, host.built_in.dns_port) & ours)
+    if api & ours or (has_dns and not api):
         return ""
-    return (
-        f"to let it listen at {host.built_in.address}, add {addition(host)} to its client_addr, which is 127.0.0.1 if"
-        " nothing sets it, then restart it"
-    )
+    where = "client_addr, which is 127.0.0.1 if nothing sets it"
+    if has_dns:
+        where = f"addresses.http, beside {' '.join(sorted(api))}"
+    return f"to let it listen at {host.built_in.address}, add {addition(host)} to its {where}, then restart it"

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from host_program.files import read_text
 from host_program.output import say
-from host_program.settings import Host
+from host_program.settings import ELSEWHERE, Host
 
 RPC_PORT = 8400
 CONTAINER_FILE = "/etc/consul-docker-host/container.env"
@@ -19,6 +20,8 @@ def main(host: Host, arguments: list[str]) -> int:
         say("dns:", f"  - {address}", "env_file:", f"  - {CONTAINER_FILE}")
     elif option == "--nomad":
         say("dns {", f'  servers = ["{address}"]', "}")
+    elif obstacle := read_text(host.path(ELSEWHERE), 1000).strip():
+        say(f"# CONSUL_HTTP_ADDR is not set: {obstacle}")
     else:
         port = host.built_in.http_port
         say(f"export CONSUL_HTTP_ADDR={address}:{port} CONSUL_RPC_ADDR={address}:{RPC_PORT}")

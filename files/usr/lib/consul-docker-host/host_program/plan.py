@@ -6,11 +6,22 @@ Nothing is changed, and nothing needs a running Consul. Every question has a sho
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from host_program import agent_api, agent_config, consul_layers, dns, effective, endpoints, output, site_names, units
+from host_program import (
+    agent_api,
+    agent_config,
+    agent_place,
+    consul_layers,
+    dns,
+    effective,
+    endpoints,
+    output,
+    private_api,
+    site_names,
+    units,
+)
 from host_program.agent_api import Answer
 from host_program.agent_config import PACKAGED_UNIT
 from host_program.background import Later
@@ -40,6 +51,7 @@ TELLING = (
     "domain",
     "client_addr",
     "addresses.http",
+    "addresses.https",
     "addresses.dns",
     "ports.http",
     "ports.https",
@@ -163,14 +175,8 @@ def _bridges(host: Host, links: str) -> tuple[str, ...]:
 
 
 def _ask_agent(host: Host, effective_config: Effective) -> tuple[Answer, str]:
-    http = endpoints.http(host, effective_config)
-    ours = (host.built_in.address, host.built_in.http_port)
-    end = time.monotonic() + SECONDS
-    for place in dict.fromkeys((ours, agent_api.endpoint(host), *http.places)):
-        itself = agent_api.ask(host, "agent/self", at=place, seconds=max(end - time.monotonic(), 0.1))
-        if itself.status:
-            return itself, agent_api.ask(host, "status/leader", at=place, seconds=SECONDS).text()
-    return Answer(0, None), ""
+    place, itself = agent_place.locate(host, effective_config, seconds=SECONDS, least=0.1)
+    return itself, agent_api.ask(host, "status/leader", at=place, seconds=SECONDS).text() if place else ""
 
 
 def _upstreams(host: Host, servers: tuple[str, ...]) -> tuple[str, ...]:
@@ -318,7 +324,7 @@ def _added_others(facts: Facts) -> Iterator[Item]:
     if built_in.registrator and facts.active(DOCKER, SNAP_DOCKER) and not facts.other_registrar:
         text = "registers containers with published ports in Consul"
         yield Item("registrator", text, is_done=unit.active in RUNNING)
-    if built_in.environment and not os.path.exists(host.path(ELSEWHERE)):
+    if built_in.environment and not any(os.path.exists(host.path(each)) for each in (ELSEWHERE, agent_api.MOVED)):
         text = f"CONSUL_HTTP_ADDR={built_in.address}:{built_in.http_port} in /etc/environment"
         yield Item("environment", text, is_done=names.has_variable(host))
 
@@ -355,6 +361,8 @@ def _unchanged_consul(facts: Facts) -> Iterator[Item]:
         yield Item("consul", f"{unit.name} is masked, so Consul is not started", f"systemctl unmask {unit.name}")
     elif command is not None and command.limit:
         yield Item("consul", f"is not changed: {command.place} {command.limit}", endpoints.invitation(facts.host))
+    if private_api.is_kept(facts.host, theirs) and not _foreign(facts):
+        yield Item("consul", f"keeps its API private: {private_api.explain(facts.host, theirs)}")
     if facts.has_other_agent and not _foreign(facts):
         text = f"another unit runs Consul, so {unit.name} is not started beside it ({OTHER_AGENT})"
         yield Item("consul", text, f"to use {unit.name} instead, remove that file, then: {APPLY}")

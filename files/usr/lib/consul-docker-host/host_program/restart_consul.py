@@ -22,12 +22,12 @@ from host_program import (
     agent_api,
     agent_config,
     agent_flags,
-    agent_place,
-    consul_layers,
+    consul_address,
     consul_names,
     dns,
     effective,
     endpoints,
+    private_api,
     unit_files,
 )
 from host_program.agent_config import AgentConfig
@@ -66,6 +66,10 @@ class Decision(NamedTuple):
 
     code: int
     text: str
+
+
+class _RestartedError(Exception):
+    """Somebody else has restarted Consul while it waited for its turn."""
 
 
 def main(host: Host, arguments: list[str]) -> int:
@@ -108,7 +112,7 @@ def validate_restart(host: Host) -> int:
 def decide(host: Host) -> Decision:
     """Decide whether a running Consul is restarted, by what it gains."""
     theirs = agent_config.read(host)
-    if consul_layers.is_living(host) and not _was_started_by_us(host) and is_served(host):
+    if consul_address.is_living(host) and not _last_start(host) and is_served(host):
         return Decision(SERVED, "consul already listens at our address and is not restarted")
     if theirs.command is None or not reads_ours(host):
         return Decision(LEFT_ALONE, left_alone(host, theirs))
@@ -160,14 +164,15 @@ def _restart_by_hand(host: Host) -> str:
 
 
 def is_served(host: Host) -> bool:
-    """Return whether Consul's API and DNS answer at our address already, whoever configured it."""
+    """Return whether Consul's DNS, and its API unless that is private, answer at our address already."""
     built_in = host.built_in
-    try:
-        with socket.create_connection((built_in.address, built_in.http_port), timeout=1):
-            pass
-    except OSError:
-        return False
     effective_config = effective.read(host)
+    if not private_api.is_kept(host, effective_config.theirs):
+        try:
+            port = endpoints.http(host, effective_config).port or built_in.http_port
+            socket.create_connection((built_in.address, port), timeout=1).close()
+        except OSError:
+            return False
     port = endpoints.dns(host, effective_config).port or built_in.dns_port
     return (
         dns.ask(built_in.address, port, f"consul.service.{consul_names.domain(host, effective_config)}", seconds=1)
@@ -180,12 +185,14 @@ def find_other_place(host: Host, effective_config: Effective) -> str:
 
     A flag of its command outranks every file: https://developer.hashicorp.com/consul/docs/reference/agent/cli
     """
-    if not consul_layers.is_living(host):
+    if not consul_address.is_living(host):
         return ""
-    served = (endpoints.http(host, effective_config), endpoints.dns(host, effective_config))
+    served = [endpoints.http(host, effective_config), endpoints.dns(host, effective_config)]
     if any(each.serves(host.built_in.address, each.port) for each in served):
         return ""
-    if not all(each.is_certain and each.reasons for each in served):
+    # The address must not be added to a private API, and cannot be added to a listener that is off.
+    served = [each for each in served if each.has_tcp]
+    if not served or not all(each.is_certain and each.reasons for each in served):
         return ""
     reasons = ", ".join(dict.fromkeys(reason for each in served for reason in each.reasons))
     return (
@@ -254,9 +261,9 @@ def find_lost_servers(host: Host, config: AgentConfig) -> list[str]:
 def find_silence(host: Host, effective_config: Effective, agent: agent_api.Answer) -> str:
     """Return why it is unknown what a living Consul would lose in a restart; empty if its API answers.
 
-    An API without an HTTP port is never asked; then the configuration must say how the agent finds its cluster again.
+    An API without an HTTP port may be off, or require a certificate; then the configuration must name the cluster.
     """
-    if agent.status or not consul_layers.is_living(host):
+    if agent.status or not consul_address.is_living(host):
         return ""
     if endpoints.http(host, effective_config).places:
         return "its API does not answer"
@@ -277,13 +284,14 @@ def _leaves_at_stop(host: Host, config: AgentConfig) -> bool:
 
 
 def _ask(host: Host, path: str, *, method: str = "GET") -> agent_api.Answer:
-    return agent_api.ask(host, path, at=agent_place.find(host), method=method)
+    return agent_api.ask(host, path, method=method)
 
 
 def take_turn(host: Host) -> int:
     """Wait until the cluster allows it, then restart Consul and wait until it is back."""
     try:
-        _restart_in_turn(host, TURN_SECONDS)
+        with contextlib.suppress(_RestartedError):
+            _restart_in_turn(host, TURN_SECONDS)
     except Failure as failure:
         _note(host, f"consul is not restarted: {failure}; {APPLY} restarts it at once")
         say(f"consul is not restarted: {failure}")
@@ -310,7 +318,8 @@ def give_back(host: Host) -> int:
         if servers:
             again += f" && consul join {' '.join(servers)}"
             raise Failure(JOINED_BY_HAND)
-        _restart_in_turn(host, REMOVAL_SECONDS)
+        with contextlib.suppress(_RestartedError):
+            _restart_in_turn(host, REMOVAL_SECONDS)
     except Failure as failure:
         remedy = f"to end its use of our address: {again}"
         say(f"consul-docker-host: consul is not restarted: {failure}; {remedy}")
@@ -340,12 +349,13 @@ def _turn(host: Host, end: float, *, is_alone: bool) -> Iterator[None]:
     if is_alone:
         yield
         return
+    started = _last_start(host)
     session = _open_session(host)
     try:
         while not _is_locked_by(host, session):
-            _wait_for(host, _who_restarts(host), end)
+            _wait_for(host, _who_restarts(host), end, started)
         while not _stands_a_loss(host):
-            _wait_for(host, "the cluster is not healthy enough to lose a server for a moment", end)
+            _wait_for(host, "the cluster is not healthy enough to lose a server for a moment", end, started)
         yield
     finally:
         # The session releases the lock, whichever agent answers.
@@ -355,9 +365,7 @@ def _turn(host: Host, end: float, *, is_alone: bool) -> Iterator[None]:
 def _open_session(host: Host) -> str:
     """Create a session without checks, because this server's own check fails during its restart."""
     wish = {"Name": LOCK, "TTL": f"{LOCK_SECONDS}s", "LockDelay": "0s", "Behavior": "delete", "NodeChecks": []}
-    status, body = agent_api.fetch(
-        host, "session/create", at=agent_place.find(host), method="PUT", content=json.dumps(wish).encode()
-    )
+    status, body = agent_api.fetch(host, "session/create", method="PUT", content=json.dumps(wish).encode())
     with contextlib.suppress(ValueError, TypeError, KeyError):
         return str(json.loads(body)["ID"])
     raise Failure(f"the cluster does not lock its servers' restarts (HTTP {status})")
@@ -365,9 +373,7 @@ def _open_session(host: Host) -> str:
 
 def _is_locked_by(host: Host, session: str) -> bool:
     path = f"kv/{LOCK}?acquire={session}"
-    status, body = agent_api.fetch(
-        host, path, at=agent_place.find(host), method="PUT", content=socket.gethostname().encode()
-    )
+    status, body = agent_api.fetch(host, path, method="PUT", content=socket.gethostname().encode())
     if status in agent_api.REFUSED:
         raise Failure("the cluster requires a token to lock its servers' restarts")
     return body.strip() == b"true"
@@ -397,11 +403,13 @@ def _stands_a_loss(host: Host) -> bool:
     return health.is_ok and health.pick("Healthy") is True and isinstance(tolerance, int) and tolerance > 0
 
 
-def _wait_for(host: Host, reason: str, end: float) -> None:
+def _wait_for(host: Host, reason: str, end: float, started: int) -> None:
     if time.monotonic() > end:
         raise Failure(reason)
     _note(host, f"consul waits to be restarted: {reason}; {APPLY} restarts it at once")
     time.sleep(1)
+    if _last_start(host) != started:
+        raise _RestartedError
 
 
 def _restart(host: Host, *, is_server: bool) -> None:
@@ -432,8 +440,12 @@ def _wait_until_back(host: Host, *, is_server: bool) -> None:
             return
 
 
-def _was_started_by_us(host: Host) -> bool:
-    return os.path.exists(host.path(f"{RUN}/consul.started"))
+def _last_start(host: Host) -> int:
+    """Return when Consul was last started with our files; 0 if it never was."""
+    try:
+        return os.stat(host.path(f"{RUN}/consul.started")).st_ctime_ns
+    except OSError:
+        return 0
 
 
 def _note(host: Host, text: str) -> None:

@@ -73,7 +73,8 @@ def gather(host: Host) -> Facts:
     later_network = Later(lambda: network.look(host))
     later_guard = Later(lambda: network.look_at_guard(host)) if is_root and host.built_in.guard else None
     later_effective = Later(lambda: effective.read(host))
-    later_agent = Later(lambda: consul.ask_agent(host, endpoints.http(host, later_effective.get())))
+    later_http = Later(lambda: endpoints.http(host, later_effective.get()))
+    later_agent = Later(lambda: consul.ask_agent(host, later_http.get(), later_effective.get()))
     later_name = Later(lambda: consul.own_name(host, later_agent.get(), later_effective.get()))
     later_replies = Later(
         lambda: _ask_for_names(
@@ -105,6 +106,9 @@ def gather(host: Host) -> Facts:
         )
     )
     holders = later_holders.get()
+    has_usual_port = consul.has_usual_port(host, later_http.get())
+    if not has_usual_port:
+        holders.pop(host.built_in.http_port, None)
     dnsmasq = later_dnsmasq.get()
     has_dns = _has_dns(dnsmasq, holders)
     engine = later_docker.get()
@@ -133,7 +137,10 @@ def gather(host: Host) -> Facts:
         docker=engine,
         published=later_published.get(),
         firewall=_look_at_firewall(
-            host, engine, is_root=is_root, is_host_answered=has_dns and later_agent.get().is_at_ours
+            host,
+            engine,
+            is_root=is_root,
+            is_host_answered=has_dns and (later_consul.get().is_served or not has_usual_port),
         ),
         consul_name=later_name.get(),
     )

@@ -5,20 +5,24 @@ from __future__ import annotations
 import glob
 import os
 import re
+import time
 from typing import NamedTuple
 
 from host_program import (
     agent_api,
     agent_config,
+    agent_place,
     consul_names,
     dns,
     docker,
+    effective,
     endpoints,
     json_files,
     listeners,
+    private_api,
     site_names,
 )
-from host_program.agent_api import Answer, Place
+from host_program.agent_api import Answer, Place, Secure
 from host_program.consul_layers import DNSMASQ_PORT
 from host_program.consul_validation import validate
 from host_program.dns import Reply
@@ -70,6 +74,23 @@ class Agent(NamedTuple):
         return self.itself.status != 0 and self.place is None
 
     @property
+    def is_answering(self) -> bool:
+        """Whether its API answers, wherever that is."""
+        return self.itself.status != 0
+
+    @property
+    def is_private(self) -> bool:
+        """Whether it has answered with TLS, or at a Unix socket."""
+        return isinstance(self.place, (Secure, str))
+
+    @property
+    def plain_addresses(self) -> list[str]:
+        """The addresses and ports at which it says that it serves plain HTTP."""
+        listed = self.itself.pick("DebugConfig", "HTTPAddrs")
+        addresses = map(str, listed) if isinstance(listed, list) else ()
+        return [each.removeprefix("tcp://") for each in addresses if each.startswith("tcp://")]
+
+    @property
     def is_leaving(self) -> bool:
         """Whether it is about to leave its cluster."""
         return self.itself.pick("Member", "Status") in LEAVING
@@ -103,9 +124,7 @@ class Agent(NamedTuple):
     @property
     def shown_place(self) -> str:
         """Where it answered, for people."""
-        if isinstance(self.place, tuple):
-            return f"http://{self.place[0]}:{self.place[1]}"
-        return str(self.place or "")
+        return agent_place.shown(self.place) if self.place else ""
 
 
 class Consul(NamedTuple):
@@ -117,7 +136,8 @@ class Consul(NamedTuple):
     ``join_error`` is why it has not joined. ``effective`` is the configuration with which it starts, and ``http`` and
     ``dns`` are where it then listens. ``waiting`` is why a restart of it waits. ``foreign`` are agents that another
     unit, or a container that is not ours, runs in the host's network. ``has_site_names`` is whether other servers than
-    the agent answer Consul's names.
+    the agent answer Consul's names. ``is_private`` is whether its configuration keeps the API from plain HTTP, and
+    ``is_moved`` whether the rendering has noted that the API is not at the usual port.
     """
 
     agent: Agent
@@ -135,6 +155,13 @@ class Consul(NamedTuple):
     waiting: str
     foreign: tuple[Process, ...]
     has_site_names: bool
+    is_private: bool = False
+    is_moved: bool = False
+
+    @property
+    def is_served(self) -> bool:
+        """Whether it answers at our address: with its API or, if that is private, with its DNS."""
+        return self.agent.is_at_ours or (self.agent.is_private and self.reply is not None)
 
     @property
     def is_unchanged(self) -> bool:
@@ -154,17 +181,18 @@ def own_name(host: Host, agent: Agent, effective_config: Effective) -> str:
     return f"consul.service.{running or consul_names.domain(host, effective_config)}"
 
 
-def ask_agent(host: Host, http: Endpoint) -> Agent:
+def ask_agent(host: Host, http: Endpoint, config: Effective | None = None) -> Agent:
     """Ask the agent about itself and, if it answers, about leader and services: at our address, or where it listens."""
-    ours = (host.built_in.address, host.built_in.http_port)
-    itself = Answer(0, None)
-    for place in dict.fromkeys((ours, agent_api.endpoint(host), *http.places)):
-        # A Consul that hangs at one address hangs at the others as well.
-        itself = agent_api.ask(host, "agent/self", at=place, seconds=agent_api.SECONDS if place == ours else 1.0)
-        if itself.is_ok or itself.is_refused:
-            leader, services = agent_api.ask(host, "status/leader", at=place).text(), _services(host, place)
-            return Agent(itself, leader, services, None if place == ours else place)
-    return Agent(itself, "", (), stranger=listeners.stranger(host))
+    place, itself = agent_place.locate(host, config or effective.read(host))
+    elsewhere = None if place == (host.built_in.address, host.built_in.http_port) else place
+    if itself.is_ok or itself.is_refused:
+        return Agent(itself, agent_api.ask(host, "status/leader", at=place).text(), _services(host, place), elsewhere)
+    return Agent(itself, "", (), elsewhere, listeners.stranger(host) if has_usual_port(host, http) else "")
+
+
+def has_usual_port(host: Host, http: Endpoint) -> bool:
+    """Return whether Consul needs the usual port of the API; if not, any program may have it."""
+    return http.has_tcp and http.port == host.built_in.http_port
 
 
 def _services(host: Host, at: Place | None) -> tuple[tuple[str, str, str], ...]:
@@ -223,6 +251,8 @@ def look(
     may_validate = is_root and is_packaged and has_command and (is_silent or is_changed(host, effective_config))
     is_waiting = is_silent and not is_packaged and unit.is_running
     endpoint = endpoints.dns(host, effective_config)
+    # Our own agent in a container has a unit of another name than its process.
+    foreign = tuple(each for each in processes.agents(host) if each.unit != unit.name) if is_packaged else ()
     return Consul(
         agent=agent,
         has_command=has_command,
@@ -236,11 +266,20 @@ def look(
         effective=effective_config,
         http=endpoints.http(host, effective_config),
         dns=endpoint,
-        waiting=shorten(read_text(host.path(WAITING_RESTART), 1000)),
-        # Our own agent in a container has a unit of another name than its process.
-        foreign=tuple(each for each in processes.agents(host) if each.unit != unit.name) if is_packaged else (),
+        waiting=_waiting(host, unit),
+        foreign=foreign,
         has_site_names=site_names.are_used(host),
+        is_private=private_api.is_kept(host, effective_config.theirs) and (unit.is_live or not foreign),
+        is_moved=os.path.exists(host.path(agent_api.MOVED)),
     )
+
+
+def _waiting(host: Host, unit: Unit) -> str:
+    """Return why a restart waits, unless Consul has started since; a command that is not ours leaves the note."""
+    path = host.path(WAITING_RESTART)
+    age = time.time() - _changed_at(path) / 1e9
+    is_over = bool(unit.since) and time.monotonic() - unit.since / 1e6 < age
+    return "" if is_over else shorten(read_text(path, 1000))
 
 
 def is_changed(host: Host, effective_config: Effective) -> bool:
