@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
-from host_program import agent_config, consul_layers, effective, restart_consul
+from host_program import agent_config, consul_layers, effective, endpoints, listeners, restart_consul
 from host_program.agent_api import Answer
 from host_program.output import Failure
-from host_program.settings import FILE, Host, load_host
-from tests.host.conftest import FakeHost
-from tests.host.healthy import HealthyHost, in_process
+from host_program.settings import FILE, WAITING_RESTART, Host, load_host
+from tests.host.conftest import FakeHost, sourced
+from tests.host.healthy import HealthyHost, in_process, units
 from tests.host.judge import consul_program
 from tests.host.layouts import UNIT, unit
 
@@ -337,3 +337,45 @@ def test_whoever_holds_the_lock_of_restarts_is_named(
 
     monkeypatch.setattr(restart_consul, "_ask", ask)
     assert text in restart_consul._who_restarts(load_host(str(healthy.host.root)))
+
+
+def test_the_warning_about_a_restart_ends_with_any_start_of_consul(healthy, monkeypatch, capsys):
+    command = in_process(healthy, monkeypatch, capsys)
+    note = (WAITING_RESTART[1:], "consul is not restarted: its API does not answer; apply restarts it at once\n")
+    healthy.host.write(*note)
+    assert "consul is not restarted" in command("check", code=1)
+    healthy.host.run(f"{sourced(healthy.host)}; started consul")
+    assert "consul is not restarted" not in command("check")
+    # A unit whose command is not changed runs none of our scripts.
+    healthy.host.write(*note)
+    time.sleep(0.05)
+    healthy.set_answer("units", units().replace("=1000000", f"={time.monotonic_ns() // 1000}", 1))
+    assert "consul is not restarted" not in command("check")
+
+
+def test_a_server_that_is_restarted_while_it_waits_for_its_turn_is_not_restarted_again(healthy, answering, monkeypatch):
+    host = answering(SERVER)
+    healthy.set_answer("session.create", '{"ID": "1"}')
+    healthy.set_answer(f"kv.{restart_consul.LOCK.replace('/', '.')}?acquire=1", "false")
+    monkeypatch.setattr(time, "sleep", lambda _: healthy.host.write("run/consul-docker-host/consul.started", ""))
+    monkeypatch.setattr(restart_consul, "TURN_SECONDS", 2.0)
+    monkeypatch.setattr(restart_consul, "_restart", lambda *_, **__: pytest.fail("it is restarted twice"))
+    assert restart_consul.take_turn(host) == 0
+    assert (healthy.host.root / "run/consul-docker-host/consul.started").exists(), "it has waited"
+    assert not (healthy.host.root / WAITING_RESTART[1:]).exists()
+
+
+@pytest.mark.parametrize(
+    ("api", "names", "key"),
+    [
+        ({"127.0.0.1"}, {"127.0.0.1"}, "client_addr"),
+        (set(), {"127.0.0.1"}, "client_addr"),
+        ({"127.0.0.1"}, {"::"}, "addresses.http"),
+        (set(), {"::"}, ""),
+        ({"::"}, {"::"}, ""),
+    ],
+)
+def test_nobody_is_asked_to_add_the_address_to_a_wildcard(host, monkeypatch, api, names, key):
+    """Consul would bind the address twice, and exit."""
+    monkeypatch.setattr(listeners, "addresses", lambda _, port: api if port == 8500 else names)
+    assert endpoints.invitation(load_host(str(host.root))).partition(" to its ")[2].partition(",")[0] == key
