@@ -271,7 +271,6 @@ class Agent:
         self.services: dict[str, dict[str, Any]] = {}
         self.checks: dict[str, dict[str, Any]] = {}
         self.removed: list[str] = []
-        monkeypatch.setattr(catalogue, "endpoint", lambda _: ("127.0.0.1", 8500))
         monkeypatch.setattr(catalogue, "ask", self.ask)
         monkeypatch.setattr(catalogue, "fetch", self.fetch)
 

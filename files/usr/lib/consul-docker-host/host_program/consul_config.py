@@ -20,7 +20,7 @@ from host_program import (
     consul_layers,
     consul_names,
     consul_version,
-    endpoints,
+    private_api,
 )
 from host_program.consul_layers import ABOVE, BELOW, LAYERS
 from host_program.effective import Effective
@@ -118,6 +118,7 @@ class Rendering:
             os.makedirs(self.host.path(f"{RUN}/{name}"), mode=0o750, exist_ok=True)
         if consul_address.is_living(self.host):
             self._note_api()
+        private_api.note(self.host, self.theirs)
         layers = consul_layers.decide(self.host, self.theirs)
         self.address = layers.below.get("address", {})
         grpc = layers.below.get("grpc", {}).get("addresses", {})
@@ -147,13 +148,6 @@ class Rendering:
         if not os.path.exists(self.host.path(f"{STATE}/rendered")):
             # A later change of the administrator's files does not say what containers were used to.
             access.note_closed(self.host, config)
-        port = endpoints.http(self.host, config).port
-        try:
-            # The script "environment" names this port to programs.
-            with open(self.host.path(f"{RUN}/http.port"), "w", encoding="ascii") as file:
-                file.write(f"{port}\n")
-        except OSError as error:
-            warn(f"{RUN}/http.port cannot be written: {error.strerror}")
 
     def _name_servers(self) -> None:
         """Write where Consul answers for names; without it dnsmasq asks where the package's own file says so."""

@@ -92,7 +92,7 @@ def _foreign(facts: Facts, process: Process) -> Finding:
         # Two agents that run side by side have ports of their own, for example in two datacenters.
         return ok(f"runs; the agent in {process.shown} keeps its own configuration")
     text = f"runs in {process.shown}, not in {name}"
-    if facts.consul.agent.is_at_ours:
+    if facts.consul.is_served:
         return ok(f"{text}, and keeps its own configuration")
     return warn(f"{text}, which is not changed", endpoints.invitation(facts.host))
 

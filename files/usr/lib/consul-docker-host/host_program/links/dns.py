@@ -56,7 +56,7 @@ def _elsewhere(facts: Facts) -> Finding:
     if facts.consul.other_reply is not None and facts.dnsmasq.reply is not None:
         return ok(f"Consul's DNS answers at {endpoint.shown} ({reasons}), and dnsmasq asks it there")
     addition = f"add {endpoints.addition(facts.host)} to {endpoint.key}"
-    wanted = addition if endpoint.port else f"make it {built_in.dns_port}"
+    wanted = addition if endpoint.port else f'make it {built_in.dns_port} and addresses.dns "127.0.0.1"'
     state = f"listens at {endpoint.shown}" if endpoint.port else "is off"
     return broken(
         f"Consul's DNS does not answer at {built_in.address}:{port}, it {state}: {reasons}",

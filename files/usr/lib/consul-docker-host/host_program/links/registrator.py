@@ -86,8 +86,8 @@ def _heard(facts: Facts) -> Finding:
 def _compared(facts: Facts) -> Finding:
     """Return whether the catalogue is equal to the containers, where the package's own program registers them."""
     published = facts.published
-    # Other links report a Consul that does not answer, or answers elsewhere.
-    if published is None or not facts.consul.agent.is_at_ours:
+    # Other links report a Consul that does not answer.
+    if published is None or not facts.consul.agent.is_answering:
         return ok("runs")
     if published.is_refused:
         remedy = f"set REGISTRATOR_TOKEN_FILE= in {FILE} to a file with a token of the policy {POLICY}, then: {APPLY}"

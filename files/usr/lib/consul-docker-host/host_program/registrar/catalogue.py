@@ -7,7 +7,7 @@ from typing import Any, cast
 from urllib.parse import quote
 
 from host_program import agent_place
-from host_program.agent_api import OK, Answer, Place, ask, endpoint, fetch, read_token
+from host_program.agent_api import OK, Answer, Place, ask, fetch, read_token
 from host_program.background import for_each
 from host_program.forget import is_of_container
 from host_program.output import shorten
@@ -57,7 +57,7 @@ class Catalogue:
         # The agent writes a service into the catalogue with the token that it was registered with, and does not show
         # which one that is. These services were registered with the present one.
         self._current: set[str] = set()
-        self._place: Place | None = endpoint(host)
+        self._place: Place | None = None
 
     def read(self) -> None:
         """Read what the agent has; raise UnansweredError if it does not answer or refuses our token."""
