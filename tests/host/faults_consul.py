@@ -39,6 +39,9 @@ FAULTS = {
     "a wrong value": Fault(
         link="settings", state="warn", text="HOST_IP: ", remedy="apply", files=settings("HOST_IP=no\n")
     ),
+    "a wrong line for the gossip key, TLS, ACLs or access": Fault(
+        link="settings", state="broken", text="last good protections", remedy="apply", files=settings("ACL=Deny\n")
+    ),
     "the interface is missing": Fault(
         link="link",
         state="broken",

@@ -111,7 +111,6 @@ def test_the_last_good_configuration_is_kept(host, good, mistyped):
 @pytest.mark.parametrize(
     ("text", "reason", "remedy"),
     [
-        ("ACL=Deny\n", ':1: ACL: "Deny" must be off, allow or deny', "fix the line or the file, then"),
         ("export ACL=deny\n", ':1: "export ACL" is not a known key', "(write it as ACL=VALUE)"),
         ("GOSSIP_KEY_FILE=/etc/none\n", ":1: GOSSIP_KEY_FILE: /etc/none does not exist", "fix the line or the file"),
         ("CA_FILE=/etc/one/ca\n", ":1: CA_FILE: CA_FILE, CERT_FILE and KEY_FILE go together", "fix the line"),
@@ -128,3 +127,16 @@ def test_check_calls_it_broken(healthy, monkeypatch, capsys, text, reason, remed
     assert item["state"] == "broken"
     assert item["text"].startswith(f"/{FILE}{reason}")
     assert remedy in item["remedy"]
+
+
+@pytest.mark.needs("root")
+def test_the_guard_keeps_the_last_good_level(host):
+    def rules(text):
+        host.configure(text)
+        host.script("render", "consul", "--now", code=None)
+        return host.script("guard", "rules").stdout
+
+    built_in, locked = rules(""), rules("CONSUL_ACCESS=dns\n")
+    assert locked != built_in
+    assert rules("CONSUL_ACCESS=dns # locked\n") == locked
+    assert rules("") == built_in
