@@ -144,21 +144,22 @@ def test_the_api_is_found_and_stays_as_private_as_it_was(existing, name):
     assert f"advertises {UPLINK}" in existing.run("consul-docker-host status")
     assert re.search(r"ports.serf_lan +8301  \(agent\)", existing.run("consul-docker-host config"))
     assert python(existing, REGISTER) == "web"
+    assert f"{UPLINK}:8301" in existing.run("consul-docker-host consul members")
     assert json.loads(existing.run(f"python3 -ISB {DEPLOY} itself"))["address"] == UPLINK
 
 
-@pytest.mark.parametrize("text", [AT_SOCKET, EVERYWHERE + HTTPS + MUTUAL], ids=["socket", "HTTPS"])
-def test_a_line_opens_the_api_at_the_address_and_not_to_the_network(existing, text):
-    start(existing, SERVER + text)
+def test_a_line_adds_the_address_to_a_socket(existing):
+    start(existing, SERVER + AT_SOCKET)
     existing.put(SETTINGS, "CONSUL_ACCESS=dns\n")
     existing.restart()
     assert existing.open_to_users() == set()
     assert f"CONSUL_ACCESS=open in {SETTINGS} would add it" in existing.check()["api"]["text"]
+    assert "set http_config.block_endpoints = []" in existing.run("consul-docker-host status")
     assert existing.check(user="nobody")["api"]["remedy"] == "sudo consul-docker-host check"
 
     existing.put(SETTINGS, "CONSUL_ACCESS=open\n")
     existing.restart()
-    assert existing.open_to_users() - {"127.0.0.1"} == {ADDRESS}
+    assert existing.open_to_users() == {ADDRESS}
     assert variable(existing) == f"{ADDRESS}:8500"
     assert existing.check()["api"]["text"].startswith(f"answers at http://{ADDRESS}:8500,")
 
@@ -172,13 +173,13 @@ def test_a_line_opens_the_api_at_the_address_and_not_to_the_network(existing, te
     assert (existing.open_to_users(), variable(existing)) == (set(), "")
 
 
-def test_a_line_does_not_stop_an_agent_whose_https_has_the_port(existing):
-    start(existing, SERVER + EVERYWHERE + TLS + "ports { http = -1, https = 8500 }\n")
-    existing.put(SETTINGS, "CONSUL_ACCESS=open\n")
+def test_no_line_switches_plain_http_on(existing):
+    start(existing, SERVER + EVERYWHERE + HTTPS + MUTUAL)
+    existing.put(SETTINGS, "CONSUL_ACCESS=full\n")
     existing.restart()
     api = existing.check()["api"]
     assert (api["state"], existing.open_to_users(), variable(existing)) == ("ok", set(), "")
-    assert f"CONSUL_ACCESS cannot add it: ports.https = 8500 in {SITE}" in api["text"]
+    assert f"because of ports.http = -1 in {SITE}" in api["text"]
 
 
 @pytest.mark.parametrize(

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from host_program import access, agent_config, consul_layers
+from host_program import access, agent_config, consul_layers, private_api
 from host_program.agent_api import Answer
 from host_program.output import PROGRAM, say
-from host_program.settings import APPLY, FILE, Host
+from host_program.settings import APPLY, Host
 
-LIFT = f"set CONSUL_ACCESS=full in {FILE}"
 # The endpoints that people miss first.
 EXAMPLES = {
     "/v1/snapshot": "snapshot",
@@ -52,7 +51,8 @@ def describe(host: Host, itself: Answer) -> str:
         unread = f"for the setting, run: sudo {PROGRAM} status"
         parts.append(unread if theirs.faults else f"the settings have changed since its start: {APPLY}")
     elif ours:
-        parts.append(f"to lift {'the built-in list' if own or extra else 'that'}, {LIFT}")
+        lifted = "the built-in list" if own or extra else "that"
+        parts.append(f"to lift {lifted}, {private_api.unblocking(host, theirs)}")
     return "; ".join(parts)
 
 

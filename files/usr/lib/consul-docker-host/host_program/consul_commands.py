@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from host_program import endpoints
+from host_program import agent_place, endpoints
 from host_program.agent_api import TOKEN_LIMIT, Place, Secure
 from host_program.effective import Effective
 from host_program.files import read_text
@@ -111,13 +111,14 @@ def is_other_agent(host: Host, effective_config: Effective, address: str) -> boo
 
 def variables(place: Place) -> dict[str, str]:
     """Return the variables with which Consul's command reaches an endpoint."""
-    if isinstance(place, str):
-        return {"CONSUL_HTTP_ADDR": f"unix://{place}"}
-    address = f"{bracketed(place[0])}:{place[1]}"
+    address = agent_place.shown(place).removeprefix("http://")
     if not isinstance(place, Secure):
         return {"CONSUL_HTTP_ADDR": address}
     found = {
-        "CONSUL_HTTP_ADDR": f"https://{address}",
+        "CONSUL_HTTP_ADDR": address,
+        "CONSUL_HTTP_SSL": "true",
+        # The certificate of auto_encrypt has no CA in a file. agent_place.find has checked the listener's user instead.
+        "CONSUL_HTTP_SSL_VERIFY": "" if place.ca_file or place.ca_path else "false",
         # Every certificate of `consul tls cert create` and of auto_encrypt has this name.
         "CONSUL_TLS_SERVER_NAME": "localhost",
         "CONSUL_CACERT": place.ca_file,

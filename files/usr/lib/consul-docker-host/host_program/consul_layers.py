@@ -179,10 +179,6 @@ def listeners(host: Host, given: Mapping[str, Any]) -> Document:
     }
     if private_api.is_private(given) and not private_api.is_opened(host, given):
         addresses.pop("http", None)
-    elif private_api.is_off(given):
-        document["ports"] = {"http": host.built_in.http_port}
-        # If our template alone yielded nothing, Consul would take client_addr, which may be the network.
-        addresses["http"] = _with_ours(host, LOOPBACK)
     if given.get("ports.dns") == DNSMASQ_PORT:
         own = str(given.get("addresses.dns") or given.get("client_addr") or LOOPBACK)
         if not EVERYWHERE.intersection(own.split()):

@@ -1,7 +1,7 @@
 """Keep an API private that has no plain HTTP port: it is served at a Unix socket, with TLS only, or not at all.
 
-A listener at our address would bypass the mode of the socket and the certificates for every local user. So such an
-agent gets one only by a CONSUL_ACCESS line that allows the API.
+A listener at our address would bypass the mode of the socket and the certificates for every local user. So an
+agent with a socket gets one only by a CONSUL_ACCESS line that allows the API, and one whose HTTP is off never does.
 """
 
 from __future__ import annotations
@@ -32,24 +32,36 @@ def is_off(given: Mapping[str, Any]) -> bool:
 
 
 def is_opened(host: Host, given: Mapping[str, Any]) -> bool:
-    """Return whether a line of the settings file adds plain HTTP at our address, and Consul can start with it."""
-    return _is_allowed(host) and not _rival(host, given)
+    """Return whether a line of the settings file adds our address to the API's socket."""
+    # A wrong line has the built-in value, and must not open anything.
+    is_wrong = any(problem.key == "CONSUL_ACCESS" for problem in host.problems)
+    is_allowed = "CONSUL_ACCESS" in host.lines and not is_wrong and host.values["CONSUL_ACCESS"] != "dns"
+    return is_allowed and not is_off(given)
 
 
 def is_kept(host: Host, theirs: AgentConfig) -> bool:
     """Return whether the API is private, and still is with our files."""
     given = _given(theirs)
-    return is_private(given) and (not _is_allowed(host) or bool(_hindrance(host, theirs)))
+    return is_private(given) and (not is_opened(host, given) or bool(_hindrance(theirs)))
 
 
 def explain(host: Host, theirs: AgentConfig) -> str:
-    """Return the keys that keep the API private, and what adds our address to it."""
+    """Return the key that keeps the API private, and what adds our address to a socket."""
     key = "ports.http" if is_off(_given(theirs)) else "addresses.http"
     reason = f"no plain HTTP at {host.built_in.address}, because of {effective.assignment(key, theirs.values[key])}"
-    hindrance = _hindrance(host, theirs)
-    if hindrance:
+    if key == "ports.http":
+        return reason
+    if hindrance := _hindrance(theirs):
         return f"{reason}; CONSUL_ACCESS cannot add it: {hindrance}"
     return f"{reason}; CONSUL_ACCESS=open in {FILE} would add it for all local users and containers"
+
+
+def unblocking(host: Host, theirs: AgentConfig) -> str:
+    """Return the setting that lifts the package's list of blocked endpoints, and leaves a socket private."""
+    if not is_kept(host, theirs) or is_off(_given(theirs)):
+        return f"set CONSUL_ACCESS=full in {FILE}"
+    own_list = "set http_config.block_endpoints = [] in Consul's configuration"
+    return f"remove CONSUL_ACCESS= from {FILE} and {own_list}" if "CONSUL_ACCESS" in host.lines else own_list
 
 
 def note(host: Host, theirs: AgentConfig) -> None:
@@ -72,7 +84,7 @@ def _why_moved(host: Host, theirs: AgentConfig) -> str:
             return "Consul serves its API at a Unix socket"
         has_tls = theirs.number("ports.https", 0) > 0
         return "Consul serves its API only with TLS" if has_tls else "Consul's API is switched off"
-    port = _port(host, given)
+    port = given.get("ports.http", effective.DEFAULTS["ports.http"] if is_living(host) else host.built_in.http_port)
     return "" if port == host.built_in.http_port else f"Consul serves its API at port {port}"
 
 
@@ -80,31 +92,9 @@ def _given(theirs: AgentConfig) -> dict[str, Any]:
     return {key: value.value for key, value in theirs.values.items()}
 
 
-def _is_allowed(host: Host) -> bool:
-    # A wrong line has the built-in value, and must not open anything.
-    is_wrong = any(problem.key == "CONSUL_ACCESS" for problem in host.problems)
-    return "CONSUL_ACCESS" in host.lines and not is_wrong and host.values["CONSUL_ACCESS"] != "dns"
-
-
-def _port(host: Host, given: Mapping[str, Any]) -> Any:
-    """Return the port of plain HTTP, once it is switched on."""
-    if is_off(given):
-        return host.built_in.http_port
-    return given.get("ports.http", effective.DEFAULTS["ports.http"] if is_living(host) else host.built_in.http_port)
-
-
-def _rival(host: Host, given: Mapping[str, Any]) -> str:
-    """Return the key of another listener at the port of plain HTTP; Consul does not start with both."""
-    port = _port(host, given)
-    return next((key for key in given if key.startswith("ports.") and key != "ports.http" and given[key] == port), "")
-
-
-def _hindrance(host: Host, theirs: AgentConfig) -> str:
-    """Return why our files cannot add plain HTTP; empty if they can."""
-    rival = _rival(host, _given(theirs))
-    if rival:
-        return f"{effective.assignment(rival, theirs.values[rival])} has its port"
+def _hindrance(theirs: AgentConfig) -> str:
+    """Return why our files cannot add an address to the socket; empty if they can."""
     if theirs.command is not None and theirs.command.limit:
         return f"{theirs.command.place} {theirs.command.limit}"
-    key = "ports.http" if is_off(_given(theirs)) else "addresses.http"
-    return f"{theirs.source(key)} overrides it" if theirs.source(key).startswith("-") else ""
+    source = theirs.source("addresses.http")
+    return f"{source} overrides it" if source.startswith("-") else ""

@@ -21,12 +21,14 @@ from typing import Any
 from host_program import (
     access,
     agent_api,
+    agent_config,
     agent_place,
     consul_commands,
     consul_version,
     docker,
     effective,
     listeners,
+    private_api,
     quorum,
 )
 from host_program.agent_api import Place
@@ -122,7 +124,8 @@ def _lacks_token(api: quorum.Api) -> bool:
 def refuse_stranger(host: Host, place: Place) -> None:
     """Raise Failure if a local user's program listens at our address, or at the endpoint that answers."""
     shown, user = f"{host.built_in.address}:{host.built_in.http_port}", listeners.stranger(host)
-    owner = listeners.owner(place[:2], host.root) if isinstance(place, tuple) else None
+    target = agent_api.target_of(place)
+    owner = listeners.owner(target, host.root) if isinstance(target, tuple) else None
     if not user and owner is not None and owner not in listeners.trusted(host) and not is_living(host):
         shown, user = f"{place[0]}:{place[1]}", f"user {owner}"
     if user:
@@ -132,7 +135,7 @@ def refuse_stranger(host: Host, place: Place) -> None:
 
 def refuse_settings(host: Host, arguments: list[str]) -> None:
     """Raise Failure if the second agent cannot stand in for this host's, naming the setting that helps."""
-    full = f"set CONSUL_ACCESS=full in {FILE}, then: {APPLY}"
+    full = f"{private_api.unblocking(host, agent_config.read(host))}, then: {APPLY}"
     if arguments[:2] == ["acl", "set-agent-token"]:
         raise Failure(f"the agent takes no token from its API: name its file in {FILE}: AGENT_TOKEN_FILE=, then apply")
     if arguments[:2] == ["connect", "proxy"]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from host_program import access, blocked_units, consul_commands, consul_version, endpoints
+from host_program import access, blocked_units, consul_commands, consul_version, endpoints, private_api
 from host_program.facts import Facts
 from host_program.facts.consul import PACKAGED_UNIT
 from host_program.facts.processes import Process
@@ -53,7 +53,7 @@ def _blocked_commands(facts: Facts) -> Iterator[Finding]:
         elif command in {"join", "acl set-agent-token"}:
             remedy += f" && {APPLY}"
         if not consul_commands.is_blocked(command.split(), config.theirs.texts(access.LIST)):
-            remedy += f"; or set CONSUL_ACCESS=full in {FILE}, then: {APPLY}"
+            remedy += f"; or {private_api.unblocking(host, config.theirs)}, then: {APPLY}"
         yield warn(f"{entry.key}= in {entry.place} runs consul {command}, which the agent blocks", remedy)
 
 
