@@ -80,6 +80,10 @@ ADDRESSES = {
     "the administrator does not want it on lo": Case(
         files={LAN: "interface=eth1\nexcept-interface=lo\n"}, words=(OURS, "--bind-dynamic")
     ),
+    "Fedora's, which served the loopback interface": Case(
+        files={BEFORE: "", CONF: "local-service=host\n", **listening(("127.0.0.53%lo", "systemd-resolved.service"))},
+        words=(OURS, LOOPBACK, "--bind-interfaces"),
+    ),
     "bind-interfaces": Case(files={LAN: "bind-interfaces\n"}, words=(OURS, LOOPBACK)),
     "bind-dynamic": Case(files={LAN: "bind-dynamic\n"}, words=(OURS, LOOPBACK)),
     "unbound at 127.0.0.1": Case(files=listening(("127.0.0.1", "unbound.service")), words=(OURS, "--bind-interfaces")),

@@ -42,6 +42,15 @@ while True:
             sys.exit(f"{type(error).__name__}: {error}")
         time.sleep(0.1)
 """
+CONF = "etc/dnsmasq.conf"
+FEDORA = {CONF: "local-service=host\n", "var/lib/consul-docker-host/dnsmasq-everywhere": ""}
+RESOLVED = "udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* cgroup:/system.slice/systemd-resolved.service <->\n"
+FILES = {
+    "Fedora's, which ran before": FEDORA,
+    "Fedora's beside systemd-resolved": FEDORA | {"run/consul-docker-host/listening": RESOLVED},
+    "Fedora's at all addresses": FEDORA | {"etc/default/consul-docker-host": "DNS_LISTEN=all\n"},
+    "one that served the loopback interface": {CONF: "listen-address=127.0.0.1\n"},
+}
 
 
 @pytest.fixture
@@ -59,13 +68,22 @@ def namespaces() -> Iterator[None]:
 
 
 @needs_root
-@pytest.mark.parametrize("protocol", ["udp", "tcp"])
-def test_a_container_gets_an_answer(host: FakeHost, namespaces: None, protocol: str) -> None:
+@pytest.mark.parametrize(
+    ("protocol", "files"),
+    [
+        pytest.param("udp", {}, id="udp"),
+        pytest.param("tcp", {}, id="tcp"),
+        *(pytest.param("tcp", files, id=name, marks=pytest.mark.slow) for name, files in FILES.items()),
+    ],
+)
+def test_a_container_gets_an_answer(host: FakeHost, namespaces: None, protocol: str, files: dict[str, str]) -> None:
+    for path, text in ({CONF: ""} | files).items():
+        host.write(path, text)
     host.write("usr/lib/systemd/system/dnsmasq.service", "[Service]\nExecStart=/usr/sbin/dnsmasq -k\n")
     host.script("dnsmasq")
     words = host.read("run/consul-docker-host/dnsmasq.env").replace('"', " ").split()
-    addresses = [word for word in words if word.startswith(("--listen-address", "--bind"))]
-    options = ["--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root", "--pid-file="]
+    addresses = [word for word in words if word.startswith(("--listen-address", "--bind", "--interface", "--local"))]
+    options = [f"--conf-file={host.root / CONF}", "--no-resolv", "--no-hosts", "--user=root", "--pid-file="]
     line = ["dnsmasq", "--keep-in-foreground", *options, "--host-record=web.test,192.0.2.7", *addresses]
 
     with subprocess.Popen(["ip", "netns", "exec", HOST, *line]) as server:
