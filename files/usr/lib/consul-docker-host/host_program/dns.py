@@ -67,6 +67,13 @@ def ask_dnsmasq_for_servers(address: str, *, seconds: float = SECONDS) -> tuple[
     return tuple(text.split(" ")[0] for text in texts if "#" in text)
 
 
+def ask_dnsmasq_for_version(address: str) -> str:
+    """Return dnsmasq's version, such as "2.90"; empty if it does not say."""
+    reply = ask(address, 53, "version.bind", record_type=TXT, group=CHAOS)
+    found = re.search(rb"dnsmasq-([0-9]+\.[0-9]+)", reply.packet) if reply else None
+    return found[1].decode() if found else ""
+
+
 def _texts(packet: bytes) -> list[str]:
     """Return the texts of a packet's first answer, which has one question before it."""
     place = _end_of_name(packet, HEADER.size) + 4

@@ -7,9 +7,10 @@ import os
 import re
 from typing import NamedTuple
 
-from host_program import cut_off, dns
+from host_program import cut_off, dns, dnsmasq_options, site_names
 from host_program.background import Later
 from host_program.dns import Reply
+from host_program.dnsmasq_options import Option
 from host_program.files import read_text
 from host_program.output import shorten
 from host_program.programs import TIMED_OUT, have, run
@@ -20,7 +21,7 @@ LEFTOVER = re.compile(r"\.rpm[nso]|\.dpkg-")
 # pam_env accepts lines as for a shell: https://man7.org/linux/man-pages/man8/pam_env.8.html
 VARIABLE = re.compile(r"^[ \t]*(?:export[ \t]+)?CONSUL_HTTP_ADDR=", re.MULTILINE)
 OF_DOMAIN = re.compile(r"^[ \t]*server[ \t]*=[ \t]*/\S+/([^/\s]+)", re.MULTILINE)
-OPTIONS = re.compile(r'^CONSUL_DOCKER_HOST_DNSMASQ="(.*)"$', re.MULTILINE)
+OPTIONS = dnsmasq_options.COMMAND_LINE
 
 
 # Where systemd-resolved answers other programs.
@@ -42,6 +43,8 @@ class Dnsmasq(NamedTuple):
     is_answering: bool
     invalid: str
     limits: dict[str, str]
+    options: tuple[Option, ...] = ()
+    version: str = ""
 
     @property
     def is_finding(self) -> bool:
@@ -72,11 +75,25 @@ class Resolver(NamedTuple):
     bypass: str
 
 
+def name_to_ask(host: Host, name: str, port: int, *, has_cache: bool) -> str:
+    """Return the name of Consul's servers, or that of a node if the agent cannot read the catalogue.
+
+    An agent with a cache then lets a query for a service wait for seconds, while one for a node fails at once.
+    """
+    if not has_cache or site_names.are_used(host):
+        return name
+    node = name.replace(".service.", ".node.", 1)
+    reply = dns.ask(host.built_in.address, port, node)
+    return node if reply and reply.code == dns.SERVER_FAILURE else name
+
+
 def look_at_dnsmasq(host: Host, name: str) -> Dnsmasq:
     """Ask dnsmasq, for Consul's name unless it is empty, and run its own test of its files."""
     has_command = have("dnsmasq")
     reply, is_answering = ask(host, name)
-    return Dnsmasq(has_command, reply, is_answering, _invalid(host) if has_command else "", limits(host))
+    invalid = _invalid(host) if has_command else ""
+    version = dns.ask_dnsmasq_for_version(host.built_in.address) if reply else ""
+    return Dnsmasq(has_command, reply, is_answering, invalid, limits(host), tuple(dnsmasq_options.read(host)), version)
 
 
 def limits(host: Host) -> dict[str, str]:

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
+from typing import Any
 
-from host_program import endpoints
+from host_program import endpoints, recursors
+from host_program.effective import BUILT_IN
 from host_program.facts import Facts
 from host_program.facts.consul import dns_port
 from host_program.finding import Finding, broken, ok, starting, stopping, warn
-from host_program.settings import APPLY, FILE
+from host_program.settings import APPLY, FILE, STATE
 
 # The rights that DNS needs.
 POLICY = "/usr/share/consul-docker-host/policies/dns.hcl"
+# Only this version of dnsmasq removes the records from a truncated answer.
+EMPTIES_TRUNCATED = "2.90"
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -40,7 +45,49 @@ def check(facts: Facts) -> Iterator[Finding]:
             nameless(facts),
         )
     else:
-        yield ok(f"Consul's DNS answers at port {port}")
+        yield from [*_truncation(facts), *_recursors(facts)] or [ok(f"Consul's DNS answers at port {port}")]
+
+
+def settings_of(facts: Facts) -> dict[str, Any]:
+    """Return Consul's settings by their dotted keys, with the domain in which it answers."""
+    values = {key: value.value for key, value in facts.consul.effective.config.values.items()}
+    return values | {"domain": facts.consul_name.removeprefix("consul.service.")}
+
+
+def _truncation(facts: Facts) -> Iterator[Finding]:
+    effective, key = facts.consul.effective, "dns_config.enable_truncate"
+    if effective.get(key) is True and facts.dnsmasq.version == EMPTIES_TRUNCATED:
+        yield warn(
+            f"musl before 1.2.4 (Alpine 3.17) finds no service with more than 3 instances: {effective.place(key)}, "
+            f"and dnsmasq {EMPTIES_TRUNCATED} empties truncated answers",
+            f"remove that setting, then: systemctl restart {facts.host.built_in.consul_unit}",
+        )
+
+
+def _recursors(facts: Facts) -> Iterator[Finding]:
+    """Yield what is wrong with the recursors, which the package chooses only when Consul starts."""
+    host, config, options = facts.host, facts.consul.effective.config, facts.dnsmasq.options
+    servers = config.texts("recursors")
+    is_ours = config.source("recursors") == BUILT_IN
+    is_dnsmasq = any(each.removesuffix(":53") in _addresses_of_dnsmasq(facts) for each in servers)
+    way_back = recursors.way_back(host, settings_of(facts), options) if is_dnsmasq else None
+    if way_back:
+        restart = f"systemctl restart {host.built_in.consul_unit}"
+        yield warn(
+            f"queries loop between Consul and dnsmasq: {facts.consul.effective.place('recursors')}, and {way_back}",
+            APPLY if is_ours else f"set recursors to the name servers of your network, then: {restart}",
+        )
+    elif is_ours and not is_dnsmasq:
+        upstreams = recursors.upstreams(host, options)
+        if upstreams and set(upstreams).isdisjoint(servers):
+            yield warn(
+                f"Consul resolves host names at {' '.join(servers)}, but the host's name servers have changed", APPLY
+            )
+
+
+def _addresses_of_dnsmasq(facts: Facts) -> set[str]:
+    is_at_loopback = not os.path.exists(facts.host.path(f"{STATE}/loopback-server"))
+    return {facts.host.built_in.address, *(("127.0.0.1",) if is_at_loopback else ())}
 
 
 def _is_elsewhere(facts: Facts) -> bool:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from host_program import units
+from host_program import recursors, units
 from host_program.facts import Facts
-from host_program.finding import Finding, broken, ok, warn
-from host_program.links import reasons
-from host_program.links.dns import nameless
+from host_program.finding import OK, Finding, broken, ok, warn
+from host_program.links import dnsmasq_effects, reasons
+from host_program.links.dns import nameless, settings_of
 from host_program.settings import APPLY, FILE
 
 
@@ -38,7 +38,19 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif not dnsmasq.is_answering:
         yield reasons.stopped(facts, units.DNSMASQ)
     else:
-        yield _answering(facts)
+        yield from _with_effects(facts, _answering(facts))
+
+
+def _with_effects(facts: Facts, finding: Finding) -> list[Finding]:
+    """Return the finding of its answer, and one for each option that changes Consul's answers."""
+    domains = recursors.domains(facts.host, settings_of(facts))
+    dnsmasq, advertised = facts.dnsmasq, facts.consul.agent.advertised
+    effects = list(dnsmasq_effects.check(facts.host, dnsmasq.options, domains, advertised, dnsmasq.version))
+    if not effects:
+        return [finding]
+    if _is_nameless(facts):
+        finding = finding._replace(remedy=f"fix the options below, then: {finding.remedy}")
+    return effects if finding.state == OK else [finding, *effects]
 
 
 def _replaced(facts: Facts, finding: Finding) -> Finding:
