@@ -7,8 +7,7 @@ import subprocess
 import dns.exception
 import pytest
 
-from host_program import dnsmasq_options, settings
-from host_program.links import dnsmasq_effects
+from host_program import dnsmasq_effects, dnsmasq_options, settings
 from tests.host.dns_cluster import CONTROL, OURS, PORT_53, RUN, SITE_OPTIONS, running_cluster, wait_until
 
 WEB, NODE = "web.service.consul", "server.node.consul"
@@ -36,7 +35,6 @@ CHANGING = {
     "ptr-record=1.0.0.10.in-addr.arpa,web.lan": ("1.0.0.10.in-addr.arpa", "PTR"),
     "synth-domain=node.consul,192.0.2.0/24": ("192-0-2-1.node.consul", "A"),
     "edns-packet-max=1232": ("forty.service.consul", "SRV", 8192),
-    f"dnssec\ntrust-anchor=.,1,8,2,{'0' * 64}\ntrust-anchor=consul,1,8,2,{'0' * 64}": (WEB, "A"),
 }
 STALE = ("min-cache-ttl=3600", "use-stale-cache", "neg-ttl=3600")
 HARMLESS = f"""
@@ -128,12 +126,12 @@ def start_with(cluster, options):
 
 def assert_named(cluster, options):
     (finding,) = findings(cluster.host)
-    assert finding.text.startswith(f"{options.split()[0]} in /{SITE_OPTIONS}:1 ")
+    assert finding.text.startswith(f"{options} in /{SITE_OPTIONS}:1 ")
     assert finding.remedy == "remove that line, then: systemctl restart dnsmasq"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", CHANGING, ids=lambda text: text.split()[0])
+@pytest.mark.parametrize("options", CHANGING)
 def test_an_option_that_changes_an_answer_is_named(cluster, options):
     start_with(cluster, options)
     assert answer(cluster, PORT_53, *CHANGING[options]) != answer(cluster, CONTROL, *CHANGING[options])
@@ -153,6 +151,16 @@ def test_an_option_that_keeps_an_old_answer_is_named(cluster, option):
         found = cluster.addresses(PORT_53, "moving.node.consul")
     assert found == ([] if ":" in before else [before])
     assert_named(cluster, option)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("domains", [".", ". consul"])
+def test_dnssec_is_named_if_dnsmasq_rejects_consuls_answers(cluster, domains):
+    """For which trust anchors it does depends on its version."""
+    start_with(cluster, "dnssec\n" + "".join(f"trust-anchor={each},1,8,2,{'0' * 64}\n" for each in domains.split()))
+    is_rejected = answer(cluster, PORT_53, WEB, "A") != answer(cluster, CONTROL, WEB, "A")
+    is_named = any(text.startswith(f"dnssec in /{SITE_OPTIONS}:1 ") for text in cluster.warnings("dnsmasq"))
+    assert is_named == (is_rejected or "consul" in domains)
 
 
 @pytest.mark.slow

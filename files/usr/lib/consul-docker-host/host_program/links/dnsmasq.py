@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from host_program import recursors, units
+from host_program import dnsmasq_effects, recursors, units
 from host_program.facts import Facts
 from host_program.finding import OK, Finding, broken, ok, warn
-from host_program.links import dnsmasq_effects, reasons
+from host_program.links import reasons
 from host_program.links.dns import nameless, settings_of
 from host_program.settings import APPLY, FILE
 
