@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 
-from host_program import agent_api, consul_layers, effective, endpoints, listeners, site_names
+from host_program import agent_api, consul_address, consul_layers, effective, endpoints, listeners, site_names
 from host_program.agent_config import LOOPBACK, AgentConfig
 from host_program.effective import Effective
 from host_program.endpoints import Endpoint
@@ -28,14 +28,14 @@ DOMAIN = re.compile(r"[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)*", re.ASCII)
 def domain(host: Host, effective_config: Effective) -> str:
     """Return the domain of Consul's names, as its configuration sets it."""
     # A Consul that ran before the package gets none of its built-in values.
-    fallback = CONSULS_OWN if consul_layers.is_living(host) else host.built_in.domain
+    fallback = CONSULS_OWN if consul_address.is_living(host) else host.built_in.domain
     return _domain(effective_config, "domain") or fallback
 
 
 def write_servers(host: Host, theirs: AgentConfig) -> None:
     """Write the lines for dnsmasq; on failure raise OSError."""
     site_names.end(host)
-    has_reason = consul_layers.is_living(host) or any(theirs.has(key) for key in KEYS)
+    has_reason = consul_address.is_living(host) or any(theirs.has(key) for key in KEYS)
     lines = server_lines(host, effective.read(host)) if has_reason else []
     lines += recursor_lines(theirs)
     text = "".join(f"{line}\n" for line in lines)

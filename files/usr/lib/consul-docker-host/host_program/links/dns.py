@@ -58,7 +58,7 @@ def _truncation(facts: Facts) -> Iterator[Finding]:
     effective, key = facts.consul.effective, "dns_config.enable_truncate"
     if effective.get(key) is True and facts.dnsmasq.version == EMPTIES_TRUNCATED:
         yield warn(
-            f"musl before 1.2.4 (Alpine up to 3.17) finds no service with more than 3 instances: {effective.place(key)}, "
+            f"musl before 1.2.4 finds no service with more than 3 instances: {effective.place(key)}, "
             f"and dnsmasq {EMPTIES_TRUNCATED} empties truncated answers",
             f"remove that setting, then: systemctl restart {facts.host.built_in.consul_unit}",
         )
