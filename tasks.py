@@ -108,6 +108,7 @@ ns = Collection(
         build=bench.bench_build,
         check=bench.bench_check,
         deploy=bench.bench_deploy,
+        dns=bench.bench_dns,
         guard=bench.bench_guard,
         host=bench.bench_host,
         image=bench.bench_image,

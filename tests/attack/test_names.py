@@ -190,6 +190,6 @@ def test_how_many_times_larger_an_answer_is_than_its_question(names: Names) -> N
 
     print("bytes of the largest answer, and times its question:", found)
     assert found["outside"] == (512, 30.1)
-    assert found["outside, with EDNS"] == (1232, 44.0)
-    assert found["Consul's"] <= (1232, 44.0)
+    assert found["outside, with EDNS"] == (4096, 146.3)
+    assert found["Consul's"][1] < 250
     assert found["Consul's, at its own port"][1] < 250

@@ -103,6 +103,13 @@ FAULTS = {
             ("dns-53-name", UNKNOWN),
         ),
     ),
+    "an option of dnsmasq changes Consul's answers": Fault(
+        link="dnsmasq",
+        state="warn",
+        text="min-cache-ttl=3600 in /etc/dnsmasq.d/lan.conf:2",
+        remedy="remove that line, then: systemctl restart dnsmasq",
+        files=(("etc/dnsmasq.d/lan.conf", "# lan\nmin-cache-ttl=3600\n"),),
+    ),
     "two options of dnsmasq exclude each other": Fault(
         link="dnsmasq",
         state="broken",

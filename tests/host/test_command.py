@@ -210,9 +210,9 @@ def test_a_cache_size_of_the_administrator_is_not_given_twice(host: FakeHost) ->
 @pytest.mark.parametrize(
     ("file", "text", "is_given"),
     [
-        ("etc/dnsmasq.conf", "interface=lo\n", True),
-        ("etc/dnsmasq.conf", "interface=lo\n#bind-interfaces\n", True),
-        ("etc/dnsmasq.conf", "interface=lo\nbind-interfaces\n", False),
+        ("etc/dnsmasq.conf", "interface=eth1\n", True),
+        ("etc/dnsmasq.conf", "interface=eth1\n#bind-interfaces\n", True),
+        ("etc/dnsmasq.conf", "interface=eth1\nbind-interfaces\n", False),
         ("etc/dnsmasq.d/lan.conf", " bind-interfaces # own\n", False),
         ("etc/dnsmasq.d/lan.conf.rpmsave", "bind-interfaces\n", False),
     ],
@@ -237,7 +237,7 @@ def test_dnsmasq_takes_our_fragment_beside_one_that_sets_the_same_keys(tmp_path:
         str(tree / "etc/dnsmasq.d"),
         "--cache-size=10",
         "--dns-forward-max=10000",
-        "--edns-packet-max=1232",
+        "--edns-packet-max=65535",
         "--proxy-dnssec",
     ]
     subprocess.run(argv, check=True, capture_output=True)

@@ -87,7 +87,9 @@ TABLE: dict[str, tuple[tuple[Any, Any, Any, Any], tuple[Any, Any, Any, Any]]] = 
     ),
     "DNSPort": ((8600, 8601, 8600, 8601), (8600, 8601, 8600, 8601)),
     "DNSDomain": (("built", "file", "built", "file"), ("consul", "file", "consul", "file")),
-    "DNSNodeTTL": (("2s", "9s", "2s", "9s"), ("2s", "9s", "2s", "9s")),
+    "DNSNodeTTL": (("2s", "9s", "2s", "9s"), ("0s", "9s", "0s", "9s")),
+    "DNSUseCache": ((True, False, False, False), (False, False, False, False)),
+    "DNSRecursors": (([OURS], [], [OURS], []), ([], [], [], [])),
     "log_level": (("WARN", "ERROR", "WARN", "ERROR"), ("INFO", "ERROR", "INFO", "ERROR")),
     "blocked": (
         ({OUR_PATH}, {THEIR_PATH}, {OUR_PATH}, {OUR_PATH, THEIR_PATH}),

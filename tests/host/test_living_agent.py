@@ -87,5 +87,5 @@ def test_the_account_of_the_unit_reads_what_is_rendered(host: FakeHost, place: s
     text = unit("/usr/bin/consul agent -config-dir=/etc/consul.d", lines).replace("User=consul", "User=daemon")
     host.write(place, text)
     host.script("render", "consul", "--render")
-    for layer in ("base.d", "base.d/agent.json", "consul.d"):
+    for layer in ("base.d", "base.d/client.json", "consul.d"):
         assert (host.root / "run/consul-docker-host" / layer).group() == group

@@ -38,7 +38,7 @@ RESOLV_CONF = "RESOLV_CONF=/run/dnsmasq/resolv.conf"
 ADDED = (
     "--cache-size=10000",
     "--dns-forward-max=10000",
-    "--edns-packet-max=1232",
+    "--edns-packet-max=65535",
     "--proxy-dnssec",
     "--listen-address=169.254.1.1",
     "--listen-address=127.0.0.1",

@@ -79,7 +79,8 @@ def test_the_plan_names_what_was_found_and_what_was_added(host: Host) -> None:
 def test_the_settings_have_their_sources(host: Host) -> None:
     settings = {each["key"]: each for each in report(host, "config")["settings"]}
     assert (settings["datacenter"]["value"], settings["datacenter"]["source"]) == ("eu-1", f"{SITE}:1")
-    assert settings["dns_config.node_ttl"]["source"] == "built in"
+    assert settings["client_addr"]["source"] == "built in"
+    assert settings["dns_config.node_ttl"]["value"] == "0s"
     assert settings["data_dir"]["source"].startswith("/etc/consul.d/consul.hcl:")
 
 

@@ -16,7 +16,6 @@ import pytest
 from tests.support.figures import tell
 from tests.support.machines.guest import COUNTED, Guest
 from tests.support.machines.hosts import (
-    DIG,
     TOOLS,
     Pair,
     Uplink,
@@ -43,8 +42,6 @@ BARE_AGENT = json.dumps(
 )
 WANTS = "/etc/systemd/system/multi-user.target.wants/consul.service"
 MULTI_USER = "systemctl show --property ActiveEnterTimestampMonotonic --value multi-user.target"
-NAMES = tuple(f"figure-{number}" for number in range(10))
-DNS_SECONDS = 5
 STARTS = 20
 # Each name's first answer, as the clock of this host has it. A program for each question would take the processor
 # away from what is measured.
@@ -130,29 +127,6 @@ def test_time_to_multi_user(bed: Bed, rounds: int) -> None:
         f"time to multi-user: {medians['with']:.1f} s with / {medians['without']:.1f} s without (medians of {rounds})",
         f"{medians['with'] / medians['without']:.3f}",
         "<= 1.05",
-    )
-
-
-def test_queries_per_second(pair: tuple[Guest, Guest], rounds: int) -> None:
-    """Compare dnsmasq at our address with the client agent asked directly: ten names, the same concurrency."""
-    a, b = pair
-    for number, name in enumerate(NAMES):
-        body = f'{{"Name": "{name}", "Port": {8000 + number}, "Address": "10.1.1.{number + 1}"}}'
-        a.run(f"curl --silent --fail --request PUT --data '{body}' http://{ADDRESS}:8500/v1/agent/service/register")
-    b.put("/var/tmp/names", "".join(f"{name}.service.consul A\n" for name in NAMES))
-    b.wait_until(f'[ -n "$({DIG} {NAMES[-1]}.service.consul @{ADDRESS})" ]', 30)
-    b.run("apt-get install --yes --no-install-recommends dnsperf", seconds=240)
-    rates: dict[int, list[float]] = {53: [], 8600: []}
-    for _ in range(rounds):
-        for port, found in rates.items():
-            line = f"dnsperf -s {ADDRESS} -p {port} -d /var/tmp/names -c 10 -q 50 -l {DNS_SECONDS}"
-            output = b.output(line, seconds=DNS_SECONDS + 60)
-            found.append(float(next(row for row in output.splitlines() if "Queries per second" in row).split()[-1]))
-    through, direct = (statistics.median(found) for found in rates.values())
-    tell(
-        f"DNS: {through:.0f} queries/s through {ADDRESS} / {direct:.0f} of the client agent asked directly",
-        f"{through / direct:.1f}",
-        ">= 5",
     )
 
 

@@ -75,6 +75,11 @@ def bench_guard(*, rounds: str = "15") -> None:
     _figures("guard", "unit", "host/bench_guard.py", rounds=rounds)
 
 
+def bench_dns(*, rounds: str = "9") -> None:
+    """Benchmark DNS queries on a client agent against stock dnsmasq and Consul, and how soon a service is gone."""
+    _figures("dns", "unit", "host/bench_dns.py", rounds=rounds)
+
+
 def bench_test() -> None:
     """Compare the last runs of ./inv test with its time budget, for a warm and a cold cache."""
     from consul_docker_host.prove import budget

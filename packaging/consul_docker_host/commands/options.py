@@ -93,6 +93,7 @@ LETTERS = {"settings": "s"}
 GROUPS = {
     "bench.check": "test",
     "bench.deploy": "test",
+    "bench.dns": "test",
     "bench.guard": "test",
     "bench.host": "test",
     "bench.image": "image",

@@ -84,7 +84,7 @@ def test_a_backend_that_fails_half_way_leaves_dist_as_it_was(
     # What Python's packages bring is looked for beside the Python that runs: nfpm here is the fake one.
     monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
     monkeypatch.setattr("sys.executable", str(tmp_path / "bin" / "python"))
-    replace_in(built.packaging / "settings.toml", "ttl = 1 ", "ttl = 2 ")
+    replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
     with pytest.raises(BuildError, match=f"{program} exited with") as caught:
         build_with(built, backend=program)
     assert_untouched(built, before)
@@ -139,7 +139,7 @@ exit $code
 def test_a_full_disk_leaves_dist_as_it_was(built: Workspace, room: int) -> None:
     """Whatever is written last before the room ends: the packages, the snippet or the sums."""
     before = snapshot(built.dist)
-    replace_in(built.packaging / "settings.toml", "ttl = 1 ", "ttl = 2 ")
+    replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
     command = [sys.executable, "-m", "invoke", "build", "--backend", "nfpm"]
     inside = ["unshare", "--map-root-user", "--mount", "sh", "-c", TINY.replace("{room}", str(room)), "sh"]
     ended = run([*inside, *command], cwd=built.root, check=False)
@@ -159,7 +159,7 @@ def test_a_full_disk_leaves_dist_as_it_was(built: Workspace, room: int) -> None:
 @pytest.mark.slow
 def test_a_limit_on_the_size_of_files_leaves_dist_as_it_was(built: Workspace) -> None:
     before = snapshot(built.dist)
-    replace_in(built.packaging / "settings.toml", "ttl = 1 ", "ttl = 2 ")
+    replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
     # 512 bytes each: enough for the rendered files, too little for a package.
     ended = inv(built, "build", "--backend", "nfpm", before="ulimit -f 32")
     assert ended.returncode == 1
@@ -229,7 +229,7 @@ def test_unchanged_inputs_are_told_and_nothing_is_written(built: Workspace) -> N
 
 
 def test_a_changed_input_setting_or_target_is_built_again(built: Workspace) -> None:
-    (built.root / "my.toml").write_text("[dns]\nttl = 0\n")
+    (built.root / "my.toml").write_text("[dns]\nttl = 1\n")
     runs: list[tuple[str, ...]] = [("--settings", "my.toml"), ()]
     for options in runs:
         assert "made" in inv(built, "build", "--backend", "nfpm", *options).stdout, options
@@ -281,7 +281,7 @@ def test_the_artefacts_of_the_former_version_go_and_foreign_files_stay(built: Wo
 @pytest.mark.slow
 def test_one_target_alone_leaves_the_others_and_their_sums(built: Workspace) -> None:
     before = snapshot(built.dist)
-    replace_in(built.packaging / "settings.toml", "ttl = 1 ", "ttl = 2 ")
+    replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
     build(built, project_settings(built), choice=choose_backend("nfpm"), targets=("deb",), key="other")
     after = snapshot(built.dist)
     assert after[DEB] != before[DEB]
@@ -311,7 +311,7 @@ def test_the_package_snippet_names_the_packages_in_dist_that_were_made_from_the_
     built: Workspace, targets: tuple[str, ...], is_changed: bool
 ) -> None:
     if is_changed:
-        replace_in(built.packaging / "settings.toml", "ttl = 1 ", "ttl = 2 ")
+        replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
     build(built, project_settings(built), choice=choose_backend("nfpm"), targets=targets, key="other")
     digests = {"DEB": sums(built)[DEB], "RPM": sums(built)[RPM]}
     assert digests_named(built) == {
@@ -418,7 +418,7 @@ def test_what_a_killed_build_left_is_swept(built: Workspace) -> None:
 
 @pytest.mark.slow
 def test_what_an_earlier_build_made_from_other_settings_is_named(built: Workspace, tmp_path: Path) -> None:
-    (tmp_path / "my.toml").write_text("[dns]\nttl = 0\n")
+    (tmp_path / "my.toml").write_text("[dns]\nttl = 1\n")
     done = inv(built, "build.deb", "--backend=nfpm", f"--settings={tmp_path / 'my.toml'}", "--json")
     assert done.returncode == 0, done.output
     left = {line.split()[0] for line in done.stderr.splitlines() if "is left from an earlier build" in line}

@@ -60,7 +60,7 @@ def test_backend_settings_clock_and_parsers_are_part_of_the_key(
     work: Workspace, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     own = tmp_path / "my.toml"
-    own.write_text("[dns]\nttl = 0\n")
+    own.write_text("[dns]\nttl = 1\n")
     keys = [key(work), key(work, backend="nfpm"), key(work, settings=own)]
     own.write_text("[dns]\nttl = 2\n")
     keys.append(key(work, settings=own))

@@ -26,6 +26,7 @@ def test_a_number_of_rounds_is_taken(rounds: str, number: int) -> None:
     ("task", "suite", "file"),
     [
         (bench.bench_check, "unit", "host/bench_check.py"),
+        (bench.bench_dns, "unit", "host/bench_dns.py"),
         (bench.bench_guard, "unit", "host/bench_guard.py"),
         (bench.bench_registrar, "install", "install/bench_registrar.py"),
         (bench.bench_host, "vm", "vm/bench_host.py"),

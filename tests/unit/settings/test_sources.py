@@ -94,12 +94,12 @@ def test_files_that_cannot_be_read_are_reported_together(tmp_path: Path) -> None
 
 
 def test_standard_input_and_pipes_are_read_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("sys.stdin", SimpleNamespace(buffer=io.BytesIO(b"[dns]\nttl = 0\n")))
+    monkeypatch.setattr("sys.stdin", SimpleNamespace(buffer=io.BytesIO(b"[dns]\nttl = 2\n")))
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
     threading.Thread(target=pipe.write_text, args=('[consul]\ndomain = "corp"\n',), daemon=True).start()
     given = Given(files=("-", str(pipe)))
-    assert (loaded(given).dns.ttl, loaded(given).consul.domain) == (0, "corp")
+    assert (loaded(given).dns.ttl, loaded(given).consul.domain) == (2, "corp")
 
 
 def test_a_mistake_in_standard_input_has_its_line(monkeypatch: pytest.MonkeyPatch) -> None:

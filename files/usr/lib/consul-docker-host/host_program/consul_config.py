@@ -36,7 +36,7 @@ KEPT_SETTINGS = "the running configuration is kept"
 LAST_ACCESS = f"{RUN}/access"
 FOLDERS = (*LAYERS, "tls")
 # The files of settings that are not secret; a layer may lack any of them.
-DOCUMENTS = ("agent", "client", "extra", "address", "host", "join", "acl", "access", "grpc", "listeners")
+DOCUMENTS = ("agent", "client", "extra", "address", "host", "join", "acl", "access", "grpc", "listeners", "dns")
 PROTECTIONS = ("acl", "access")
 # For each key of a token's file: Consul's purpose of the token. None of them is Consul's default token, because that
 # would give every program on the host the agent's rights.

@@ -5,8 +5,7 @@ file of the administrator outranks. ``ABOVE`` is given after them: what a line o
 and the addresses that must hold both theirs and ours. Consul takes the last value of a key, and appends lists:
 https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
 
-A Consul that ran before this package was installed keeps its identity: from ``BELOW`` it gets only our address and the
-time to live of DNS answers.
+A Consul that ran before this package was installed keeps its identity: from ``BELOW`` it gets only our address.
 """
 
 from __future__ import annotations
@@ -58,6 +57,7 @@ def decide(host: Host, theirs: AgentConfig) -> Layers:
     else:
         # Also beside a file that cannot be read: it outranks these values, and may be gone when Consul reads them.
         below["host"] = _host_below(host, given)
+        below["dns"] = consul_dns.for_new_agent(host, theirs, below, is_server=_is_server(host, given))
         if "CONSUL_ACCESS" not in host.lines:
             below["access"] = access.document(host, given, below)
         # Whoever asks a server's gRPC port is given private keys, if ACLs are off. No other host reaches it, because

@@ -76,17 +76,18 @@ def gather(host: Host) -> Facts:
     later_http = Later(lambda: endpoints.http(host, later_effective.get()))
     later_agent = Later(lambda: consul.ask_agent(host, later_http.get(), later_effective.get()))
     later_name = Later(lambda: consul.own_name(host, later_agent.get(), later_effective.get()))
+    later_asked = Later(lambda: _name_to_ask(host, later_name.get(), later_agent.get(), later_effective.get()))
     later_replies = Later(
         lambda: _ask_for_names(
             host,
-            later_name.get(),
+            later_asked.get(),
             later_agent.get(),
             _unit(later_units, host.built_in.consul_unit),
             endpoints.dns(host, later_effective.get()),
         )
     )
     # Without an answer of anybody for it, the name is not asked elsewhere.
-    later_answered = Later(lambda: later_name.get() if any(later_replies.get()) or site_names.are_used(host) else "")
+    later_answered = Later(lambda: later_asked.get() if any(later_replies.get()) or site_names.are_used(host) else "")
     later_dnsmasq = Later(lambda: names.look_at_dnsmasq(host, later_answered.get()))
     later_upstreams = Later(lambda: names.look_at_upstreams(host, later_dnsmasq.get()))
     later_resolver = Later(
@@ -148,6 +149,11 @@ def gather(host: Host) -> Facts:
 
 def _has_dns(dnsmasq: Dnsmasq, holders: dict[int, Holder]) -> bool:
     return dnsmasq.is_answering and (dnsmasq.is_finding or 53 not in holders)
+
+
+def _name_to_ask(host: Host, name: str, agent: consul.Agent, config: effective.Effective) -> str:
+    has_cache = bool(config.get("dns_config.use_cache") or agent.itself.pick("DebugConfig", "DNSUseCache"))
+    return names.name_to_ask(host, name, consul.dns_port(host, endpoints.dns(host, config)), has_cache=has_cache)
 
 
 def _ask_for_names(
