@@ -29,7 +29,7 @@ from tests.support.containers.with_docker import docker_recipe
 from tests.support.machines.disk import disk_name
 from tests.support.machines.musl import program_name
 from tests.support.machines.snapshot import current_keys
-from tests.support.programs import docker_release, nomad, podman_release, tailscale
+from tests.support.programs import conda, docker_release, podman_release, tailscale
 from tests.support.programs.registrator import standin_name
 from tests.support.releases import RELEASES
 from tests.support.rpm.system import rpm_recipe
@@ -66,11 +66,11 @@ def rooms() -> dict[str, dict[str, Any]]:
     """Return what each room of the cache would be asked for today."""
     disks = [disk_name(each) for each in read_distributions() if each.suite and each.family is Family.DEB]
     return {
+        **{program.name: {"current": [program.cached_name()], "is_all": True} for program in conda.PROGRAMS},
         "cloud-init": {"current": ["library"], "is_all": True},
         "docker": {"current": [docker_release.folder_name()], "is_all": True},
         "ignition-source": {"current": [source_key("ignition-source")], "is_all": True},
         "images": {"current": [*(f"{recipe.name}-{recipe.key}.tar" for recipe in recipes()), "used"], "is_all": False},
-        "nomad": {"current": [nomad.program_name()], "is_all": True},
         "packer-source": {"current": [source_key("packer-source")], "is_all": True},
         "podman": {"current": [*map(podman_release.folder_name, podman_release.SUITES)], "is_all": True},
         "registrator": {"current": [*map(standin_name, ("", *ARCHITECTURES.values()))], "is_all": True},

@@ -23,6 +23,7 @@ REMEDIES = {
     "fpm": f"./inv setup.fpm; {programs.GEMS_HINT}",
     "consul": "./inv setup.system, where HashiCorp's releases or Go's module proxy can be reached",
     "actionlint": "./inv lint, where Go's module proxy can be reached",
+    "micromamba": "put it on the PATH: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html",
     "engine": "start Docker, set DOCKER_HOST, or run the same command with sudo",
 }
 
@@ -40,6 +41,7 @@ def is_present(need: str) -> bool:
         "fpm": programs.find_fpm,
         "consul": lambda: find_program("consul", first=[cache_path("bin")]),
         "actionlint": lambda: cache_path("go", actionlint_name()).exists(),
+        "micromamba": lambda: find_program("micromamba"),
     }
     return bool(probes[need]()) if need in probes else packages()[need].is_present()
 

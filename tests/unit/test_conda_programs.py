@@ -1,0 +1,57 @@
+"""Programs from conda-forge: asked for by version and digest, checked, cached, and named if micromamba is missing."""
+
+import pytest
+
+from consul_docker_host.core import run
+from consul_docker_host.core.errors import BuildError
+from consul_docker_host.prove import tools
+from consul_docker_host.prove.results import needs_in
+from tests.support import needs
+from tests.support.cache import rooms
+from tests.support.programs import conda
+from tests.unit.kit import fake_program, path_with
+
+PROGRAM = conda.Program(name="thing", version="1.2.3", sha256="ab12")
+MICROMAMBA = """
+echo "$*" >>{log}
+for word; do case $word in --prefix=*) prefix=${{word#*=}} ;; esac; done
+mkdir -p "$prefix/bin"
+printf '#!/bin/sh\\necho thing {version}\\n' >"$prefix/bin/thing"
+"""
+
+
+@pytest.fixture(autouse=True)
+def machine(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
+    monkeypatch.setattr(conda, "architecture", lambda: "amd64")
+    monkeypatch.setattr(needs, "is_present", tools.is_present)
+
+
+def test_a_program_is_installed_once_by_its_digest(tmp_path):
+    fake_program(tmp_path / "bin", "micromamba", MICROMAMBA.format(log=tmp_path / "log", version="1.2.3"))
+    assert PROGRAM.path() == PROGRAM.path() == tmp_path / "cache/consul-docker-host/thing/thing-1.2.3-amd64"
+    (call,) = (tmp_path / "log").read_text().splitlines()
+    assert call.endswith("--override-channels --channel=conda-forge thing==1.2.3[sha256=ab12]")
+
+
+def test_another_version_is_refused_and_not_cached(tmp_path):
+    fake_program(tmp_path / "bin", "micromamba", MICROMAMBA.format(log=tmp_path / "log", version="2.0.0"))
+    for _ in range(2):
+        with pytest.raises(BuildError, match=r"is not thing 1\.2\.3: thing 2\.0\.0"):
+            PROGRAM.path()
+
+
+def test_a_machine_without_micromamba_is_told_how_to_get_it(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"))
+    monkeypatch.setattr(run, "SYSTEM_PATH", "")
+    with pytest.raises(pytest.skip.Exception) as skipped:
+        PROGRAM.path()
+    (remedy,) = tools.remedies(needs_in(str(skipped.value)))
+    assert remedy.startswith("micromamba: put it on the PATH: ")
+
+
+def test_pruning_the_cache_keeps_the_pinned_versions_alone():
+    answers = rooms()
+    for program in conda.PROGRAMS:
+        assert answers[program.name] == {"current": [f"{program.name}-{program.version}-amd64"], "is_all": True}
