@@ -16,7 +16,7 @@ MICROMAMBA = """
 echo "$*" >>{log}
 for word; do case $word in --prefix=*) prefix=${{word#*=}} ;; esac; done
 mkdir -p "$prefix/bin"
-printf '#!/bin/sh\\necho thing {version}\\n' >"$prefix/bin/thing"
+printf '#!/bin/sh\\nexit {code}\\n' >"$prefix/bin/thing"
 """
 
 
@@ -29,16 +29,16 @@ def machine(tmp_path, monkeypatch):
 
 
 def test_a_program_is_installed_once_by_its_digest(tmp_path):
-    fake_program(tmp_path / "bin", "micromamba", MICROMAMBA.format(log=tmp_path / "log", version="1.2.3"))
+    fake_program(tmp_path / "bin", "micromamba", MICROMAMBA.format(log=tmp_path / "log", code=0))
     assert PROGRAM.path() == PROGRAM.path() == tmp_path / "cache/consul-docker-host/thing/thing-1.2.3-amd64"
     (call,) = (tmp_path / "log").read_text().splitlines()
     assert call.endswith("--override-channels --channel=conda-forge thing==1.2.3[sha256=ab12]")
 
 
-def test_another_version_is_refused_and_not_cached(tmp_path):
-    fake_program(tmp_path / "bin", "micromamba", MICROMAMBA.format(log=tmp_path / "log", version="2.0.0"))
+def test_a_program_that_does_not_start_is_not_cached(tmp_path):
+    fake_program(tmp_path / "bin", "micromamba", MICROMAMBA.format(log=tmp_path / "log", code=3))
     for _ in range(2):
-        with pytest.raises(BuildError, match=r"is not thing 1\.2\.3: thing 2\.0\.0"):
+        with pytest.raises(BuildError, match="exited with 3"):
             PROGRAM.path()
 
 

@@ -50,9 +50,8 @@ class Program:
             reason = f"the download of {self.name} {self.version} for {architecture()} failed"
             raise BuildError(reason, hint=f"make {RELEASES} reachable")
         target.chmod(0o755)
-        output = run.run([str(target), self.version_argument], env={"CHECKPOINT_DISABLE": "1"}, timeout=60).output
-        if self.version not in output:
-            raise BuildError(f"{target}: is not {self.name} {self.version}: {output.strip()[:60]}")
+        # A program that does not start is not cached. Its output proves no more: Prometheus's build prints no version.
+        run.run([str(target), self.version_argument], env={"CHECKPOINT_DISABLE": "1"}, timeout=60)
 
     def _install(self, package: str, target: Path) -> None:
         """Install the package in a temporary environment and keep its program."""
