@@ -83,6 +83,7 @@ ns = Collection(
         smoke=test.run_smoke_tests,
         install=test.run_install_tests,
         attack=test.run_attack_tests,
+        clients=test.run_client_tests,
         repository=test.run_repository_tests,
         deploy=test.run_deploy_tests,
         vm=test.run_vm_tests,

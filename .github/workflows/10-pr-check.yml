@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        task: [lint, verify, test.unit, test.package, test.smoke, test.install, test.attack, test.repository, test.deploy, test.vm, test.image]
+        task: [lint, verify, test.unit, test.package, test.smoke, test.install, test.attack, test.clients, test.repository, test.deploy, test.vm, test.image]
     env:
       XDG_CACHE_HOME: /var/tmp/cache
     steps:
@@ -36,6 +36,11 @@ jobs:
           path: /var/tmp/cache/consul-docker-host
           key: ${{ matrix.task }}-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/prove/**', 'tests/install/distributions.toml') }}
           restore-keys: ${{ matrix.task }}-
+      # The tests get Vault and other clients with micromamba, which has to be on sudo's PATH.
+      - if: matrix.task == 'test.clients'
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       # Root: the tests install system packages and make namespaces and base images. Linting needs none of that.
       - run: ${{ matrix.task != 'lint' && 'sudo --preserve-env=XDG_CACHE_HOME' || '' }} ./inv test --strict --suite "${TASK#test.}"
         env:

@@ -61,14 +61,14 @@ jobs:
           path: /var/tmp/cache/consul-docker-host
           key: long-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/prove/**') }}
           restore-keys: long-
-      # The tests get Nomad with micromamba, which has to be on sudo's PATH.
+      # The tests get Nomad, Vault and other clients with micromamba, which has to be on sudo's PATH.
       - run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       # Root: images are made by mmdebstrap, and system packages are installed.
       - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test --strict --long --suite "$SUITES" --shard "$SHARD"
         env:
-          SUITES: unit,package,install,attack,repository,deploy
+          SUITES: unit,package,install,attack,clients,repository,deploy
           SHARD: ${{ matrix.shard }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
         if: always()

@@ -19,6 +19,7 @@ from docker.errors import APIError
 from consul_docker_host.core.architectures import ARCHITECTURES
 from consul_docker_host.core.workspace import ROOT, content_key
 from consul_docker_host.prove.distributions import Family, read_distributions
+from tests.clients.hosts import RECIPE as WITH_CLIENTS
 from tests.deploy.kit import SSHD
 from tests.repository.client import client_recipe
 from tests.smoke.conftest import WITH_DOCKER
@@ -45,6 +46,7 @@ DAY = 86400.0
 def recipes() -> Iterator[Recipe]:
     """Yield every recipe that mmdebstrap makes a base of."""
     yield WITH_DOCKER
+    yield WITH_CLIENTS
     for distribution in read_distributions():
         if not distribution.suite:
             continue

@@ -131,6 +131,11 @@ def run_attack_tests(*, keep: bool = False, long: bool = False, strict: bool = F
     _test_suite("attack", keep=keep, long=long, strict=strict, args=args)
 
 
+def run_client_tests(*, keep: bool = False, strict: bool = False, args: str = "") -> None:
+    """Compare real clients, such as Vault and Traefik, with the package and with plain Consul."""
+    _test_suite("clients", keep=keep, long=False, strict=strict, args=args)
+
+
 def run_repository_tests(*, keep: bool = False, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Test the repository with apt, dnf and a browser."""
     _test_suite("repository", keep=keep, long=long, strict=strict, args=args)

@@ -48,7 +48,7 @@ NO_TESTS = 5  # pytest's exit code where nothing was selected
 # pytest's options whose value, in a word of its own, is a path.
 PATH_OPTIONS = frozenset({"--ignore", "--deselect", "--rootdir", "--confcutdir", "--basetemp", "-c", "--config-file"})
 # These build with fpm where there is one.
-BUILDING = frozenset({"verify", "unit", "package", "smoke", "install", "attack", "deploy", "image"})
+BUILDING = frozenset({"verify", "unit", "package", "smoke", "install", "attack", "clients", "deploy", "image"})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,6 +79,8 @@ SUITES = {
         Suite(name="smoke", folders=("smoke",), workers=2, takes_packages=True),
         Suite(name="install", folders=("install",), workers=2, takes_packages=True),
         Suite(name="attack", folders=("attack",), workers=2, takes_packages=True),
+        # One process boots its four hosts, and runs each client on all of them at the same time.
+        Suite(name="clients", folders=("clients",), takes_packages=True),
         # It publishes and serves the repository itself, but installs the built packages.
         Suite(name="repository", folders=("repository",), workers=2, takes_packages=True),
         # The stories of a fleet depend on each other; two fleets run in parallel, because they mostly wait.

@@ -1,0 +1,128 @@
+"""The four hosts that clients are compared on: each a single Consul server with a gossip key and the same services."""
+
+import json
+from dataclasses import dataclass
+from importlib.metadata import distribution as python_distribution
+from pathlib import Path
+
+from consul_docker_host.core.workspace import ROOT
+from consul_docker_host.prove.distributions import select
+from tests.clients.steps import Location
+from tests.clients.table import ACL, FULL, PLAIN
+from tests.support.cluster import FOLDER, GOSSIP, TOKENS, configure, give
+from tests.support.containers.host import Host
+from tests.support.containers.images import base_image, derived_image, prepare, put_file, system_recipe
+from tests.support.containers.namespace import CONTAINER
+from tests.support.documented import block_with
+from tests.support.packages import ADDRESS, NAME, SERVER_SETTINGS, wait_for_consul
+from tests.support.programs import conda
+from tests.support.programs.consul import consul_image
+
+(DEBIAN,) = select("debian-13")
+RECIPE = system_recipe(DEBIAN, "haproxy", "python3-requests")
+PROGRAMS = (conda.PROMETHEUS, conda.TERRAFORM, conda.TRAEFIK, conda.VAULT)
+LOCATIONS = ("host", "container")
+BRIDGE = "172.17.0.1"
+# All addresses of 10.40.0.0/24 are the host's own, and backend.py answers at each.
+BACKEND = "ip route add local 10.40.0.0/24 dev lo && systemd-run --unit=backend python3 /root/backend.py"
+WEB_TAGS = ["metrics", "traefik.enable=true", "traefik.http.routers.web.rule=Host(`web.example`)"]
+SERVICES = [
+    {"name": "web", "address": "10.40.0.100", "port": 8080, "tags": WEB_TAGS},
+    *({"name": "forty", "id": f"forty-{each}", "address": f"10.40.0.{each}", "port": 8080} for each in range(1, 41)),
+]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Setups:
+    """The hosts, where --keep looks for them, and their locations: ``locations["full"]["container"]``."""
+
+    hosts: list[Host]
+    locations: dict[str, dict[str, Location]]
+
+
+def clients_image(engine):
+    """Return the image of a host with Consul and all clients, and without the package."""
+    files = {f"/usr/local/bin/{program.name}": program.path() for program in PROGRAMS}
+    library = python_distribution("py-consul")
+    modules = [path for path in library.files if path.parts[0] == "consul" and path.suffix == ".py"]
+    files |= {f"/usr/lib/python3/dist-packages/{path}": Path(path.locate()) for path in modules}
+
+    def install(container):
+        for target, source in files.items():
+            put_file(container, target, source, mode=0o755)
+        prepare(container, "systemctl mask haproxy.service")
+
+    base = consul_image(engine, base_image(engine, RECIPE), DEBIAN)
+    key = [library.version, *(program.cached_name() for program in PROGRAMS)]
+    return derived_image(engine, base, "clients", key=key, change=install)
+
+
+def set_up(host, setup):
+    """Configure a booted host, and return its locations by name."""
+    host.run(f"set -e\n{CONTAINER}")
+    host.put("/root/backend.py", Path(__file__).with_name("backend.py").read_bytes())
+    host.run(BACKEND)
+    if setup == PLAIN:
+        start_plain_consul(host)
+        on_host = {"DNS": "127.0.0.1:8600"}
+        in_container = {"DNS": f"{BRIDGE}:8600", "CONSUL_HTTP_ADDR": f"{BRIDGE}:8500"}
+    else:
+        on_host = {"DNS": f"{ADDRESS}:53"} | configure_package(host, setup)
+        lines = host.file(f"/etc/{NAME}/container.env").text.splitlines()
+        in_container = on_host | dict(line.split("=", 1) for line in lines if not line.startswith("#"))
+    locations = {
+        "host": location(host, "host", (), on_host),
+        "container": location(host, "container", ("ip", "netns", "exec", "app"), in_container),
+    }
+    host.put("/root/services.json", json.dumps({"services": SERVICES}))
+    locations["host"].run("consul services register services.json", "/root", check=True)
+    return locations
+
+
+def location(host, name, prefix, variables):
+    common = {
+        "LOCATION": name,
+        "HOST_ADDRESS": host.address(),
+        # On the host, clients use their default address.
+        "API": variables.get("CONSUL_HTTP_ADDR", "127.0.0.1:8500"),
+        "VAULT_ADDR": "http://127.0.0.1:8200",
+        "CHECKPOINT_DISABLE": "1",  # the update check of HashiCorp's programs
+    }
+    return Location(host=host, prefix=prefix, variables=common | variables)
+
+
+def start_plain_consul(host):
+    """Start the control: Consul with its defaults, which containers reach at the address of their bridge."""
+    config = {
+        "server": True,
+        "bootstrap_expect": 1,
+        "bind_addr": host.address(),
+        "client_addr": f"127.0.0.1 {BRIDGE}",
+        # Consul tells systemd that it is ready only after a join.
+        "retry_join": [host.address()],
+        "encrypt": host.output("consul keygen"),
+        "disable_update_check": True,
+    }
+    host.put("/etc/consul.d/server.json", json.dumps(config))
+    host.put("/etc/netns/app/resolv.conf", f"nameserver {BRIDGE}\n")
+    host.run("systemctl start consul")
+    host.wait_until("dig +short -p 8600 @127.0.0.1 consul.service.consul | grep -q '^[0-9]'", 60, what="Consul answers")
+
+
+def configure_package(host, setup):
+    """Set the host up as the guides describe, and return the variable with the token that clients need there."""
+    wait_for_consul(host)
+    host.run(f"install -d -m 0750 -g consul {FOLDER}")
+    give(host, "gossip.key", host.output("consul keygen"))
+    lines = SERVER_SETTINGS + GOSSIP + {FULL: "CONSUL_ACCESS=full\n", ACL: "ACL=deny\n"}.get(setup, "")
+    configure(host, lines)
+    variables = {}
+    if setup == ACL:
+        host.wait_until(f"curl -s {ADDRESS}:8500/v1/acl/policies | grep -q 'anonymous token'", 60, what="ACLs are on")
+        host.run(["bash", "-c", "set -e; cd /root; " + block_with(ROOT / "docs/guides/secrets.md", "acl bootstrap")])
+        for name in ("agent", "dns", "services", "registrator"):
+            give(host, f"{name}.token", host.file(f"/root/{name}.token").text)
+        configure(host, lines + TOKENS)
+        variables["CONSUL_HTTP_TOKEN"] = host.output("awk '/^SecretID/ { print $2 }' /root/bootstrap.txt")
+    wait_for_consul(host)
+    return variables
