@@ -56,6 +56,10 @@ jobs:
           path: /var/tmp/cache/consul-docker-host
           key: shard-${{ matrix.shard }}-${{ hashFiles('locks/test.txt', 'tests/support/**', 'tests/times.toml') }}
           restore-keys: shard-${{ matrix.shard }}-
+      # The tests get Vault and other clients with micromamba, which has to be on sudo's PATH.
+      - run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test --strict --shard ${{ matrix.shard }}/4 --junit reports
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: always()
