@@ -6,6 +6,7 @@ import pytest
 
 from host_program.consul_address import DEFAULT_ROUTE
 from tests.host.conftest import SCRIPTS, needs_root
+from tests.host.existing import DATA, SITE, existing_host
 from tests.host.inplace import run_in_place
 
 pytestmark = [needs_root, pytest.mark.slow]
@@ -54,3 +55,13 @@ def test_the_address_of_each_start(host, steps):
     script = "; ".join(["set -e", STATE, OURS, *(f"{change}; {START}" for change, _ in steps)])
     starts = [json.loads(line).get("bind_addr") for line in run_in_place(host, script).stdout.splitlines()]
     assert starts == [address for _, address in steps]
+
+
+def test_check_finds_a_server_that_has_only_an_ipv6_address(host):
+    with existing_host(host) as existing:
+        existing.run("ip address add fd00:16::5/128 dev lo nodad")
+        server = "server = true\nbootstrap = true\nperformance { raft_multiplier = 1 }\ndisable_update_check = true\n"
+        existing.put(SITE, f'{server}data_dir = "{DATA}"\nbind_addr = "fd00:16::5"\n')
+        existing.restart()
+        item = existing.check()["dns"]
+        assert (item["state"], item["text"]) == ("ok", "Consul's DNS answers at port 8600")

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from host_program.programs import patience
 
-A, NS, TXT = 1, 2, 16
+A, NS, TXT, AAAA = 1, 2, 16, 28
 INTERNET, CHAOS = 1, 3
 SECONDS = 2.0
 HEADER = struct.Struct("!6H")
@@ -44,6 +44,14 @@ def ask(
         return None
     _, flags, _, answers, _, _ = HEADER.unpack_from(packet)
     return Reply(flags & 0xF, answers, packet)
+
+
+def resolve(address: str, port: int, name: str) -> Reply | None:
+    """Ask for a name's IPv4 address, and for its IPv6 address if the name exists without one."""
+    reply = ask(address, port, name)
+    if reply and reply.code == 0 and not reply.answers:
+        return ask(address, port, name, record_type=AAAA) or reply
+    return reply
 
 
 def exchange(address: tuple[str, int], question: bytes, seconds: float) -> bytes:

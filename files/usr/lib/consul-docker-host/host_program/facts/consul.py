@@ -217,14 +217,14 @@ def ask_names(host: Host, name: str, agent: Agent, unit: Unit, endpoint: Endpoin
     if endpoint.port == DNSMASQ_PORT and not endpoint.serves(host.built_in.address, endpoint.port):
         # dnsmasq would answer in Consul's place.
         return None
-    return dns.ask(host.built_in.address, dns_port(host, endpoint), name)
+    return dns.resolve(host.built_in.address, dns_port(host, endpoint), name)
 
 
 def ask_names_elsewhere(name: str, agent: Agent, endpoint: Endpoint, *, ours: str) -> Reply | None:
     """Ask Consul's DNS for Consul where it listens according to its configuration, if that is not our address."""
     for address in endpoint.connectable if endpoint.port and agent.advertised else ():
         if address != ours:
-            reply = dns.ask(address, endpoint.port, name)
+            reply = dns.resolve(address, endpoint.port, name)
             if reply:
                 return reply
     return None

@@ -112,7 +112,7 @@ def limits(host: Host) -> dict[str, str]:
 def ask(host: Host, name: str) -> tuple[Reply | None, bool]:
     """Ask port 53 at our address for a name, and without an answer for one of dnsmasq's own names."""
     address = host.built_in.address
-    reply = dns.ask(address, 53, name) if name else None
+    reply = dns.resolve(address, 53, name) if name else None
     return reply, reply is not None or dns.ask_dnsmasq(address, "cachesize") is not None
 
 
