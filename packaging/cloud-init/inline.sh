@@ -5,8 +5,6 @@
 # A settings file that the user's own part has written is kept.
 [ -e /etc/default/consul-docker-host ] ||
     cp /usr/lib/consul-docker-host/settings /etc/default/consul-docker-host
-# networkd started before the files were written; on other hosts our own unit creates the link.
-networkctl reload 2>/dev/null || true
 systemctl daemon-reload
 systemctl enable consul-docker-host.target
 systemctl --no-block start consul-docker-host.target

@@ -156,6 +156,14 @@ def test_our_own_interface_is_not_taken_for_the_administrators(host: FakeHost, n
 
 
 @needs_root
+def test_our_interface_has_the_mac_address_by_which_networkd_knows_it(host: FakeHost, netns: str) -> None:
+    mac = next(line for line in host.read(NETDEV).splitlines() if line.startswith("MACAddress=")).partition("=")[2]
+    host.call(LINK, "up", netns=netns)
+    shown = subprocess.run(["ip", "-n", netns, "link", "show", "dummy0"], check=True, capture_output=True, text=True)
+    assert f"link/ether {mac} " in shown.stdout
+
+
+@needs_root
 def test_an_interface_that_networkd_created_from_our_file_is_ours(host: FakeHost, netns: str) -> None:
     mac = next(line for line in host.read(NETDEV).splitlines() if line.startswith("MACAddress=")).partition("=")[2]
     subprocess.run(["ip", "-n", netns, "link", "add", "dummy0", "address", mac, "type", "bridge"], check=True)
