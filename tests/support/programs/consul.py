@@ -1,6 +1,6 @@
 """Consul's package for the tests.
 
-It is a test-only stand-in with HashiCorp's layout, user and unit around the real binary. Consul's licence
+It is a test-only stand-in with HashiCorp's layout, unit and scripts around the real binary. Consul's licence
 (BUSL) forbids publishing it: it never leaves the machine.
 """
 
@@ -20,6 +20,8 @@ from consul_docker_host.prove.consul_binary import SOURCE, VERSION, architecture
 from consul_docker_host.prove.distributions import Distribution, Family
 from tests.support.containers.images import derived_image, prepare, put_file
 from tests.support.rpm.system import CONSUL_REPOSITORY, consul_repository_image
+
+SCRIPTS = ("preinst", "postinst", "prerm", "postrm")
 
 
 def package_path(version: str = VERSION) -> Path:
@@ -45,7 +47,7 @@ def package_tree(tree: Path, binary: Path, version: str) -> Path:
     shutil.copytree(SOURCE / "package", tree)
     tree.chmod(0o755)
     for path in tree.rglob("*"):
-        path.chmod(0o755 if path.is_dir() or path.name == "postinst" else 0o644)
+        path.chmod(0o755 if path.is_dir() or path.name in SCRIPTS else 0o644)
     control = tree / "DEBIAN" / "control"
     text = control.read_text().replace("@VERSION@", version).replace("@ARCHITECTURE@", architecture())
     control.write_text(text)

@@ -1,4 +1,4 @@
-# HashiCorp's layout and script around the real binary. Never publish it: Consul's licence does not allow that.
+# HashiCorp's layout and scripts around the real binary. Never publish it: Consul's licence does not allow that.
 Name: consul
 Version: %{consul_version}
 Release: 1
@@ -14,7 +14,13 @@ mkdir -p %{buildroot}
 cp -a %{_sourcedir}/package/etc %{_sourcedir}/package/usr %{buildroot}/
 install -D -m 0755 %{_sourcedir}/consul %{buildroot}/usr/bin/consul
 
+%pre -f %{_sourcedir}/package/DEBIAN/preinst
+
 %post -f %{_sourcedir}/package/DEBIAN/postinst
+
+%preun -f %{_sourcedir}/package/DEBIAN/prerm
+
+%postun -f %{_sourcedir}/package/DEBIAN/postrm
 
 %files
 %dir /etc/consul.d
