@@ -24,15 +24,19 @@ ASKPASS_KEY = "sudo_askpass_path"
 # pyinfra makes sudo ask only if there is a password, and writes this one into the command line.
 SHOWN = "-"
 NO_TERMINAL = "sudo asks for a password, and there is no terminal"
+# What sudo-rs prints from 0.2.11 on. pyinfra knows the line only with the former prefix, "sudo-rs:".
+SUDO_RS_ASKS = "sudo: interactive authentication is required"
 # The password that the operator has typed, for all hosts and for the whole deploy.
 _typed: list[str] = []
 _one_question = BoundedSemaphore()
 _make_command = util.make_unix_command_for_host
+_asking_lines = util.SUDO_PASSWORD_REQUIRED_LINES
 
 
 def hide_passwords() -> None:
     """Make pyinfra pass sudo's password in a file of the user's own, and ask the operator for it only once."""
     vars(util)["getpass"] = ask_once
+    vars(util)["SUDO_PASSWORD_REQUIRED_LINES"] = (*_asking_lines, SUDO_RS_ASKS)
     vars(ssh)["make_unix_command_for_host"] = command_for_host
 
 

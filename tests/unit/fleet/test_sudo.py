@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import PyinfraError
+from pyinfra.connectors import ssh, util
 
 from consul_docker_host.fleet import sudo
 from pyinfra_deploy import script
@@ -62,6 +63,31 @@ def test_the_operator_is_asked_once_for_all_hosts(monkeypatch: pytest.MonkeyPatc
     answers = iter(["secret"])
     monkeypatch.setattr(getpass, "getpass", lambda _: next(answers))
     assert [sudo.ask_once(""), sudo.ask_once("")] == ["secret", "secret"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "sudo: a password is required",
+        "sudo-rs: interactive authentication is required",
+        "sudo: interactive authentication is required",
+    ],
+    ids=["sudo", "sudo-rs 0.2.10", "sudo-rs 0.2.11"],
+)
+def test_the_password_is_asked_for_when_sudo_needs_it(monkeypatch, line):
+    monkeypatch.setattr(sudo, "_typed", [])
+    monkeypatch.setattr(getpass, "getpass", lambda _: "secret")
+    for module, name in (
+        (util, "getpass"),
+        (util, "SUDO_PASSWORD_REQUIRED_LINES"),
+        (ssh, "make_unix_command_for_host"),
+    ):
+        monkeypatch.setattr(module, name, getattr(module, name))
+    sudo.hide_passwords()
+    host = SimpleNamespace(connector_data={}, print_prefix="")
+    results = iter([(1, util.CommandOutput([util.OutputLine("stderr", line)])), (0, util.CommandOutput([]))])
+    code, _ = util.execute_command_with_sudo_retry(host, {}, lambda: next(results))
+    assert (code, host.connector_data) == (0, {"prompted_sudo_password": "secret"})
 
 
 def test_without_a_terminal_it_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
