@@ -55,7 +55,7 @@ DEFAULTS: dict[str, Any] = {
     "cdh_consul": "",  # a local deb or rpm of Consul, a version from the host's repositories, or "none": it comes later
     "cdh_extra_packages": (),  # installed in the same step, e.g. "docker.io" or "consul=1.22.7-1"
     OPEN_GOSSIP: False,  # True: gossip is not to be encrypted; no key is made, and one from a deploy is removed
-    "cdh_manager": "",  # deb or rpm; empty: rpm where dnf is installed
+    "cdh_manager": "",  # deb or rpm; empty: rpm where rpm has installed the host's shell
     "cdh_may_break": (),  # links of the check that may be broken without the host being unhealthy
     "cdh_patience": 90,  # seconds within which a host must become healthy
     "cdh_purge": False,  # whether a removal also removes the configuration files

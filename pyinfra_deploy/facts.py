@@ -22,6 +22,7 @@ class Installed:
 
     family: str
     version: str
+    is_zypper: bool = False
 
 
 class InstalledPackage(FactBase[Installed]):
@@ -33,7 +34,8 @@ class InstalledPackage(FactBase[Installed]):
 
     def process(self, output: list[str]) -> Installed:
         """Return the parsed lines."""
-        return Installed(family=output[0], version=output[1] if len(output) > 1 else "")
+        family, _, manager = output[0].partition(" ")
+        return Installed(family=family, version=output[1] if len(output) > 1 else "", is_zypper=manager == "zypper")
 
 
 class Content(FactBase[dict[str, str]]):

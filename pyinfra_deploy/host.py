@@ -32,7 +32,7 @@ from pyinfra_deploy.facts import (
     PlacedFiles,
     RunsServer,
 )
-from pyinfra_deploy.repository import CHANNELS, KEY_FILES, NAME, channels, source_file, source_text
+from pyinfra_deploy.repository import CHANNELS, KEY_FILES, NAME, channels, source_file, source_files, source_text
 
 INSTALL = "Install the package"
 
@@ -121,7 +121,8 @@ def install(data: dict[str, Any]) -> OperationMeta:
     """Install the version from the repository, or the local package if the data name no repository."""
     manager, extra = data["cdh_manager"], tuple(data["cdh_extra_packages"])
     # Steps may branch on this fact, because a host's package manager never changes.
-    family = operations.installed(manager).family
+    have = operations.installed(manager)
+    family = have.family
     if not data["cdh_repository_url"]:
         package = operations.local_package(data["cdh_packages"], family)
         version = operations.package_version(package, family)
@@ -131,10 +132,11 @@ def install(data: dict[str, Any]) -> OperationMeta:
     key = Path(data["cdh_repository_key"]).read_text(encoding="utf-8")
     operations.text_file(path=KEY_FILES[family], text=key, name="Trust the archive's key")
     wanted = channels(data["cdh_channel"])
+    paths = {channel: source_file(family, channel, is_zypper=have.is_zypper) for channel in CHANNELS}
     for channel in wanted:
         text = source_text(family, data["cdh_repository_url"], channel)
-        operations.text_file(path=source_file(family, channel), text=text, name=f"Add the channel {channel}")
-    left = tuple(source_file(family, channel) for channel in CHANNELS if channel not in wanted)
+        operations.text_file(path=paths[channel], text=text, name=f"Add the channel {channel}")
+    left = tuple(path for channel, path in paths.items() if channel not in wanted)
     operations.absent(paths=left, name="Remove channels that are no longer named")
     return operations.install_version(version=data["cdh_version"], extra=extra, manager=manager, name=INSTALL)
 
@@ -151,5 +153,4 @@ def consul_docker_host_removed() -> None:
     operations.settings_block(lines=(), name="Remove the settings")
     operations.remove(purge=data["cdh_purge"] is True, manager=data["cdh_manager"], name="Remove the package")
     operations.absent(paths=tuple(map(secret_target, SECRETS)), name=f"Remove the secrets in {SECRETS_FOLDER}")
-    sources = tuple(source_file(family, channel) for family in KEY_FILES for channel in CHANNELS)
-    operations.absent(paths=(*sources, *KEY_FILES.values()), name="Remove the repository")
+    operations.absent(paths=(*source_files(), *KEY_FILES.values()), name="Remove the repository")

@@ -1,4 +1,4 @@
-"""Operations that pyinfra 3.10 lacks: exact versions through apt-get and dnf, secrets, health.
+"""Operations that pyinfra 3.10 lacks: exact versions through apt-get, dnf and zypper, secrets, health.
 
 Each operation compares first and yields commands only if something differs, so that a second run reports no change.
 """
@@ -43,7 +43,7 @@ from pyinfra_deploy.facts import (
     PackagedFiles,
     PlacedFiles,
 )
-from pyinfra_deploy.repository import CHANNELS, KEY_FILES, NAME, source_file
+from pyinfra_deploy.repository import KEY_FILES, NAME, source_files
 from pyinfra_deploy.versions import version_key
 
 CACHE = f"/var/cache/{NAME}"
@@ -52,11 +52,7 @@ OWN_KEYS = frozenset((*SETTINGS.values(), *SECRETS.values()))
 BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy", "# END deploy"
 INSTALL_SECONDS = 900
 # Every file that a deploy may write, so that one question about all of them is enough.
-WRITTEN = (
-    *map(secret_target, SECRETS),
-    *(source_file(family, channel) for family in KEY_FILES for channel in CHANNELS),
-    *KEY_FILES.values(),
-)
+WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
 # What differs on a host, by its subject; kept with the host, because an operation is evaluated several times.
 SHOWN_DIGITS = 12
 DIFFERENCES = "consul_docker_host_differences"

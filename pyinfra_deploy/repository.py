@@ -1,4 +1,4 @@
-"""The files that add a package repository to a host: deb822 for apt, a repo file for dnf, and the repository's key.
+"""The files that add a package repository to a host: deb822 for apt, a repo file for dnf or zypper, and its key.
 
 Paths and bytes are those of the archive's keyring package, so that dpkg and rpm find no changes when it is installed
 later. The builder writes the same texts. This package does not need the builder, so a test keeps the two equal.
@@ -24,10 +24,18 @@ def source_name(channel: str) -> str:
     return NAME if channel == CHANNELS[0] else f"{NAME}-{channel}"
 
 
-def source_file(family: str, channel: str) -> str:
-    """Return the path of apt's or dnf's source of a channel on a host."""
+def source_file(family: str, channel: str, *, is_zypper: bool = False) -> str:
+    """Return the path of apt's, dnf's or zypper's source of a channel on a host."""
     name = source_name(channel)
+    if is_zypper:
+        return f"/etc/zypp/repos.d/{name}.repo"
     return f"/etc/yum.repos.d/{name}.repo" if family == "rpm" else f"/etc/apt/sources.list.d/{name}.sources"
+
+
+def source_files() -> tuple[str, ...]:
+    """Return the paths of the sources of all channels, for all package managers."""
+    of_zypper = (source_file("rpm", channel, is_zypper=True) for channel in CHANNELS)
+    return (*(source_file(family, channel) for family in KEY_FILES for channel in CHANNELS), *of_zypper)
 
 
 def source_text(family: str, url: str, channel: str) -> str:

@@ -1,14 +1,16 @@
-"""Run the scripts beside this module on a host: their text is sent unchanged, with values as arguments."""
+"""Run the scripts beside this module on a host: their text is sent, with values as arguments."""
 
 from __future__ import annotations
 
 import functools
+import re
 import shlex
 from pathlib import Path
 
 FOLDER = Path(__file__).resolve().parent / "scripts"
 LAUNCHER = "python.sh"
 UNUSABLE = "unusable "
+INCLUDE = re.compile(r"^\. \./([a-z]+\.sh)$", re.MULTILINE)
 
 
 class UnusableHostError(Exception):
@@ -17,8 +19,8 @@ class UnusableHostError(Exception):
 
 @functools.cache
 def text_of(name: str) -> str:
-    """Return a script's text."""
-    return (FOLDER / name).read_text(encoding="utf-8")
+    """Return a script's text, with that of NAME.sh in place of a line ``. ./NAME.sh``."""
+    return INCLUDE.sub(lambda line: text_of(line[1]), (FOLDER / name).read_text(encoding="utf-8"))
 
 
 def command(name: str, *arguments: str) -> str:

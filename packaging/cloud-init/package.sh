@@ -13,7 +13,7 @@ add() {
     elif command -v dnf >/dev/null; then
         dnf -qy install "$@"
     else
-        zypper -n install --allow-unsigned-rpm "$@"
+        ZYPP_LOCK_TIMEOUT=300 zypper -n install --allow-unsigned-rpm "$@"
     fi
 }
 

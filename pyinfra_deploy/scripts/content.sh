@@ -2,6 +2,7 @@
 # content.sh PACKAGE: prints "FAMILY DIGEST" for each database that has the package; see content.py.
 # content.sh PACKAGE FAMILY VERSION [refresh]: prints the same for this version in the host's
 # repositories, and nothing if it cannot be downloaded.
+. ./managers.sh
 
 # deb_digest COMMAND...: the command prints the control file whose name is appended to it
 deb_digest() {
@@ -20,7 +21,13 @@ if [ $# -eq 1 ]; then
 fi
 directory=$(mktemp -d) && cd "$directory" || exit
 trap 'rm -rf "$directory"' EXIT
-if [ "$2" = rpm ]; then
+if [ "$2" = rpm ] && is_zypper; then
+    {
+        [ -z "${4:-}" ] || refresh_zypper
+        run_zypper --pkg-cache-dir "$directory" download "$1=$3"
+    } >/dev/null 2>&1
+    rpm_digest --nosignature --package "$(find . -name '*.rpm')"
+elif [ "$2" = rpm ]; then
     # dnf 4 has "download" only with a plugin.
     {
         dnf --assumeyes ${4:+--refresh} download "$1-$3" ||

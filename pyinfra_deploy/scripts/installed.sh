@@ -1,8 +1,10 @@
 #!/bin/sh
 # installed.sh MANAGER PACKAGE: prints the host's package family, and the package's version if it is
-# installed.
+# installed. "zypper" follows the family if the host has it in place of dnf.
 #   MANAGER   deb, rpm, or empty: rpm if rpm installed the host's shell, else deb, because dnf and
 #             rpm may be installed on Debian as well
+. ./managers.sh
+
 case $1 in
     deb) family=deb ;;
     rpm) family=rpm ;;
@@ -11,7 +13,11 @@ case $1 in
         ! rpm -q --whatprovides /bin/sh >/dev/null 2>&1 || family=rpm
         ;;
 esac
-echo "$family"
+if [ "$family" = rpm ] && is_zypper; then
+    echo rpm zypper
+else
+    echo "$family"
+fi
 if [ "$family" = rpm ]; then
     rpm -q --queryformat '%{VERSION}-%{RELEASE}\n' "$2" 2>/dev/null | grep '^[0-9]' || :
 else

@@ -10,6 +10,7 @@ import pytest
 
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT
+from consul_docker_host.fleet.outcome import Outcome, State
 from pyinfra_deploy import script
 from tests.unit.kit import fake_program, path_with
 
@@ -41,7 +42,7 @@ def test_every_script_is_one_of_sh_or_python() -> None:
 def test_an_argument_reaches_its_script_as_it_is(tmp_path: Path) -> None:
     logging(tmp_path, "dnf")
     assert on_host(tmp_path, "install.sh", "rpm", HARSH).returncode == 0
-    assert log_of(tmp_path) == [f"dnf --assumeyes install {HARSH}"]
+    assert log_of(tmp_path) == [f"dnf --assumeyes --setopt=exit_on_lock=True install {HARSH}"]
     assert not (tmp_path / "ran").exists()
 
 
@@ -64,7 +65,7 @@ def test_an_install_that_never_succeeds_fails(tmp_path: Path) -> None:
     assert on_host(tmp_path, "install.sh", "deb", "a=1").returncode == 100
     logging(tmp_path, "dnf", "exit 1")
     assert on_host(tmp_path, "install.sh", "rpm", "a-1").returncode == 1
-    assert log_of(tmp_path)[-1] == "dnf --assumeyes --refresh install a-1"
+    assert log_of(tmp_path)[-1] == "dnf --assumeyes --setopt=exit_on_lock=True --refresh install a-1"
 
 
 @pytest.mark.parametrize(
@@ -82,6 +83,30 @@ def test_a_removal_leaves_what_the_package_depends_on(tmp_path: Path, family: st
     assert log_of(tmp_path)[-1].endswith(last)
     assert "autoremove" not in " ".join(log_of(tmp_path))
     assert (family == "deb") is any(line.startswith("dpkg --configure") for line in log_of(tmp_path))
+
+
+# What each prints at a lock; tests/deploy/test_managers.py has the real programs, except for dnf 5.
+LOCKS = [
+    ("deb", "dpkg", "dpkg: error: dpkg frontend lock was locked by another process with pid 7"),
+    ("deb", "apt-get", "E: Could not get lock /var/cache/apt/archives/lock. It is held by process 7 (apt-get)"),
+    ("rpm", "dnf", "RPMDB already locked by 7"),
+    ("rpm", "dnf", "Failed to obtain rpm transaction lock. Another transaction is in progress."),
+]
+
+
+@pytest.mark.parametrize(("family", "program", "message"), LOCKS)
+@pytest.mark.parametrize("words", [("install.sh", "a"), ("remove.sh", "purge", "a")])
+def test_the_wait_for_a_lock_ends_with_its_holder_and_a_remedy(tmp_path, family, program, message, words):
+    logging(tmp_path, "dpkg")
+    logging(tmp_path, program, f"echo '{message}' >&2; exit 2")
+    # Each pause takes 100 s by this clock.
+    fake_program(tmp_path / "bin", "sleep", 'echo $(($(date) + 100)) >"$HOME/now"')
+    fake_program(tmp_path / "bin", "date", 'cat "$HOME/now"')
+    (tmp_path / "now").write_text("0\n")
+    done = on_host(tmp_path, words[0], family, *words[1:])
+    assert (done.returncode, (tmp_path / "now").read_text()) == (2, "300\n")
+    assert done.stderr == f"{message}\ncould not get lock within 300 s: another package manager is running\n"
+    assert "wait for it" in Outcome(host="a", state=State.FAILED, reason=done.stderr).remedy
 
 
 @pytest.mark.parametrize(

@@ -51,10 +51,12 @@ REMEDIES = (
     ("enough free space", "free some space on the host, then rerun the deploy"),
     ("could not get lock", "another package manager is running: wait for it, then rerun the deploy"),
     ("not signed", KEY_REMEDY),
+    ("signature verification failed", KEY_REMEDY),
     ("openpgp", KEY_REMEDY),
     ("gpg", KEY_REMEDY),
     ("was not found", "set cdh_version to a version that the repository contains"),
     ("unable to find a match", "set cdh_version to a version that the repository contains"),
+    ("no provider of", "set cdh_version to a version that the repository contains"),
     ("connection lost", "the connection was lost: rerun the deploy when the host is back"),
     ("no answer within", "the connection was lost: rerun the deploy when the host is back"),
 )
