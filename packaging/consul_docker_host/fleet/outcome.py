@@ -57,6 +57,7 @@ REMEDIES = (
     ("was not found", "set cdh_version to a version that the repository contains"),
     ("unable to find a match", "set cdh_version to a version that the repository contains"),
     ("no provider of", "set cdh_version to a version that the repository contains"),
+    ("' not found.", "set cdh_version to a version that the repository contains"),
     ("connection lost", "the connection was lost: rerun the deploy when the host is back"),
     ("no answer within", "the connection was lost: rerun the deploy when the host is back"),
 )
