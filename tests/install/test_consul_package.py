@@ -13,7 +13,7 @@ from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
 from tests.support.programs.consul import consul_package
 from tests.support.rpm.system import CONSUL_REPOSITORY
 
-pytestmark = [pytest.mark.short_form_on("debian-13", "rpm-12"), pytest.mark.sequence]
+pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
 
 KEY = f"/etc/{NAME}/gossip.key"
 PROCESS = "systemctl show --property=MainPID --value consul"
