@@ -45,6 +45,7 @@ remove_leftovers() {
     # The next installation finds out again how dnsmasq runs without us.
     rm -f "$root/var/lib/consul-docker-host/dnsmasq-everywhere" \
         "$root/var/lib/consul-docker-host/dnsmasq-off" \
+        "$root/var/lib/consul-docker-host/consul.address" \
         "$root/var/lib/consul-docker-host/consul.servers" \
         "$root/var/lib/consul-docker-host/consul.version" \
         "$root/var/lib/consul-docker-host/loopback-server" \
