@@ -23,6 +23,8 @@ UPLINK = """network:
   ethernets:
     eth0:
       addresses: [{address}/24]
+      link-local: []
+      accept-ra: false
       routes: [{{to: default, via: {gateway}}}]
 """
 OWN = "10.99.0.1"
