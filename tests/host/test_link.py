@@ -156,11 +156,12 @@ def test_our_own_interface_is_not_taken_for_the_administrators(host: FakeHost, n
 
 
 @needs_root
-def test_our_interface_has_the_mac_address_by_which_networkd_knows_it(host: FakeHost, netns: str) -> None:
+def test_our_interface_has_a_carrier_and_as_a_dummy_the_mac_that_networkd_knows(host: FakeHost, netns: str) -> None:
     mac = next(line for line in host.read(NETDEV).splitlines() if line.startswith("MACAddress=")).partition("=")[2]
     host.call(LINK, "up", netns=netns)
-    shown = subprocess.run(["ip", "-n", netns, "link", "show", "dummy0"], check=True, capture_output=True, text=True)
-    assert f"link/ether {mac} " in shown.stdout
+    shown = subprocess.check_output(["ip", "-d", "-n", netns, "link", "show", "dummy0"], text=True)
+    assert "LOWER_UP" in shown
+    assert (f"link/ether {mac} " in shown) is ("dummy" in shown.split())
 
 
 @needs_root

@@ -38,18 +38,12 @@ ADD_FOREIGN = "ip address add 198.51.100.9/32 dev eth0 && ip route add 203.0.113
 UPLINK_STATE = "ip -4 -o address show dev eth0; ip -4 route show dev eth0"
 # Before Debian 12 and Ubuntu 22.10, resolved is a part of the package systemd.
 RESOLVED = "$(test -e /lib/systemd/systemd-resolved || echo systemd-resolved)"
-# Beside a server in resolved.conf, Consul's names resolve only by the DNS settings of our interface.
+# Beside a server in resolved.conf, resolved needs the DNS settings of our interface.
 USE_RESOLVED = """
 mkdir -p /etc/systemd/resolved.conf.d
 printf '[Resolve]\\nDNS={upstream}\\n' >/etc/systemd/resolved.conf.d/a-site.conf
 ln -sf /run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
 systemctl enable systemd-resolved && systemctl restart systemd-resolved
-"""
-# Not every kernel has dummy interfaces. networkd ignores an interface of another kind than its file names.
-AS_BRIDGE = """
-ip link add probe type dummy && exec ip link delete probe
-mkdir -p /etc/systemd/network/95-consul-docker-host.netdev.d
-printf '[NetDev]\\nKind=bridge\\n' >/etc/systemd/network/95-consul-docker-host.netdev.d/kind.conf
 """
 
 
@@ -67,7 +61,7 @@ def use_netplan(host: Host, more: str = "") -> None:
 
 
 def assert_resolves(host: Host, address: str, when: str) -> None:
-    host.wait_until(f"resolvectl dns dummy0 | grep -qF {ADDRESS}", 30, what=f"{when}: dummy0 has our DNS server")
+    host.wait_until(f"resolvectl query -i dummy0 consul.service.consul | grep -qF {address}", 30, what=when)
     for name, answer in (("consul.service.consul", address), (OUTSIDE, OUTSIDE_ADDRESS)):
         query = f"resolvectl flush-caches && getent ahostsv4 {name} | grep -q '^{answer} '"
         host.wait_until(query, 30, what=f"{when}: {name} resolves")
@@ -77,7 +71,6 @@ def test_foreign_addresses_and_routes_of_the_uplink_stay(bed, image, upstream, i
     with bed.host(image, name="floating", resolv_conf=upstream.resolv_conf) as host:
         host.run(f"{INSTALL} {RESOLVED}", seconds=120)
         host.run(USE_RESOLVED.format(upstream=upstream.address))
-        host.run(AS_BRIDGE)
         use_netplan(host)
         address = host.address()
         host.run(ADD_FOREIGN)
@@ -109,9 +102,11 @@ def test_foreign_addresses_and_routes_of_the_uplink_stay(bed, image, upstream, i
         assert_harmless("second installation", lambda: installer.install(host))
 
         # The control: a reload does delete them. `netplan apply` does this, but also needs a writable /sys.
-        host.run("netplan generate && networkctl reload && networkctl reconfigure eth0 dummy0")
+        host.run("netplan generate && networkctl reload && networkctl reconfigure eth0")
         host.wait_until("! ip address show dev eth0 | grep -F 198.51.100.9", 30)
-        host.wait_until(f"networkctl status dummy0 | grep -q 0-{NAME}.network", 30)
+        # On a kernel without dummy interfaces ours is a bridge, which networkd does not take over.
+        if host.output("ip -o link show type dummy"):
+            host.wait_until(f"networkctl status dummy0 | grep -q 0-{NAME}.network", 30)
         assert_resolves(host, address, "after a reload of networkd")
         host.run("systemctl restart systemd-networkd")
         host.wait_until("networkctl --no-legend list eth0 | grep -q configured", 30)
