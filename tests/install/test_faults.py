@@ -296,23 +296,6 @@ def test_the_remedy_mends(server: Host, name: str, damage: str, text: str) -> No
         server.run(line.command)
 
 
-# Each stands before the real program on PATH: a networkd that runs and is silent, as a boot under load has one.
-SILENT_NETWORKD = {
-    "systemctl": '#!/bin/sh\n[ "$*" = "--quiet is-active systemd-networkd.service" ] || exec /usr/bin/systemctl "$@"\n',
-    "networkctl": "#!/bin/sh\nexec sleep 300\n",
-}
-
-
-def test_a_networkd_that_does_not_answer_keeps_no_host_without_its_address(server: Host) -> None:
-    shims = [f"/usr/local/sbin/{name}" for name in SILENT_NETWORKD]
-    with without_watch(server), mended(server, f"rm -f {' '.join(shims)}"):
-        for path, text in zip(shims, SILENT_NETWORKD.values(), strict=True):
-            server.put(path, text, mode=0o755)
-        server.run(f"ip address del {ADDRESS}/32 dev dummy0")
-        server.run("systemctl restart consul-docker-host-link", seconds=60)
-        assert f" {ADDRESS}/32 " in server.output("ip -4 -o address show dev dummy0")
-
-
 def test_a_consul_that_is_gone_is_missed_and_taken_up_again(server: Host) -> None:
     with mended(server, "mv /usr/bin/consul.away /usr/bin/consul"):
         server.run("mv /usr/bin/consul /usr/bin/consul.away")

@@ -28,6 +28,7 @@ cp -a {BINARY} {UNIT} /root/
 dpkg --purge consul
 mv /root/consul {BINARY}
 mv /root/consul.service {UNIT}
+useradd --system --user-group consul
 mkdir -p /etc/consul.d /opt/consul
 """
 CONFIG = """data_dir = "/opt/consul"
