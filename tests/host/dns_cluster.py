@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import http.client
 import json
+import re
 import subprocess
 import time
 from dataclasses import dataclass, field
@@ -32,6 +33,7 @@ OUTSIDE_AT = {SITE: SERVER, NEXT_SITE: "192.0.2.8"}
 PORT_53, CONTROL = (OURS, 53), (STOCK, 8600)
 RUN = "run/consul-docker-host"
 SITE_OPTIONS = "etc/dnsmasq.d/site.conf"
+DROP_IN = "usr/lib/systemd/system/dnsmasq.service.d/50-consul-docker-host.conf"
 BARE_DNSMASQ = ("dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--pid-file=", "--user=root")
 # As on Debian, with the directory of further files first.
 DNSMASQ_UNIT = "[Service]\nExecStart=/usr/sbin/dnsmasq -k -7 /etc/dnsmasq.d\n"
@@ -113,7 +115,10 @@ class Cluster:
         words = self.host.read(f"{RUN}/dnsmasq.env").split('"')[1].split()
         words = [f"{self.host.root}{word}" if word == "/etc/dnsmasq.d" else word for word in words]
         main = f"--conf-file={self.host.root}/etc/dnsmasq.conf"
-        self.start("dnsmasq", "dnsmasq", *words, main, "--pid-file=", "--user=root", "--no-hosts")
+        # dnsmasq scans a table of a third of this size for each packet.
+        files = re.search(r"^LimitNOFILE=(\d+)$", self.host.read(DROP_IN), re.MULTILINE)[1]
+        limited = ("prlimit", f"--nofile={files}", "dnsmasq")
+        self.start("dnsmasq", *limited, *words, main, "--pid-file=", "--user=root", "--no-hosts")
         wait_until(lambda: self.ask(PORT_53, "cachesize.bind", rdclass="CH", kind="TXT", seconds=0.1), "dnsmasq")
 
     def start_site(self, address, *options):
