@@ -14,7 +14,7 @@ import time
 import dns.message
 import pytest
 
-from tests.host.dns_cluster import BARE_DNSMASQ, CONTROL, OURS, PORT_53, STOCK, running_cluster, wait_until
+from tests.host.dns_cluster import BARE_DNSMASQ, CONTROL, PORT_53, STOCK, running_cluster, wait_until
 from tests.support.figures import tell
 
 ARTICLE = (STOCK, 53)
@@ -81,7 +81,7 @@ def test_stop_to_gone(cluster):
         wait_until(lambda: not cluster.addresses(PORT_53, "stopping.service.consul"), "no service")
         taken.append(time.perf_counter() - begin)
     tell(
-        f"a service stops -> it is gone at {OURS}, slowest of {STOPS}; median {statistics.median(taken):.3f} s",
+        f"a service stops -> it is gone at port 53, slowest of {STOPS}; median {statistics.median(taken):.3f} s",
         f"{max(taken):.3f} s",
         "<= 1.000 s",
     )
