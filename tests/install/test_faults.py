@@ -296,6 +296,14 @@ def test_the_remedy_mends(server: Host, name: str, damage: str, text: str) -> No
         server.run(line.command)
 
 
+def test_a_sandboxed_unit_renders_what_the_start_of_consul_did(server):
+    """Any difference would restart Consul whenever Docker or dnsmasq is upgraded."""
+    files = f"cat /run/{NAME}/base.d/* /run/{NAME}/consul.d/*"
+    before = server.output(files)
+    server.run(f"systemctl start {NAME}-late.service")
+    assert server.output(files) == before
+
+
 def test_a_consul_that_is_gone_is_missed_and_taken_up_again(server: Host) -> None:
     with mended(server, "mv /usr/bin/consul.away /usr/bin/consul"):
         server.run("mv /usr/bin/consul /usr/bin/consul.away")

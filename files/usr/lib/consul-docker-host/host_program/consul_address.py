@@ -19,8 +19,7 @@ from host_program.settings import STATE, Host, is_address
 LIVING = f"{STATE}/living-consul"
 # The address with which the agent last started; empty if the administrator has set one.
 LAST = f"{STATE}/consul.address"
-# Asks for the first IPv4 address of an interface: netdevice(7).
-SIOCGIFADDR = 0x8915
+LISTED = re.compile(r" inet6? ([^/ ]+)")
 # A Consul that is bound to every IPv4 address still looks for the one at which other hosts reach it.
 ANY_IPV4 = "0.0.0.0"  # noqa: S104 - nothing is bound
 DEFAULT_ROUTE = '{{ GetDefaultInterfaces | include "type" "IPv4" | limit 1 | attr "address" }}'
@@ -108,7 +107,7 @@ def _former_address(host: Host) -> str:
 
 
 def _default_interface() -> str:
-    """Return the interface of the default route for IPv4, without a program, because each boot waits for it."""
+    """Return the interface of the default route for IPv4; empty if there is none."""
     routes = [line.split("\t") for line in read_text("/proc/net/route").splitlines()[1:]]
     # The second field is the network, and the eighth its mask.
     return next((fields[0] for fields in routes if fields[1] == fields[7] == "00000000"), "")
@@ -116,18 +115,15 @@ def _default_interface() -> str:
 
 def _default_address() -> str:
     """Return what the template DEFAULT_ROUTE yields now; empty if nothing."""
-    import fcntl  # noqa: PLC0415
-    import socket  # noqa: PLC0415 - see listeners.py
-
-    request = os.fsencode(_default_interface()).ljust(40, b"\0")
-    with contextlib.suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        return socket.inet_ntoa(fcntl.ioctl(probe, SIOCGIFADDR, request)[20:24])
-    return ""
+    # Not by an ioctl: the sandbox of our units allows no IPv4 socket.
+    interface = _default_interface()
+    listed = run("ip", "-4", "-o", "address", "show", "dev", interface).out if interface else ""
+    return next(iter(LISTED.findall(listed)), "")
 
 
 def _has_address(address: str) -> bool:
     """Return whether an interface that is up has the address; a bind would also succeed with ip_nonlocal_bind."""
-    return bool(address) and address in re.findall(r" inet6? ([^/ ]+)", run("ip", "-o", "address", "show", "up").out)
+    return bool(address) and address in LISTED.findall(run("ip", "-o", "address", "show", "up").out)
 
 
 def _address_to(servers: Iterable[str]) -> str:
