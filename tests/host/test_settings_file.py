@@ -155,7 +155,8 @@ def test_a_value_that_is_taken_back_takes_its_file_along(host: FakeHost) -> None
     host.configure("RETRY_JOIN=10.0.0.1\n")
     assert "\njoin.json\n" in host.script("render", "consul").stdout
     host.configure("")
-    assert host.script("render", "consul").stdout == "join.json\n"
+    # A client without servers gets no DNS cache.
+    assert host.script("render", "consul").stdout == "dns.json\njoin.json\n"
     assert not (host.root / RENDERED / "join.json").exists()
     assert host.script("render", "consul").stdout == ""
 
