@@ -6,10 +6,11 @@ Ignoring such a line would start Consul without its gossip key, TLS, ACLs or acc
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection
 
 KEYS = ("GOSSIP_KEY_FILE", "CA_FILE", "CERT_FILE", "KEY_FILE", "ACL", "CONSUL_ACCESS")
 ASSIGNMENT = rf"({'|'.join(KEYS)})="
+WORD = re.compile("[A-Z][A-Z_]*")
 # Also behind a byte order mark.
 COMMENT = re.compile("[^!-~]*[#;]")
 # Other names that people give these keys.
@@ -35,18 +36,21 @@ def embedded_key(line: str) -> str:
     return found[1] if found else ""
 
 
-def intended_key(line: str, known: Iterable[str]) -> str:
+def intended_key(line: str, known: Collection[str]) -> str:
     """Return the protecting key that a wrong line was probably meant to set; else ''."""
     import difflib  # noqa: PLC0415 - only a mistake needs it
 
     if COMMENT.match(line):
         return ""
-    words = re.findall(r"[A-Z_]+", re.sub(r"[-.]", "_", line.upper()))
-    name, value = [*(word for word in words if word not in {"EXPORT", "SET"}), "", ""][:2]
-    nearest = difflib.get_close_matches(name, known, n=1, cutoff=SIMILARITY)
-    if nearest:
-        return nearest[0] if nearest[0] in KEYS else ""
+    before, _, after = re.sub(r"[-.]", "_", line.upper()).partition("=" if "=" in line else "/")
+    words = WORD.findall(before)
+    # Other words may stand before the name, such as "export", or it may have spaces in it.
+    for name in (*words[-1:], "_".join(words), *words[:1]):
+        nearest = difflib.get_close_matches(name, known, n=1, cutoff=SIMILARITY)
+        if nearest:
+            return nearest[0] if nearest[0] in KEYS else ""
     # The name ACL is too short to be similar to anything.
-    if value == "DENY":
+    if WORD.findall(after)[:1] == ["DENY"]:
         return "ACL"
+    name = "_".join(words) if "=" in line else "".join(words[:1])
     return next((key for key, pattern in SYNONYMS.items() if re.search(pattern, name)), "")
