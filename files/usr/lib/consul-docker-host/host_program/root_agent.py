@@ -77,10 +77,12 @@ def main(host: Host, arguments: list[str]) -> int:
     chosen = consul_commands.option(arguments, "http-addr") or os.environ.get("CONSUL_HTTP_ADDR", "")
     if consul_commands.is_other_agent(host, config, chosen):
         return run_consul(program(host), *arguments, environment=os.environ)
-    place = agent_place.find(host) or (host.built_in.address, host.built_in.http_port)
+    found = agent_place.find(host)
+    place = found or (host.built_in.address, host.built_in.http_port)
     # A pre-existing Consul may run as any user.
     if not (name and is_living(host)):
-        refuse_stranger(host, place)
+        # The search does not find another user's program, because the agent's token is not sent there.
+        refuse_stranger(host, found or agent_api.endpoint(host))
     api = quorum.Api(host, place, consul_commands.token(arguments))
     variables = {} if chosen else consul_commands.variables(place)
     own = RootAgent("", program(host), {**variables, **os.environ}, place)
