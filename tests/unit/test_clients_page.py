@@ -19,11 +19,10 @@ def cell(outcomes):
 
 
 def test_the_page_has_the_result_of_each_client_in_each_set_up():
-    head = "| client | version | plain Consul | default level | `CONSUL_ACCESS=full` | `ACL=deny` with a token |"
+    head = "| client | plain Consul | default level | `CONSUL_ACCESS=full` | `ACL=deny` with a token |"
     assert rows_below(head) == [
         [
-            client.name,
-            VERSIONS[0] if client is CLI else client.version,
+            f"{client.name} {VERSIONS[0] if client is CLI else client.version}",
             *(cell(expected(client, one)) for one in SETUPS),
         ]
         for client in CLIENTS
