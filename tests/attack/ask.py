@@ -25,10 +25,10 @@ def asked_place(name: str) -> Iterator[str]:
         yield name
         return
     sys.path.insert(0, "/usr/lib/consul-docker-host")
-    from host_program import root_agent  # noqa: PLC0415
+    from host_program.consul import admin_agent  # noqa: PLC0415
     from host_program.settings import load_host  # noqa: PLC0415
 
-    with root_agent.running(load_host("")) as agent:
+    with admin_agent.running(load_host("")) as agent:
         yield agent.socket
 
 

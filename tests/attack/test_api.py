@@ -15,7 +15,7 @@ import pytest
 
 from consul_docker_host.prove.consul_binary import VERSION
 from consul_docker_host.testbed.host import Host
-from host_program.access import BLOCKED as BLOCKED_PREFIXES
+from host_program.consul.access import BLOCKED as BLOCKED_PREFIXES
 from tests.support.packages import ADDRESS, DIG, NAME, SERVER_SETTINGS, wait_for_consul
 
 HERE = Path(__file__).resolve().parent

@@ -168,7 +168,7 @@ done
 
 
 def test_how_many_times_larger_an_answer_is_than_its_question(names: Names) -> None:
-    """A forged source gets none: test_a_container_with_a_forged_source_gets_nothing in tests/host/test_guard.py."""
+    """A forged source gets none: test_a_container_with_a_forged_source_gets_nothing in tests/host/firewall."""
 
     def largest(*questions: dns.message.QueryMessage, port: int = 53) -> tuple[int, float]:
         answers = names.ask(*questions, port=port)

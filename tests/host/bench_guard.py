@@ -20,9 +20,9 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from host_program.facts import namespace
+from host_program.system import netns as namespace
 from tests.host.conftest import FakeHost, needs_root
-from tests.host.test_guard import GUARD
+from tests.host.firewall.test_guard import GUARD
 from tests.host.wires import Network, make_network
 from tests.support.figures import tell
 from tests.support.machines.frames import dns_question

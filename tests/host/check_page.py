@@ -11,11 +11,11 @@ from collections.abc import Mapping
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import ROOT, write_text
 from consul_docker_host.docs.markdown import page, plain, table
-from host_program.links import LINKS
+from host_program.health.checks import LINKS
 from tests.host.faults import Fault
 
 PAGE = ROOT / "docs" / "reference" / "check.md"
-REWRITE = "./inv test.unit --args='tests/host/test_checks.py --rewrite-golden'"
+REWRITE = "./inv test.unit --args='tests/host/health/test_checks.py --rewrite-golden'"
 HEADS = ["if", "state", "it prints, with the remedy"]
 INTRODUCTION = """\
 `consul-docker-host check` prints a line or more for each of these links, from the top of the chain. Look up the link of

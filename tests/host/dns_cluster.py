@@ -20,7 +20,7 @@ import dns.query
 import dns.rdatatype
 
 from consul_docker_host.testbed.speed import scaled
-from host_program.facts import namespace
+from host_program.system import netns
 from tests.host.conftest import COMMAND, FakeHost, render
 from tests.host.judge import consul_program
 from tests.support.needs import need
@@ -74,7 +74,7 @@ class Cluster:
 
     def inside(self, function):
         """Call a function in the cluster's network."""
-        return namespace.inside(self.network, function)
+        return netns.inside(self.network, function)
 
     def start(self, name, *argv):
         """Start a process in place of the one with this name."""

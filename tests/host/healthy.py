@@ -15,9 +15,10 @@ from typing import TypeVar
 import pytest
 
 from consul_docker_host.testbed.speed import scaled
-from host_program import agent_api, cli, dns, docker
-from host_program.facts import namespace
-from host_program.registrar import engine
+from host_program import cli
+from host_program.consul import api
+from host_program.containers.registrar import engine
+from host_program.system import dns_client, docker, netns
 from tests.host import network as servers
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost
 from tests.host.network import Network
@@ -266,11 +267,11 @@ def in_process(
         assert cli.main(list(arguments)) == code
         return capsys.readouterr().out
 
-    patch.setattr(dns, "exchange", answer_name)
+    patch.setattr(dns_client, "exchange", answer_name)
     patch.setattr(engine, "receive", healthy.answer_engine)
     patch.setattr(docker, "ask_socket", healthy.ask_engine)
-    patch.setattr(agent_api, "exchange", answer_request)
-    patch.setattr(namespace, "inside", inside)
+    patch.setattr(api, "exchange", answer_request)
+    patch.setattr(netns, "inside", inside)
     return run
 
 

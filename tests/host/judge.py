@@ -15,7 +15,7 @@ from typing import Any
 from consul_docker_host.core.run import find_program
 from consul_docker_host.core.workspace import cache_folder
 from consul_docker_host.testbed.speed import scaled
-from host_program.facts import namespace
+from host_program.system import netns
 from tests.support.needs import need
 
 
@@ -52,7 +52,7 @@ class Judge:
         while True:
             assert self.process.poll() is None, self.log.read_text()
             try:
-                found = namespace.inside(self.network, get) if self._has_network() else None
+                found = netns.inside(self.network, get) if self._has_network() else None
             except OSError:
                 found = None
             if found:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import cast
 
-from host_program.facts import namespace
+from host_program.system import netns
 
 ADDRESS = "169.254.1.1"
 DNS_PORT = 8600
@@ -150,7 +150,7 @@ def _open(process: subprocess.Popen[str], kind: socket.SocketKind, port: int, at
             link.listen()
         return link
 
-    found = namespace.inside(f"/proc/{process.pid}/ns/net", bind)
+    found = netns.inside(f"/proc/{process.pid}/ns/net", bind)
     assert found is not None
     return found
 

@@ -12,13 +12,14 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.testbed.speed import scaled
-from host_program import agent_config, shared_directory
-from host_program.facts import journal, ports, processes
-from host_program.links import reasons
-from host_program.output import Failure
-from host_program.programs import Done
+from host_program.consul.config import agent_config
+from host_program.health.checks import reasons
+from host_program.health.probes import journal, ports, processes
 from host_program.settings import load_host
-from host_program.units import Unit
+from host_program.system import shared_directory
+from host_program.system.output import Failure
+from host_program.system.process import Done
+from host_program.system.systemd import Unit
 from tests.host import network as servers
 from tests.host.conftest import needs_root
 from tests.host.healthy import ADDRESS, PROCESS, RESOLV_CONF, HealthyHost

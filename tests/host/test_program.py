@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from host_program.commands import COMMANDS, INTERNAL
-from host_program.links import LINKS
+from host_program.cli.commands import COMMANDS, INTERNAL
+from host_program.health.checks import LINKS
 from pyinfra_deploy import data
 from tests.host.conftest import REPOSITORY
 
@@ -24,7 +24,7 @@ OLDEST = (3, 9)
 SLOW = {"argparse", "asyncio", "concurrent", "dataclasses", "email", "http", "inspect", "logging", "pathlib", "ssl"}
 SLOW |= {"shutil", "tempfile", "unittest", "urllib"}
 # Modules of the program itself that a check of a sound host does not need.
-OTHERS = {f"host_program.{name}" for name in ("facts.drops", "nft_rules", "restart_consul")}
+OTHERS = {f"host_program.{name}" for name in ("firewall.trace.drops", "firewall.trace.nft_rules", "consul.restart")}
 IMPORTED = "import sys; sys.path.insert(0, sys.argv[1]); import {name}; print(*sys.modules)"
 
 
@@ -65,7 +65,7 @@ def test_every_command_that_a_script_calls_is_accepted() -> None:
             )
 
 
-@pytest.mark.parametrize("name", ["host_program.check", "host_program.status", "host_program.cli"])
+@pytest.mark.parametrize("name", ["host_program.cli.check", "host_program.cli.status", "host_program.cli"])
 def test_a_command_imports_nothing_that_takes_long(name: str) -> None:
     """Each run of the check pays for what it imports: http.client alone would take as long as the rest of Python."""
     argv = [sys.executable, "-ISB", "-c", IMPORTED.format(name=name), str(PROGRAM)]
@@ -89,7 +89,11 @@ def test_every_list_of_the_links_is_the_one_of_the_program() -> None:
     (listed,) = re.findall(r"Checks each link of the chain: ([^.]+)\.", manual)
     assert listed.replace("\n", " ").split(", ") == names
     assert all(re.fullmatch("[a-z]+", name) for name in names)
-    assert {path.stem for path in (PROGRAM / "host_program/links").glob("*.py")} == {*names, "__init__", "reasons"}
+    assert {path.stem for path in (PROGRAM / "host_program/health/checks").glob("*.py")} == {
+        *names,
+        "__init__",
+        "reasons",
+    }
 
 
 def test_the_manual_has_every_command_and_option() -> None:

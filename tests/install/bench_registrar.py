@@ -23,7 +23,7 @@ from typing import Any
 
 import pytest
 
-from host_program.facts import namespace
+from host_program.system import netns
 from tests.install.native import ADDRESS, NATIVE, engine_command
 from tests.support.containers.publishing import Publishing, publishing
 from tests.support.figures import draw, tell
@@ -61,7 +61,7 @@ class Bench:
 
     def connect(self) -> http.client.HTTPConnection:
         """Connect to Consul, which listens in the network of the bench."""
-        link = namespace.inside(
+        link = netns.inside(
             f"/run/netns/{self.host.netns}", lambda: socket.create_connection(("127.0.0.1", 8500), timeout=60)
         )
         assert link

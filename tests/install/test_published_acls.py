@@ -19,8 +19,7 @@ import pytest
 
 from consul_docker_host.core import run
 from consul_docker_host.prove.consul_binary import consul_binary
-from host_program import dns
-from host_program.facts import namespace
+from host_program.system import dns_client, netns
 from tests.host.conftest import COMMAND, FakeHost, render
 from tests.host.healthy import HealthyHost, make_healthy
 from tests.install.registrator_kinds import HOSTNAME, container
@@ -71,14 +70,14 @@ class Cluster:
                 return json.loads(answer.read() or "true") if answer.status == 200 else None
 
         try:
-            return namespace.inside(f"/run/netns/{self.network.netns}", send)
+            return netns.inside(f"/run/netns/{self.network.netns}", send)
         except OSError:
             return None
 
     def resolves(self, name: str) -> bool:
         """Return whether the client's DNS has the service."""
         path = f"/run/netns/{self.network.netns}"
-        reply = namespace.inside(path, lambda: dns.ask(ADDRESS, 8600, f"{name}.service.consul", seconds=10))
+        reply = netns.inside(path, lambda: dns_client.ask(ADDRESS, 8600, f"{name}.service.consul", seconds=10))
         return reply is not None and reply.is_known
 
     def start(self, name: str, **more: object) -> None:

@@ -20,15 +20,15 @@ import tasks
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.fleet import outcome
 from consul_docker_host.settings.model import Settings
-from host_program import check, commands
-from host_program.registrar import metrics
+from host_program.cli import check, commands
+from host_program.containers.registrar import metrics
 from pyinfra_deploy.data import DEFAULTS
 
 Section = dict[str, list[str]]
 # These reports have no schema, and running them takes a build or a host: their fields are read from the functions
 # that write them.
 REPORTS = {
-    "services": ("host_program.registrar.services", "main"),
+    "services": ("host_program.containers.registrar.services", "main"),
     "inv build": ("consul_docker_host.build.artefacts", "as_report"),
     "inv deploy.status": ("consul_docker_host.fleet.status", "report_status", "described"),
     "inv image": ("consul_docker_host.commands.image", "make_image"),

@@ -12,7 +12,7 @@ import yaml
 import tasks
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.release.status import KEY_FILE
-from host_program.commands import COMMANDS
+from host_program.cli.commands import COMMANDS
 from tests.unit.kit import walk
 
 DOCUMENTS = ("CONTRIBUTING.md", "SECURITY.md", "CODE_OF_CONDUCT.md", ".github/pull_request_template.md")

@@ -318,7 +318,7 @@ def test_a_key_is_sent_again_to_a_cluster_in_which_a_member_did_not_answer(host:
 def test_a_blocked_keyring_is_changed_by_the_agent_for_root(host: Host) -> None:
     """Its modules are replaced, because it would start a real agent."""
     host.agent.answers["POST operator/keyring"] = (403, "Endpoint is blocked by agent configuration")
-    (host.root / LIBRARY / "host_program/root_agent.py").write_text(
+    (host.root / LIBRARY / "host_program/consul/admin_agent.py").write_text(
         "from host_program.output import Failure\ndef running(host):\n    raise Failure('no server \\x1b[2J answers')\n"
     )
     assert host.ask("gossip-change", stdin=f"\n{NEW_KEY}\n") == "refused no server [2J answers 403\n"
@@ -340,12 +340,12 @@ def test_where_the_package_is_not_installed_nothing_is_printed(host: Host, tmp_p
 
 
 def break_import(host: Host, _: Path) -> str:
-    (host.root / LIBRARY / "host_program/agent_api.py").unlink()
+    (host.root / LIBRARY / "host_program/consul/api.py").unlink()
     return "unusable the modules of the package cannot be imported: "
 
 
 def cut_off(host: Host, _: Path) -> str:
-    path = host.root / LIBRARY / "host_program/settings.py"
+    path = host.root / LIBRARY / "host_program/settings/__init__.py"
     path.write_bytes(path.read_bytes()[:-40] + b"(")
     return "unusable the modules of the package cannot be imported: "
 

@@ -17,7 +17,7 @@ INTRODUCTION = (
 
 
 class HostOption(Protocol):
-    """An option or an action of a command: see Word in host_program/commands.py."""
+    """An option or an action of a command: see Word in host_program/cli/commands.py."""
 
     @property
     def name(self) -> str:
@@ -33,7 +33,7 @@ class HostOption(Protocol):
 
 
 class HostCommand(Protocol):
-    """What the host's program knows of a command: see Command in host_program/commands.py."""
+    """What the host's program knows of a command: see Command in host_program/cli/commands.py."""
 
     @property
     def summary(self) -> str:

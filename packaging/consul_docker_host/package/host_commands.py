@@ -10,7 +10,7 @@ from typing import Any
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import PROJECT, ROOT
 
-TABLE = ROOT / "files" / "usr/lib" / PROJECT / "host_program" / "commands.py"
+TABLE = ROOT / "files" / "usr/lib" / PROJECT / "host_program/cli/commands.py"
 
 
 @functools.cache

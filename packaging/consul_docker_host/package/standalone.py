@@ -162,7 +162,7 @@ def _host_settings(settings: Settings, files: Path) -> Iterator[tuple[str, objec
 
 def blocked_endpoints(files: Path, name: str) -> list[str]:
     """Return a list of the host's access.py, which the builder cannot import."""
-    path = files / LIBRARY / "host_program/access.py"
+    path = files / LIBRARY / "host_program/consul/access.py"
     found = re.search(rf"^{name} = (\([^)]*\))", path.read_text(encoding="utf-8"), re.MULTILINE)
     if not found:
         raise BuildError(f"{path}: has no tuple {name}")

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from consul_docker_host.docs.commands_page import TaskHelp, host_commands_page, schema_rows, tasks_page
-from host_program.commands import COMMANDS
+from host_program.cli.commands import COMMANDS
 
 SCHEMA = {
     "properties": {

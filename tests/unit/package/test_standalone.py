@@ -15,7 +15,7 @@ from consul_docker_host.package.render import write_tree
 from consul_docker_host.package.standalone import UnsupportedError, render_standalone, unit_word
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.verify.parsers import check_rules
-from host_program import access, consul_address, consul_config
+from host_program.consul import access, advertise, render
 
 OWN = "etc/consul-standalone"
 RICH = {
@@ -48,7 +48,7 @@ def files_of(plan, work, keys):
 def test_consul_gets_the_address_and_the_blocked_endpoints_of_the_package(plan, shared_work, keys, blocked):
     host = json.loads(files_of(plan, shared_work, keys)[f"{OWN}/host.json"])
     assert tuple(host.get("http_config", {}).get("block_endpoints", ())) == blocked
-    assert host["bind_addr"] == consul_address.DEFAULT_ROUTE
+    assert host["bind_addr"] == advertise.DEFAULT_ROUTE
 
 
 @pytest.mark.parametrize("key", sorted(RICH))
@@ -62,7 +62,7 @@ def test_each_host_key_changes_what_the_host_runs(plan, shared_work, key):
 def test_tls_verifies_both_directions(plan, shared_work):
     files = files_of(plan, shared_work, TLS)
     tls = json.loads(files[f"{OWN}/host.json"])["tls"]
-    assert tls == consul_config.tls_settings("/run/consul-standalone")["tls"]
+    assert tls == render.tls_settings("/run/consul-standalone")["tls"]
     assert "cat /etc/KEY_FILE >key.pem" in files[f"{OWN}/prepare.sh"]
 
 

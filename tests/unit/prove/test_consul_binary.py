@@ -16,7 +16,7 @@ from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.prove import consul_binary
 from consul_docker_host.prove.consul_binary import VARIABLE, VERSION, VERSIONS
 from consul_docker_host.settings.load import project_settings
-from host_program.consul_version import TESTED, untested
+from host_program.consul.version import TESTED, untested
 from tests.unit.kit import fake_program
 
 PROGRAM = f"#!/bin/sh\necho 'Consul v{VERSION}'\n".encode()

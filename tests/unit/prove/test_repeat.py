@@ -38,7 +38,7 @@ def asked(name: str, *, times: str = "3", load: str = "0") -> Wanted:
         (f"{HERE}::test_a_mistake_is_one_line", f"{HERE}::test_a_mistake_is_one_line", "unit"),
         ("test_the_address_is_on_the_interface[debian-13]", None, "install"),
         ("tests/vm/test_boot.py", "tests/vm/test_boot.py", "vm"),
-        ("tests/host/test_guard.py", "tests/host/test_guard.py", "unit"),
+        ("tests/host/firewall/test_guard.py", "tests/host/firewall/test_guard.py", "unit"),
     ],
 )
 def test_a_story_is_found_by_its_place_or_its_name(name: str, story: str | None, suite: str) -> None:

@@ -45,7 +45,7 @@ def test_the_host_checks_every_kind() -> None:
     # Shell asks of each file for an absolute path alone; what it contains is read in Python.
     assert {kind for kind in kinds if not re.search(rf"[ |]{kind}\)", scripts)} == UNCHECKED | files
     assert "*-file)" in scripts
-    modules = ("settings", "secret_files")
+    modules = ("settings/__init__", "consul/secret_files")
     program = "".join((HOST / f"host_program/{name}.py").read_text(encoding="utf-8") for name in modules)
     # The last case of a file is a token; a choice and a file are no kinds of a rule of their own.
     assert {kind for kind in kinds if f'"{kind}"' not in program} == UNCHECKED | {"token-file"}

@@ -56,7 +56,7 @@ started() {
     [ -d "$RUN" ] || mkdir -p "$RUN" || return 1
     record "$1" || return 1
     [ "$1" = consul ] || return 0
-    # The note about a restart that is due: see restart_consul.py.
+    # The note about a restart that is due: see consul/restart.py.
     [ ! -e "$RUN/consul-restart" ] || rm -f "$RUN/consul-restart"
     record consul-ours
     record consul-reload

@@ -1,5 +1,30 @@
-"""Parse, decide and report on a host: check, status, docker-dns, and rendering Consul's configuration.
+"""The program of a host: it observes the host, decides, renders the configuration, applies it, and reports.
 
-The package uses only the standard library of Python 3.9 and later. Everything that a boot depends on is shell, beside
-this package: the interface, the guard, DNS and the environment work without Python.
+It uses only the standard library of Python 3.9 and later. The shell scripts beside it start it, and fall back to its
+last results if Python is broken.
 """
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from importlib.machinery import ModuleSpec
+
+
+class _FormerNames:
+    """Lets compat.py find modules that have moved; no command pays for importing it."""
+
+    @staticmethod
+    def find_spec(name: str, *_: object) -> ModuleSpec | None:
+        parts = name.split(".")
+        if parts[0] != __name__ or len(parts) < 2 or parts[1] in _CURRENT:
+            return None
+        from host_program import compat  # noqa: PLC0415
+
+        return compat.find(name)
+
+
+_CURRENT = set("cli compat consul containers dns firewall health reconcile restarts settings state system".split())  # noqa: SIM905
+sys.meta_path.insert(0, _FormerNames)

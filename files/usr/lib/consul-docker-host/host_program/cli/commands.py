@@ -1,0 +1,160 @@
+"""List the commands with their options, for the command line, its help, and the completion of shells.
+
+The builder reads this table as well, so the module imports nothing of the program.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Word(NamedTuple):
+    """An option or an action of a command: its name, what it does, and the name of its value if it takes one."""
+
+    name: str
+    meaning: str
+    value: str = ""
+
+
+class Command(NamedTuple):
+    """A command: its module and function, one line for the list, its words, and the rest of its help.
+
+    ``hidden`` are words that only this package's scripts use. ``parses``: the module parses its arguments itself;
+    every other command takes one word at most.
+    """
+
+    target: str
+    summary: str = ""
+    words: tuple[Word, ...] = ()
+    hidden: tuple[str, ...] = ()
+    is_word_needed: bool = False
+    parses: bool = False
+    usage: str = ""
+    details: str = ""
+
+
+OPTIONS = (
+    Word("--help", "Print this help"),
+    Word("--version", "Print the version"),
+)
+COMMANDS = {
+    "status": Command(
+        target="cli.status:main",
+        summary="Show this host, its units, its cluster and its services",
+    ),
+    "check": Command(
+        target="cli.check:main",
+        summary="Check the whole set-up: what is broken, why, and how to fix it",
+        words=(
+            Word("--json", "Print the report as JSON"),
+            Word("--prometheus", "Write FILE for node_exporter's textfile collector", "FILE"),
+        ),
+        parses=True,
+        usage="[OPTIONS]",
+        details="""
+Exit codes:
+  0  all links are ok
+  1  a link has a warning, is starting or is stopping
+  2  a link is broken
+  3  usage error, or no check could run""",
+    ),
+    "config": Command(
+        target="cli.config:main",
+        summary="Print every setting in effect, and where it is set",
+        words=(Word("--json", "Print the settings as JSON"),),
+        details="""
+Sources: built in, FILE:LINE, a flag of Consul's unit, or the running agent.
+Secrets are printed by their names alone.""",
+    ),
+    "plan": Command(
+        target="cli.plan:main",
+        summary="Print what was on this host, what is added, and what is kept",
+        words=(Word("--json", "Print the plan as JSON"), Word("--brief", "Print only a few lines")),
+        details="""
+It changes nothing.""",
+    ),
+    "apply": Command(
+        target="",
+        summary="Apply /etc/default/consul-docker-host, and restart what changed",
+        words=(Word("--render", "Only write the files below /run"),),
+        hidden=("--package",),
+        details="""
+Docker is never restarted.""",
+    ),
+    "consul": Command(
+        target="consul.admin_agent:main",
+        summary="Run a command of Consul that only root may run, such as keyring",
+        parses=True,
+        usage="COMMAND [ARGUMENTS]",
+        details="""
+A command that this host's agent accepts runs as without "consul-docker-host".
+For one that it blocks, root gets a second agent for a moment. Without ACLs:
+  acl bootstrap, config, connect ca, force-leave, intention, join, keyring,
+  peering, snapshot, and parts of operator
+With @FILE in place of a key, keyring reads it from the file.
+A blocked monitor follows the journal. leave takes the agent out of its cluster
+and stops it, unless the cluster would lose its quorum.""",
+    ),
+    "services": Command(
+        target="containers.registrar.services:main",
+        summary="Show which containers are published as which services",
+        words=(Word("--json", "Print the same as JSON"),),
+        details="""
+It also shows what is not published, and why.""",
+    ),
+    "forget": Command(
+        target="containers.forget:main",
+        summary="Remove the services of a stopped registrar from Consul",
+        details="""
+The registrar keeps its services in Consul when it is stopped, because the
+containers still run. At its next start it registers them again.""",
+    ),
+    "env": Command(
+        target="cli.env:main",
+        summary="Print the variables by which programs find Consul, for eval",
+        words=(
+            Word("--docker", "Print the same as options of `docker run`"),
+            Word("--compose", "Print the same as lines of a service in a compose file"),
+            Word("--nomad", "Print the dns block for the network of a job in Nomad"),
+        ),
+    ),
+    "docker-dns": Command(
+        target="containers.docker_dns:main",
+        summary="Make all containers of Docker use this host's DNS",
+        words=(
+            Word("on", "Add its address to Docker's daemon.json, for containers without --dns"),
+            Word("off", "Restore Docker's daemon.json"),
+            Word("status", "Print on or off"),
+        ),
+        hidden=("remove",),
+        is_word_needed=True,
+    ),
+    "podman-dns": Command(
+        target="containers.podman_dns:main",
+        summary="Make all containers of Podman use this host's DNS",
+        words=(
+            Word("on", "Add a file in containers.conf.d, for containers without --dns"),
+            Word("off", "Remove that file"),
+            Word("status", "Print on or off"),
+        ),
+        hidden=("remove",),
+        is_word_needed=True,
+    ),
+}
+# Commands for this package's scripts have no help, and they may change in any version.
+INTERNAL = {
+    "advertise": Command("cli.internal:print_advertised_address"),
+    "block-list": Command("consul.block_list:main"),
+    "cut-off": Command("firewall.firewall_block:main", hidden=("--first",)),
+    "dnsmasq": Command("cli.dns:dnsmasq", parses=True),
+    "guard": Command("cli.firewall:guard", parses=True),
+    "resolver": Command("cli.dns:resolver", parses=True),
+    "watch": Command("cli.firewall:watch"),
+    "docker-bridges": Command("system.docker:print_bridges"),
+    "problems": Command("cli.internal:report_problems"),
+    "restart-consul": Command("consul.restart:main", hidden=("--decide", "--give-back", "--take-turn", "--validate")),
+    "registrar": Command("containers.registrar.main:main"),
+    "registrator-missed": Command("containers.registrar.image:decide"),
+    "registrator-token": Command("cli.internal:hand_over_registrator_token"),
+    "render-consul": Command("consul.render:main", hidden=("--now", "--render")),
+}

@@ -1,0 +1,28 @@
+"""Print how programs find Consul: for a shell, `docker run`, a compose file and a job of Nomad."""
+
+from __future__ import annotations
+
+from host_program.settings import ELSEWHERE, Host
+from host_program.system.files import read_text
+from host_program.system.output import say
+
+RPC_PORT = 8400
+CONTAINER_FILE = "/etc/consul-docker-host/container.env"
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Print the variables in the form that the option selects."""
+    address = host.built_in.address
+    option = arguments[0] if arguments else ""
+    if option == "--docker":
+        say(f"--dns {address} --env-file {CONTAINER_FILE}")
+    elif option == "--compose":
+        say("dns:", f"  - {address}", "env_file:", f"  - {CONTAINER_FILE}")
+    elif option == "--nomad":
+        say("dns {", f'  servers = ["{address}"]', "}")
+    elif obstacle := read_text(host.path(ELSEWHERE), 1000).strip():
+        say(f"# CONSUL_HTTP_ADDR is not set: {obstacle}")
+    else:
+        port = host.built_in.http_port
+        say(f"export CONSUL_HTTP_ADDR={address}:{port} CONSUL_RPC_ADDR={address}:{RPC_PORT}")
+    return 0

@@ -1,0 +1,94 @@
+"""Keep the modules of release 0.1 importable by their former names, for the scripts of its deploy and of users."""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+from importlib.abc import Loader
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+MOVED = {
+    "access": "consul.access",
+    "account": "consul.account",
+    "agent_api": "consul.api",
+    "agent_config": "consul.config.agent_config",
+    "agent_flags": "consul.config.flags",
+    "agent_place": "consul.discovery",
+    "background": "system.threads",
+    "block_list": "consul.block_list",
+    "blocked_units": "consul.blocked_units",
+    "check": "cli.check",
+    "cloud_join": "consul.autojoin",
+    "commands": "cli.commands",
+    "config": "cli.config",
+    "consul_address": "consul.advertise",
+    "consul_commands": "consul.subcommands",
+    "consul_config": "consul.render",
+    "consul_dns": "consul.dns_config",
+    "consul_layers": "consul.layers",
+    "consul_names": "consul.domains",
+    "consul_validation": "consul.validation",
+    "consul_version": "consul.version",
+    "cut_off": "firewall.firewall_block",
+    "dnsmasq_effects": "health.dnsmasq_effects",
+    "dnsmasq_options": "dns.dnsmasq_conf",
+    "docker": "system.docker",
+    "docker_dns": "containers.docker_dns",
+    "effective": "consul.config.effective",
+    "endpoints": "consul.config.endpoints",
+    "environment": "cli.env",
+    "facts": "health.probes",
+    "facts.drops": "firewall.trace.drops",
+    "facts.firewall": "firewall.trace.result",
+    "facts.namespace": "system.netns",
+    "files": "system.files",
+    "finding": "health.finding",
+    "forget": "containers.forget",
+    "hcl": "consul.config.hcl",
+    "iptables_rules": "firewall.trace.iptables_rules",
+    "json_files": "system.json_files",
+    "leaving": "consul.leave",
+    "links": "health.checks",
+    "listeners": "system.sockets",
+    "local": "system.sockets",
+    "nft_rules": "firewall.trace.nft_rules",
+    "output": "system.output",
+    "packet": "firewall.trace.packet",
+    "plan": "cli.plan",
+    "podman_dns": "containers.podman_dns",
+    "private_api": "consul.private_api",
+    "programs": "system.process",
+    "protections": "settings.protections",
+    "quorum": "consul.quorum",
+    "recursors": "consul.recursors",
+    "registrar": "containers.registrar",
+    "restart_consul": "consul.restart",
+    "root_agent": "consul.admin_agent",
+    "scripts": "cli.internal",
+    "secret_files": "consul.secret_files",
+    "shared_directory": "system.shared_directory",
+    "site_names": "consul.upstream_fallback",
+    "status": "cli.status",
+    "unit_files": "system.unit_files",
+    "units": "system.systemd",
+}
+
+
+class Alias(Loader):
+    """Loads a module under a second name."""
+
+    def __init__(self, target: str) -> None:
+        self.target = target
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Put the moved module in the place of the empty one; the import statement returns what is there."""
+        sys.modules[module.__name__] = import_module(self.target)
+
+
+def find(name: str) -> ModuleSpec | None:
+    """Return how to import a former name; None if it is not one."""
+    former = name.removeprefix("host_program.")
+    first, dot, rest = former.partition(".")
+    target = MOVED.get(former) or (MOVED[first] + dot + rest if first in MOVED else "")
+    return ModuleSpec(name, Alias(f"host_program.{target}")) if target else None

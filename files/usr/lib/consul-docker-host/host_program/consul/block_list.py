@@ -1,0 +1,80 @@
+"""Say in one line which endpoints of Consul's API are blocked, and by which setting.
+
+Consul's own answer, "Endpoint is blocked by agent configuration", names neither this package nor the setting.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from host_program.consul import access, private_api
+from host_program.consul import layers as consul_layers
+from host_program.consul.api import Answer
+from host_program.consul.config import agent_config
+from host_program.settings import APPLY, Host
+from host_program.system.output import PROGRAM, say
+
+# The endpoints that people miss first.
+EXAMPLES = {
+    "/v1/snapshot": "snapshot",
+    "/v1/operator/keyring": "keyring",
+    "/v1/agent/leave": "leave",
+    "/v1/agent/connect/ca/leaf": "service mesh",
+}
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Print the line for the output of a package manager, if a list applies."""
+    del arguments
+    text = describe(host, Answer(0, None))
+    if text:
+        say(f"{PROGRAM}: {text}")
+    return 0
+
+
+def describe(host: Host, itself: Answer) -> str:
+    """Return the line for the running agent, or else for its next start; empty if nothing is blocked."""
+    theirs = agent_config.read(host)
+    lists = _of_package(host, theirs)
+    ours, extra, own = lists.get("access", []), lists.get("extra", []), theirs.texts(access.LIST)
+    blocked = configured = [*ours, *extra, *own]
+    running = itself.pick("DebugConfig")
+    if isinstance(running, dict) and "HTTPBlockEndpoints" in running:
+        blocked = [str(each) for each in running["HTTPBlockEndpoints"] or ()]
+    if not blocked:
+        return ""
+    parts = [_summary(blocked)]
+    if own:
+        parts.append(f"see block_endpoints in {theirs.source(access.LIST)}")
+    if extra:
+        parts.append("see block_endpoints in consul.extra of the build")
+    if set(blocked) != set(configured):
+        # Only root and Consul can read the administrator's files.
+        unread = f"for the setting, run: sudo {PROGRAM} status"
+        parts.append(unread if theirs.faults else f"the settings have changed since its start: {APPLY}")
+    elif ours:
+        lifted = "the built-in list" if own or extra else "that"
+        parts.append(f"to lift {lifted}, {private_api.unblocking(host, theirs)}")
+    return "; ".join(parts)
+
+
+def _summary(blocked: list[str]) -> str:
+    paths = tuple(dict.fromkeys(blocked))
+    if len(paths) == 1:
+        return f"Consul blocks the API endpoint {paths[0]}"
+    examples = ", ".join(name for path, name in EXAMPLES.items() if path.startswith(paths))
+    return f"Consul blocks {len(paths)} API endpoints" + (f" ({examples})" if examples else "")
+
+
+def _of_package(host: Host, theirs: agent_config.AgentConfig) -> dict[str, list[str]]:
+    """Return the list of each document that the package gives Consul."""
+    if theirs.command is not None and theirs.command.limit:
+        return {}
+    layers = consul_layers.decide(host, theirs)
+    return {name: _list_in(document) for name, document in {**layers.below, **layers.above}.items()}
+
+
+def _list_in(document: dict[str, Any]) -> list[str]:
+    http = document.get("http_config")
+    blocked = http.get("block_endpoints") if isinstance(http, dict) else None
+    return [str(each) for each in blocked] if isinstance(blocked, list) else []

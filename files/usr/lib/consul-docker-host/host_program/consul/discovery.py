@@ -1,0 +1,135 @@
+"""Find the endpoint of the agent's API: plain HTTP at any address and port, a Unix socket, or HTTPS."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterable, Iterator
+
+from host_program.consul import account, api
+from host_program.consul.api import Answer, Place, Secure
+from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul.config.agent_config import EVERYWHERE, LOOPBACK
+from host_program.consul.config.effective import Effective
+from host_program.consul.config.endpoints import Endpoint
+from host_program.settings import Host
+from host_program.system import sockets
+
+# What a server that expects TLS answers to a request without it.
+BAD_REQUEST = api.BAD_REQUEST
+# From this status on, an answer may be of an agent that is overloaded or fails; 404 is that of another program.
+FAILING = 429
+# The port that Consul's documentation suggests for HTTPS.
+USUAL_HTTPS = 8501
+
+
+def find(host: Host) -> Place | None:
+    """Return where the API answers: at our address, or where the configuration puts it; None if it does not."""
+    return locate(host, effective.read(host))[0]
+
+
+def locate(
+    host: Host,
+    config: Effective,
+    *,
+    seconds: float = api.SECONDS,
+    least: float = 1.0,
+    but: Iterable[Place | None] = (),
+) -> tuple[Place | None, Answer]:
+    """Return the first endpoint that answers, ``but`` none of these, and the agent's description of itself.
+
+    All endpoints share the ``seconds``, because a Consul that hangs does so at all; each gets at ``least`` so long.
+    """
+    end = time.monotonic() + seconds
+    asked = set(but)
+    failing: tuple[Place | None, Answer] = (None, Answer(0, None))
+    for place in _places(host, config):
+        if place in asked:
+            continue
+        asked.add(place)
+        answer = api.ask(host, "agent/self", at=place, seconds=max(end - time.monotonic(), least))
+        if answer.is_ok or answer.is_refused:
+            return place, answer
+        if failing[0] is None and answer.status >= FAILING:
+            failing = place, answer
+    return failing
+
+
+def _places(host: Host, config: Effective) -> Iterator[Place]:
+    """Yield the endpoints of the configuration, then the usual ones, where an agent with older settings may answer.
+
+    The usual port comes first only if Consul is to have it, because otherwise any program may listen there.
+    """
+    ours = (host.built_in.address, host.built_in.http_port)
+    http = endpoints.http(host, config)
+    if http.has_tcp and http.port == host.built_in.http_port:
+        yield ours
+        yield api.endpoint(host)
+    yield from _configured(host, config)
+    yield ours
+    yield api.endpoint(host)
+    command = config.theirs.command
+    if command is not None and command.problem:
+        # A script that starts Consul most likely names the usual directory.
+        usual = agent_config.read_command(host, None)
+        yield from _configured(host, Effective(usual, usual, has_ours=False))
+    if command is None or config.theirs.faults:
+        for port in (USUAL_HTTPS, host.built_in.http_port):
+            yield from (Secure(address, port, "", "", "", "") for address in _listening(host, port))
+
+
+def _configured(host: Host, config: Effective) -> Iterator[Place]:
+    http, https = endpoints.apis(host, config)
+    yield from ((address, http.port) for address in _addresses(host, http))
+    yield from (_path(host, config, each) for each in http.sockets)
+    yield from secure(host, config, https)
+
+
+def secure(host: Host, config: Effective, https: Endpoint) -> Iterator[Secure]:
+    """Yield the endpoints with TLS, with the agent's own certificate, which verify_incoming accepts.
+
+    The certificate of an agent need not be by its ca_file: with auto_encrypt and auto_config it comes from the Connect
+    CA, and is in no file. Such an agent is recognised by its user.
+    """
+    ca_file, ca_path, cert_file, key_file = (
+        _path(host, config, tls_value(config, name)) for name in ("ca_file", "ca_path", "cert_file", "key_file")
+    )
+    # Only verify_incoming asks for it, and only root and Consul can read the key.
+    own = (cert_file, key_file) if tls_value(config, "verify_incoming") else ("", "")
+    for address in (*_addresses(host, https), *(_path(host, config, each) for each in https.sockets)):
+        if cert_file and (ca_file or ca_path):
+            yield Secure(address, https.port, ca_file, ca_path, *own)
+        yield Secure(address, https.port, "", "", *own)
+
+
+def tls_value(config: Effective, name: str) -> object:
+    """Return a TLS setting of the HTTPS listener."""
+    return config.config.get(f"tls.https.{name}", config.config.get(f"tls.defaults.{name}"))
+
+
+def _addresses(host: Host, endpoint: Endpoint) -> list[str]:
+    """Return the addresses of an endpoint, ours first; the kernel knows what a template has yielded."""
+    if not endpoint.has_tcp:
+        return []
+    ours = [host.built_in.address] if endpoint.serves(host.built_in.address, endpoint.port) else []
+    return [*ours, *endpoint.connectable, *(() if endpoint.is_certain else _listening(host, endpoint.port))]
+
+
+def _listening(host: Host, port: int) -> list[str]:
+    addresses = sockets.addresses(host, port, account.trusted(host))
+    return sorted(LOOPBACK if each in EVERYWHERE else each for each in addresses)
+
+
+def _path(host: Host, config: Effective, name: object) -> str:
+    """Return the path of a file that the configuration names; Consul opens it from its working directory."""
+    command = config.theirs.command
+    return host.path(os.path.join(command.directory if command else "/", str(name))) if name else ""
+
+
+def shown(place: Place) -> str:
+    """Return an endpoint as CONSUL_HTTP_ADDR would name it."""
+    target = api.target_of(place)
+    if isinstance(target, str):
+        return f"unix://{target}"
+    address = f"[{target[0]}]" if ":" in target[0] else target[0]
+    return f"{'https' if isinstance(place, Secure) else 'http'}://{address}:{target[1]}"

@@ -1,0 +1,69 @@
+"""Decide the settings of Consul's DNS: the agent's cache, and its recursors.
+
+https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/dns
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from host_program.consul import access, recursors
+from host_program.consul.config.agent_config import AgentConfig
+from host_program.dns import dnsmasq_conf
+from host_program.settings import Host
+
+# The servers push changes of services and nodes to the cache. Only prepared queries expire, and without an age they
+# would be kept for days. An age below the time of one look-up would never be met.
+CACHE = {"use_cache": True, "cache_max_age": "10ms"}
+# With one of these set to false the agent gets no cache. A cache always reads stale data; without streaming,
+# concurrent queries shuffle one shared list, which loses instances.
+CACHE_NEEDS = ("dns_config.allow_stale", "use_streaming_backend", "rpc.enable_streaming")
+
+
+def for_existing_agent(built_in: Mapping[str, Any]) -> dict[str, Any]:  # noqa: ARG001
+    """Return the part of the package's agent.json that a pre-existing Consul gets: it keeps its own DNS behaviour."""
+    return {}
+
+
+def for_new_agent(host: Host, theirs: AgentConfig, below: Mapping[str, Any], *, is_server: bool) -> dict[str, Any]:
+    """Return the settings that depend on the host; ``below`` are the package's other documents."""
+    # A file that cannot be read may have any of the keys that rule these settings out.
+    if theirs.faults:
+        return {}
+    given = {**_flat(below["agent"]), **_flat(below.get("extra", {}))}
+    given.update((key, value.value) for key, value in theirs.values.items())
+    document: dict[str, Any] = {}
+    # A server has the catalogue itself.
+    if not is_server and _may_cache(host, given):
+        document["dns_config"] = CACHE
+    # Consul appends lists, so ours would come before the administrator's.
+    if "recursors" not in given and _is_private(host, given):
+        servers = recursors.choose(host, given, dnsmasq_conf.read(host))
+        if servers:
+            document["recursors"] = servers
+    return document
+
+
+def _may_cache(host: Host, given: Mapping[str, Any]) -> bool:
+    # Without servers a query waits for the cache, instead of failing at once.
+    has_servers = bool(host.values["RETRY_JOIN"] or given.get("retry_join"))
+    # Each name in the cache takes memory on the servers, which containers that get only DNS must not fill.
+    is_trusting = host.values["CONSUL_ACCESS"] != access.NAMES_ONLY
+    return has_servers and is_trusting and not any(given.get(key) is False for key in CACHE_NEEDS)
+
+
+def _is_private(host: Host, given: Mapping[str, Any]) -> bool:
+    """Return whether only this host reaches Consul's DNS, which resolves every name for everybody with recursors."""
+    addresses = str(given.get("addresses.dns") or given.get("client_addr") or "").split()
+    is_local = all(address.startswith("127.") or address in {host.built_in.address, "::1"} for address in addresses)
+    # At port 53 dnsmasq may ask Consul for all names.
+    return is_local and given.get("ports.dns") != 53
+
+
+def _flat(document: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Return the values of a document by their dotted keys."""
+    values: dict[str, Any] = {}
+    for key, value in document.items():
+        values.update(_flat(value, f"{prefix}{key}.") if isinstance(value, dict) else {f"{prefix}{key}": value})
+    return values

@@ -1,0 +1,222 @@
+"""Decide which settings of Consul come from this package, and in which of its two layers they are.
+
+``BELOW`` is given to Consul before the administrator's own files: the values that the package was built with, which any
+file of the administrator outranks. ``ABOVE`` is given after them: what a line of /etc/default/consul-docker-host sets,
+and the addresses that must hold both theirs and ours. Consul takes the last value of a key, and appends lists:
+https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
+
+A Consul that ran before this package was installed keeps its identity: from ``BELOW`` it gets only our address.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from host_program.consul import access, dns_config, private_api
+from host_program.consul.advertise import DEFAULT_ROUTE, LIVING, is_living, join_addresses, note_address, own_address  # noqa: F401 - earlier releases had these names here
+from host_program.consul.config import agent_config
+from host_program.consul.config.agent_config import EVERYWHERE, LOOPBACK, AgentConfig
+from host_program.settings import LIBRARY, Host
+from host_program.system.files import read_text
+
+BELOW, ABOVE = LAYERS = tuple(os.path.basename(layer) for layer in agent_config.LAYERS)
+Document = dict[str, Any]
+
+# Where dnsmasq answers at our address.
+DNSMASQ_PORT = 53
+SERVER_KEYS = ("server", "bootstrap", "bootstrap_expect")
+# The only source of go-sockaddr's templates that yields link-local addresses, such as ours:
+# https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template
+SOURCE = re.compile(r"\bGetAllInterfaces\b")
+
+
+class Layers(NamedTuple):
+    """The documents of both layers, by layer and file name without suffix."""
+
+    below: dict[str, Document]
+    above: dict[str, Document]
+
+
+def decide(host: Host, theirs: AgentConfig) -> Layers:
+    """Return the documents without secrets of both layers."""
+    given = {key: value.value for key, value in theirs.values.items()}
+    below = _built_in_documents(host)
+    if is_living(host):
+        below["agent"] = dns_config.for_existing_agent(below["agent"])
+        below.pop("extra", None)
+    else:
+        # Also beside a file that cannot be read: it outranks these values, and may be gone when Consul reads them.
+        below["host"] = _host_below(host, given)
+        below["dns"] = dns_config.for_new_agent(host, theirs, below, is_server=_is_server(host, given))
+        if "CONSUL_ACCESS" not in host.lines:
+            below["access"] = access.document(host, given, below)
+        # Whoever asks a server's gRPC port is given private keys, if ACLs are off. No other host reaches it, because
+        # it follows client_addr, which has only our address beside this one. An agent that is not a server has no
+        # such port unless a file names it.
+        if access.level(host) != access.FULL:
+            below["grpc"] = {"addresses": {"grpc": LOOPBACK}}
+            if "ports.grpc_tls" in given or _is_server(host, given):
+                below["grpc"]["addresses"]["grpc_tls"] = LOOPBACK
+        servers = join_addresses(host.built_in.keys["RETRY_JOIN"].value)
+        if servers and "RETRY_JOIN" not in host.lines and not given.get("retry_join"):
+            below["join"] = {"retry_join": servers}
+    # An address could contradict what cannot be read: an agent with a wrong one leaves its cluster.
+    is_cautious = is_living(host) or bool(theirs.faults)
+    address = own_address(host, given, is_cautious=is_cautious)
+    if address:
+        below["address"] = address
+    above = _above(host, given)
+    if "CONSUL_ACCESS" in host.lines:
+        above["access"] = access.document(host, given, below)
+    return Layers(below, above)
+
+
+def _is_server(host: Host, given: Mapping[str, Any]) -> bool:
+    if "ROLE" in host.lines or not any(key in given for key in SERVER_KEYS):
+        return host.values["ROLE"] == "server"
+    return bool(given.get("server"))
+
+
+def _built_in_documents(host: Host) -> dict[str, Document]:
+    """Return the files that the package ships for this layer."""
+    documents = {}
+    for name in ("agent", "client", "extra"):
+        text = read_text(host.path(f"{LIBRARY}/consul.d/{name}.json"))
+        if text or name != "extra":
+            documents[name] = json.loads(text) if text else {}
+    return documents
+
+
+def _host_below(host: Host, given: Mapping[str, Any]) -> Document:
+    """Return the built-in values of what differs between hosts, except where a line sets it."""
+    built_in = {name: key.value for name, key in host.built_in.keys.items() if name not in host.lines}
+    document: Document = {}
+    if "DATACENTER" in built_in:
+        document["datacenter"] = built_in["DATACENTER"]
+    if built_in.get("NODE_NAME"):
+        document["node_name"] = built_in["NODE_NAME"]
+    # A number of servers contradicts a client, and the key "bootstrap".
+    if not any(key in given for key in SERVER_KEYS):
+        if "ROLE" in built_in:
+            document["server"] = built_in["ROLE"] == "server"
+        servers = int(built_in.get("BOOTSTRAP_EXPECT") or 0)
+        if servers and host.values["ROLE"] == "server":
+            document["bootstrap_expect"] = servers
+    return document
+
+
+def _above(host: Host, given: Mapping[str, Any]) -> dict[str, Document]:
+    document: Document = {
+        key: without_ours(host, str(given[key]))
+        for key in agent_config.OWN_ADDRESSES
+        if SOURCE.search(str(given.get(key) or ""))
+    }
+    if "DATACENTER" in host.lines:
+        document["datacenter"] = host.values["DATACENTER"]
+    if "NODE_NAME" in host.lines and host.values["NODE_NAME"]:
+        document["node_name"] = host.values["NODE_NAME"]
+    if "HOST_IP" in host.lines and host.values["HOST_IP"]:
+        document["bind_addr"] = host.values["HOST_IP"]
+        # Theirs would contradict the line: it is the address at which other hosts reach this one.
+        if "advertise_addr" in given:
+            document["advertise_addr"] = host.values["HOST_IP"]
+    document.update(_role(host, given))
+    above = {"host": document} if document else {}
+    servers = join_addresses(host.values["RETRY_JOIN"]) if "RETRY_JOIN" in host.lines else []
+    if servers:
+        above["join"] = {"retry_join": servers}
+    if "ACL" in host.lines:
+        above["acl"] = acl_settings(host.values["ACL"])
+    union = listeners(host, given)
+    if union:
+        above["listeners"] = union
+    return above
+
+
+def _role(host: Host, given: Mapping[str, Any]) -> Document:
+    if "ROLE" not in host.lines and "BOOTSTRAP_EXPECT" not in host.lines:
+        return {}
+    is_server = host.values["ROLE"] == "server" if "ROLE" in host.lines else bool(given.get("server"))
+    document: Document = {"server": is_server} if "ROLE" in host.lines else {}
+    servers = int(host.values["BOOTSTRAP_EXPECT"] or 0) if "BOOTSTRAP_EXPECT" in host.lines else 0
+    if is_server and servers:
+        document["bootstrap_expect"] = servers
+        if given.get("bootstrap"):
+            document["bootstrap"] = False
+    elif not is_server and "ROLE" in host.lines:
+        # Consul refuses a client that has these.
+        if given.get("bootstrap"):
+            document["bootstrap"] = False
+        if given.get("bootstrap_expect"):
+            document["bootstrap_expect"] = 0
+    return document
+
+
+def listeners(host: Host, given: Mapping[str, Any]) -> Document:
+    """Return their listening addresses with ours added; empty where ours is included already.
+
+    Consul's DNS at port 53 leaves our address to dnsmasq, because the second of two programs could not start. A value
+    may be a template of go-sockaddr, so the texts are joined and not parsed. A private API stays as it is, unless a
+    line opens it: see private_api.py.
+    """
+    document: Document = {}
+    if "client_addr" in given and not _includes(host, str(given["client_addr"])):
+        document["client_addr"] = _with_ours(host, str(given["client_addr"]))
+    addresses = {
+        name: _with_ours(host, str(given[f"addresses.{name}"]))
+        for name in ("http", "dns")
+        if given.get(f"addresses.{name}") and not _includes(host, str(given[f"addresses.{name}"]))
+    }
+    if private_api.is_private(given) and not private_api.is_opened(host, given):
+        addresses.pop("http", None)
+    if given.get("ports.dns") == DNSMASQ_PORT:
+        own = str(given.get("addresses.dns") or given.get("client_addr") or LOOPBACK)
+        if not EVERYWHERE.intersection(own.split()):
+            addresses["dns"] = _only_theirs(host, own)
+    if addresses:
+        document["addresses"] = addresses
+    # Whoever asks at our address on this host has it as well, and wrote from 127.0.0.1 before. Consul joins both lists.
+    if given.get("http_config.allow_write_http_from"):
+        document["http_config"] = {"allow_write_http_from": [f"{host.built_in.address}/32"]}
+    return document
+
+
+def our_address_template(host: Host) -> str:
+    """Return the template that yields our address, or nothing while no interface has it."""
+    pattern = _pattern(host)
+    return f'{{{{ GetAllInterfaces | include "address" "{pattern}" | unique "address" | join "address" " " }}}}'
+
+
+def without_ours(host: Host, text: str) -> str:
+    """Return a template that yields what it yielded before any interface had our address."""
+    return SOURCE.sub(f'(GetAllInterfaces | exclude "address" "{_pattern(host)}")', text)
+
+
+def _with_ours(host: Host, text: str) -> str:
+    """Return their addresses and ours, but ours only once, because Consul cannot bind an address twice."""
+    return f"{without_ours(host, text)} {our_address_template(host)}".strip()
+
+
+def _only_theirs(host: Host, text: str) -> str:
+    """Return their addresses without ours; without any, Consul would listen at those for all clients."""
+    words = re.sub(rf"(?<!\S){re.escape(host.built_in.address)}(?!\S)", "", text)
+    return without_ours(host, words).strip() or LOOPBACK
+
+
+def _pattern(host: Host) -> str:
+    """Return the regular expression of our address for a template, in which a backslash would need another one."""
+    return f"^{re.escape(host.built_in.address)}$".replace("\\.", "[.]")
+
+
+def _includes(host: Host, value: str) -> bool:
+    words = set(value.split())
+    return bool(words & EVERYWHERE) or host.built_in.address in words
+
+
+def acl_settings(policy: str) -> Document:
+    """Return the settings of an ACL policy."""
+    return {"acl": {"enabled": False}} if policy == "off" else {"acl": {"enabled": True, "default_policy": policy}}

@@ -1,0 +1,105 @@
+"""Take a server out of the Raft configuration without costing the cluster its quorum."""
+
+from __future__ import annotations
+
+import socket
+import time
+from typing import Any, NamedTuple
+from urllib.parse import quote
+
+from host_program.consul import api as agent_api
+from host_program.consul.api import Answer, Place
+from host_program.consul.subcommands import bracketed
+from host_program.settings import Host
+from host_program.system.output import Failure, shorten
+from host_program.system.process import patience
+
+ALIVE = 1
+# Long enough for several elections with Consul's default timing.
+SECONDS = 45.0
+PAUSE = 0.2
+
+
+class Api(NamedTuple):
+    """An agent's API, and the caller's token."""
+
+    host: Host
+    place: Place
+    token: str
+
+    def read(self, path: str) -> Answer:
+        """Return the answer to the caller's token, or to the agent's own if that one is refused or missing."""
+        answer = agent_api.ask(self.host, path, token=self.token or None, at=self.place)
+        return agent_api.ask(self.host, path, at=self.place) if answer.is_refused and self.token else answer
+
+    def items(self, path: str) -> list[Any]:
+        """Return the list at a path; empty if there is none."""
+        value = self.read(path).value
+        return value if isinstance(value, list) else []
+
+    def send(self, method: str, path: str) -> tuple[int, str]:
+        """Send a change with the caller's token, and return the status and the body."""
+        status, body = agent_api.fetch(self.host, path, method=method, token=self.token, at=self.place, seconds=15)
+        return status, shorten(body.decode(errors="replace"))
+
+
+def raft_address(member: Any) -> str:
+    """Return the address by which Raft knows a member; empty for a client."""
+    tags = member.get("Tags") or {}
+    return f"{bracketed(member['Addr'])}:{tags.get('port')}" if tags.get("role") == "consul" else ""
+
+
+def require_quorum_without(api: Api, own: str, members: list[Any]) -> None:
+    """Raise Failure unless the other voters have a quorum once the server at the address ``own`` is removed."""
+    stop = f"to stop it nevertheless: systemctl stop {api.host.built_in.consul_unit}"
+    servers = api.read("operator/raft/configuration?stale").pick("Servers")
+    # The list of peers needs no token, but does not say who votes.
+    voters = [each["Address"] for each in servers if each["Voter"]] if servers else api.items("status/peers")
+    others = [str(each) for each in voters if each != own]
+    if voters and not others:
+        raise Failure(f"not leaving: this is the cluster's only voting server; add another one first; {stop}")
+    if not api.read("status/leader").text():
+        raise Failure(f"not leaving: the cluster has no leader that could remove this server; {stop}")
+    gone = {raft_address(each) for each in members if each.get("Status") != ALIVE}
+    gone -= {raft_address(each) for each in members if each.get("Status") == ALIVE}
+    # Gossip takes several seconds to notice a failure.
+    down = [each for each in others if each in gone or not _is_listening(each)]
+    if own in voters and len(others) - len(down) <= len(others) // 2:
+        raise Failure(
+            f"not leaving: the cluster would lose its quorum, because {shorten(', '.join(down))} is down;"
+            " start that server, or remove it: consul-docker-host consul force-leave NODE"
+        )
+
+
+def _is_listening(address: str) -> bool:
+    name, _, port = address.rpartition(":")
+    try:
+        with socket.create_connection((name.strip("[]"), int(port)), timeout=2 * patience()):
+            return True
+    except (OSError, ValueError):
+        return False
+
+
+def remove(api: Api, own: str) -> None:
+    """Remove the server at the address ``own``, and wait until another one leads without it; raise Failure if not.
+
+    The removal needs the present quorum, so the server must still run unless it was removed before.
+    """
+    end = time.monotonic() + SECONDS * patience()
+    reason = "no leader was elected"
+    has_transferred = False
+    while time.monotonic() < end:
+        leader, peers = api.read("status/leader").text(), api.items("status/peers")
+        if leader and leader != own and peers and own not in peers:
+            return
+        if leader == own and not has_transferred:
+            # That saves an election. Where it fails, as in an old Consul, the leader removes itself.
+            has_transferred = True
+            api.send("POST", "operator/raft/transfer-leader")
+        elif leader and own in peers:
+            status, reason = api.send("DELETE", f"operator/raft/peer?address={quote(own, safe='')}")
+            if status in agent_api.REFUSED:
+                reason += "; set CONSUL_HTTP_TOKEN to a token with operator:write"
+                break
+        time.sleep(PAUSE)
+    raise Failure(f"{own} was not removed from the Raft peers: {reason or 'no leader was elected'}")

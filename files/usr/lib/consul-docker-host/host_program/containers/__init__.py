@@ -1,0 +1,1 @@
+"""Connect container engines to Consul: their DNS settings, and the registration of containers."""

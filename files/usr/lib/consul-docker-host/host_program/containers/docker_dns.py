@@ -1,0 +1,247 @@
+"""Set the key "dns" in Docker's daemon.json, so that containers without --dns ask this host's dnsmasq.
+
+Docker reads the file when it starts, and this program never restarts it. Turning the key off restores the original file
+byte for byte.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import json
+import os
+import re
+from typing import Any
+
+from host_program.health.probes import names
+from host_program.settings import STATE, Host
+from host_program.system import docker
+from host_program.system.files import read_bytes, read_text, replace_file
+from host_program.system.output import Failure, clean, say, warn
+from host_program.system.process import have, run
+
+FILE = "/etc/docker/daemon.json"
+# The snap of Docker reads another file, and its command cannot be called by a unit with a sandbox.
+SNAP_FILE = "/var/snap/docker/current/config/daemon.json"
+RESTARTS = {FILE: "systemctl restart docker", SNAP_FILE: "snap restart docker"}
+# The original file; the file that we wrote; the mark of a directory that we created.
+BEFORE = f"{STATE}/daemon.json.before"
+WRITTEN = f"{STATE}/daemon.json.written"
+DIRECTORY_MADE = f"{STATE}/docker-made"
+OPTION = re.compile(r"--dns([ =]|$)", re.MULTILINE)
+DOCKERD = ("/usr/bin/dockerd", "/usr/local/bin/dockerd", "/usr/sbin/dockerd")
+COMMAND_LINES = (
+    "/etc/default/docker",
+    "/etc/sysconfig/docker",
+    "/etc/systemd/system/docker.service",
+    "/etc/systemd/system/docker.service.d/*.conf",
+)
+REGISTRATOR = "consul-docker-host-registrator"
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Run on, off or status; "remove" turns it off when the package, and with it the address, is removed."""
+    action = arguments[0]
+    if action == "on":
+        say(f"docker-dns: {turn_on(host)}")
+    elif action == "status":
+        say(f"docker-dns: {'on' if status(host) else 'off'}")
+    else:
+        file = turn_off(host)
+        address = host.built_in.address
+        if action == "remove" and file:
+            # A running Docker has read the file.
+            lost = f"new containers may get {address}, where nothing answers, until Docker is restarted"
+            say(f"docker-dns: off; {lost}: {RESTARTS[file]}")
+        elif action == "off":
+            say(f"docker-dns: off; {_note(file)}" if file else "docker-dns: already off")
+        consequence = f"keep using {address} until they are recreated"
+        if action == "remove":
+            consequence = f"still use {address}, where nothing answers any more; recreate them without it"
+        names = users(host)
+        if names:
+            warn(f"these containers {consequence}: {' '.join(names)}")
+    return 0
+
+
+def find_file(host: Host) -> str:
+    """Return the path of the file that this host's Docker reads."""
+    is_snap = os.path.isdir(host.path(os.path.dirname(SNAP_FILE))) and not (
+        os.path.lexists(host.path(FILE)) or any(os.path.exists(host.path(path)) for path in DOCKERD)
+    )
+    return SNAP_FILE if is_snap else FILE
+
+
+def status(host: Host) -> bool:
+    """Return whether Docker's file sets our address as the only name server."""
+    return bool(_servers(_load(host, find_file(host))) == [host.built_in.address])
+
+
+def require_port(host: Host) -> None:
+    """Raise Failure unless dnsmasq answers containers at the port that they ask."""
+    port = names.limits(host).get("port")
+    if port:
+        raise Failure(f"dnsmasq does not answer containers at port 53: {port}; remove that line first")
+
+
+def turn_on(host: Host) -> str:
+    """Add our address to Docker's file and return the message; raise Failure if the administrator has set the key."""
+    file = find_file(host)
+    content = read_bytes(host.path(file))
+    settings: dict[str, Any] = {}
+    if os.path.lexists(host.path(file)):
+        loaded = _load(host, file)
+        if loaded is None:
+            raise Failure(f"{file} is not a JSON object; fix it first")
+        settings = loaded
+    address = host.built_in.address
+    require_port(host)
+    servers = _servers(settings)
+    if servers == [address]:
+        return "already on"
+    if servers is not None:
+        value = json.dumps(servers, separators=(",", ":"))
+        raise Failure(
+            f"{file}:dns: the administrator has set it to {value}; add {address} there, or remove it and repeat"
+        )
+    if _has_option(host):
+        raise Failure(
+            "dockerd gets --dns on its command line and would not start with the key as well; remove the option first"
+        )
+    from host_program.firewall.trace import drops  # noqa: PLC0415 - reading all rules takes longer than the other commands
+
+    stopped = drops.look(host, is_host_answered=True, are_containers_answered=False, container="").containers
+    if stopped.reason:
+        warn(f"containers would get no answer: {stopped.reason}; before Docker restarts: {stopped.remedy}")
+    os.makedirs(host.path(STATE), exist_ok=True)
+    try:
+        _write(host, file, _dump({**settings, "dns": [address]}), content)
+    except BaseException:
+        # After a failure none of the files may look as if we had written Docker's file.
+        _forget(host)
+        raise
+    return f"on; {_note(file)}"
+
+
+def turn_off(host: Host) -> str:
+    """Restore Docker's file, or remove our key from a file that was changed since; return its path, if it was on."""
+    written = read_bytes(host.path(WRITTEN))
+    if written is None:
+        return ""
+    # The host may have exchanged the snap for a package, or the other way round.
+    files = (FILE, SNAP_FILE)
+    file = next((each for each in files if read_bytes(host.path(each)) == written), find_file(host))
+    settings = _load(host, file)
+    if read_bytes(host.path(file)) == written:
+        before = read_bytes(host.path(BEFORE))
+        if before is None:
+            os.unlink(host.path(file))
+        else:
+            replace_file(host.path(file), before, name=file)
+    elif settings and _servers(settings) == _servers(_load(host, WRITTEN)):
+        # Somebody has changed the file since, so only our key is removed.
+        replace_file(host.path(file), _dump({key: settings[key] for key in settings if key != "dns"}), name=file)
+    _forget(host)
+    return file
+
+
+def _note(file: str) -> str:
+    return f"takes effect when Docker is restarted: {RESTARTS[file]}"
+
+
+def users(host: Host) -> list[str]:
+    """Return the running containers that use our address: by --dns, by the variable, or by Docker's file."""
+    names = [str(each.get("Name", ""))[1:] for each in docker.inspect_running() if _asks(host, each)]
+    return [clean(name) for name in names if name != REGISTRATOR]
+
+
+def _asks(host: Host, container: dict[str, Any]) -> bool:
+    address = host.built_in.address
+    if address in ((container.get("HostConfig") or {}).get("Dns") or []):
+        return True
+    for variable in (container.get("Config") or {}).get("Env") or []:
+        if variable.startswith("CONSUL_HTTP_ADDR=") and address in re.split("[=/:]", variable):
+            return True
+    path = str(container.get("ResolvConfPath") or "")
+    word = re.compile(rf"(?<!\w){re.escape(address)}(?!\w)", re.ASCII)
+    return path != "" and word.search(read_text(host.path(path))) is not None
+
+
+def _has_option(host: Host) -> bool:
+    paths = [path for each in COMMAND_LINES for path in glob.glob(glob.escape(host.root) + each)]
+    return any(OPTION.search(read_text(path)) for path in paths)
+
+
+def _write(host: Host, file: str, content: bytes, before: bytes | None) -> None:
+    folder = host.path(os.path.dirname(file))
+    if not os.path.isdir(folder):
+        os.mkdir(folder)
+        replace_file(host.path(DIRECTORY_MADE), b"", name=DIRECTORY_MADE)
+    replace_file(host.path(f"{STATE}/daemon.json.new"), content, mode=0o600, name=STATE)
+    _validate(host)
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(host.path(BEFORE))
+    if before is not None:
+        replace_file(host.path(BEFORE), before, mode=0o600, name=BEFORE)
+    replace_file(host.path(file), content, name=file)
+    os.replace(host.path(f"{STATE}/daemon.json.new"), host.path(WRITTEN))
+
+
+def _validate(host: Host) -> None:
+    """Raise Failure if dockerd refuses the new file, but would start with an empty one.
+
+    What the unit gives dockerd on its command line is missing here. Without the path of its userland proxy, for
+    example, it refuses every file.
+    """
+    if not have("dockerd") or "--validate" not in run("dockerd", "--help").out:
+        return
+    fault = _fault(host.path(f"{STATE}/daemon.json.new"))
+    if not fault:
+        return
+    empty = host.path(f"{STATE}/daemon.json.empty")
+    replace_file(empty, b"{}\n", mode=0o600, name=STATE)
+    can_judge = not _fault(empty)
+    os.unlink(empty)
+    if can_judge:
+        raise Failure(f"dockerd refuses the file: {fault}")
+
+
+def _fault(path: str) -> str:
+    """Return why dockerd refuses a file; empty if it does not."""
+    validation = run("dockerd", "--validate", "--config-file", path, seconds=20)
+    return "" if validation.is_ok else clean(validation.out + validation.err) or "it does not say why"
+
+
+def _forget(host: Host) -> None:
+    if os.path.exists(host.path(DIRECTORY_MADE)):
+        with contextlib.suppress(OSError):
+            os.rmdir(host.path(os.path.dirname(FILE)))
+    for path in (*glob.glob(glob.escape(host.path(STATE)) + "/daemon.json.*"), host.path(DIRECTORY_MADE)):
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(path)
+    with contextlib.suppress(OSError):
+        os.rmdir(host.path(STATE))
+
+
+def _load(host: Host, place: str) -> dict[str, Any] | None:
+    """Return a file's JSON object; None if it does not contain one."""
+    try:
+        value = json.loads(read_bytes(host.path(place)) or b"", parse_constant=_refuse)
+    except (ValueError, RecursionError):
+        return None
+    return value if isinstance(value, dict) else None
+
+
+def _refuse(word: str) -> None:
+    raise ValueError(f"{word} is not JSON")
+
+
+def _servers(settings: dict[str, Any] | None) -> Any:
+    """Return the value of the key; None if it is not set in Docker's view."""
+    value = (settings or {}).get("dns")
+    return None if value is False else value
+
+
+def _dump(settings: dict[str, Any]) -> bytes:
+    text = json.dumps(settings, indent=2, ensure_ascii=False)
+    return f"{text}\n".encode("utf-8", "replace")

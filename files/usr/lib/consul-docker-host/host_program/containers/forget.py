@@ -1,0 +1,68 @@
+"""Deregister Registrator's services from the local agent, which keeps them when Registrator exits."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import Any
+from urllib.parse import quote
+
+from host_program.consul import discovery
+from host_program.consul.api import Place, ask, read_token
+from host_program.containers.registrar.contract import CONTAINER
+from host_program.health.probes.processes import other_registrars
+from host_program.settings import OTHER_REGISTRAR, Host
+from host_program.system.output import Failure
+from host_program.system.threads import for_each
+
+# Without a leader each answer takes until its timeout, although the agent has removed the service by then.
+SECONDS = 8.0
+AT_ONCE = 50
+# Registrator's IDs have the form HOSTNAME:CONTAINER:PORT, with :udp at the end for UDP. An ID that SERVICE_ID sets does
+# not show that it is Registrator's.
+ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]+:[0-9]+(:udp)?")
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Deregister all services of ours in parallel; raise Failure if Consul keeps any."""
+    del arguments
+    # Another Registrator gives its services the same IDs, and may never register them again.
+    has_other = any(each.name == "registrator" for each in other_registrars(host))
+    if has_other or os.path.exists(host.path(OTHER_REGISTRAR)) or not host.built_in.registrator:
+        return 0
+    token = read_token(host, "REGISTRATOR_TOKEN_FILE") or read_token(host, "AGENT_TOKEN_FILE")
+    place = discovery.find(host)
+    deregister(host, registered(host, token, place), token, place)
+    kept = len(registered(host, token, place))
+    if kept:
+        services = "1 service" if kept == 1 else f"{kept} services"
+        raise Failure(
+            f"Consul keeps {services} of Registrator; with ACLs, set REGISTRATOR_TOKEN_FILE= to the file of a token "
+            "that may write them"
+        )
+    return 0
+
+
+def registered(host: Host, token: str, place: Place | None) -> list[str]:
+    """Return the IDs of the services that were registered for containers of this host."""
+    services = ask(host, "agent/services", token=token, at=place).value
+    entries = services if isinstance(services, dict) else {}
+    return [name for name, entry in entries.items() if is_of_container(name, entry)]
+
+
+def is_of_container(ident: str, entry: Any) -> bool:
+    """Return whether a service was registered for a container of this host, by its mark or by Registrator's ID."""
+    meta = entry.get("Meta") if isinstance(entry, dict) else None
+    prefix = f"{os.uname().nodename}:"
+    is_marked = isinstance(meta, dict) and CONTAINER in meta
+    return is_marked or (ident.startswith(prefix) and ID.fullmatch(ident[len(prefix) :]) is not None)
+
+
+def deregister(host: Host, names: list[str], token: str, place: Place | None) -> None:
+    """Remove the services from the agent; return when all requests are answered or have timed out."""
+    for_each(
+        lambda name: ask(host, f"agent/service/deregister/{quote(name, safe='')}", method="PUT", token=token, at=place),
+        names,
+        at_once=AT_ONCE,
+        seconds=SECONDS,
+    )

@@ -1,0 +1,248 @@
+"""What Consul's agent has of this host's containers: read it, and change what differs."""
+
+from __future__ import annotations
+
+import json
+from typing import Any, cast
+from urllib.parse import quote
+
+from host_program.consul import discovery
+from host_program.consul.api import OK, Answer, Place, ask, fetch, read_token
+from host_program.containers.forget import is_of_container
+from host_program.containers.registrar import RefusedError, UnansweredError, synced
+from host_program.containers.registrar.contract import CHECKS, CONTAINER, Service, fold
+from host_program.settings import Host
+from host_program.system.output import shorten
+from host_program.system.threads import for_each
+
+AT_ONCE = 8
+SECONDS = 6.0
+# All changes of a burst; a thousand take seconds.
+BURST_SECONDS = 120.0
+MISSING = 404
+SILENT = "Consul does not answer"
+# It is in a service's metadata and its checks' notes for a moment, so that the agent sees a change.
+RENEWAL = "docker-renewal"
+SEVERITY = ("", "passing", "warning", "critical")
+# What the agent lists of a service: its name, address, port, tags and metadata.
+Entry = tuple[object, ...]
+
+
+def _severity(check: dict[str, Any]) -> int:
+    return SEVERITY.index(check["Status"])
+
+
+class Catalogue:
+    """The agent's services, by their IDs, and the health that it has from us, by the checks' IDs."""
+
+    def __init__(self, host: Host) -> None:
+        self.host = host
+        self.services: dict[str, Entry] = {}
+        # Those of other programs, by their folded IDs.
+        self._foreign: dict[str, Entry] = {}
+        # What was refused is tried again after the next reading.
+        self._refused: dict[str, str] = {}
+        self.health: dict[str, str] = {}
+        # The services that have the checks, by the checks' folded IDs.
+        self._owners: dict[str, str] = {}
+        # How many services were registered, changed or deregistered.
+        self.corrected = 0
+        # How many of them Consul had removed as their containers asked.
+        self.expected = 0
+        # The worst status of each service's checks, by its folded ID.
+        self._statuses: dict[str, str] = {}
+        # The services that Consul has removed while their check was critical: SERVICE_CHECK_DEREGISTER_AFTER.
+        self._reaped: set[str] = set()
+        self._token = ""
+        # The agent writes a service into the catalogue with the token that it was registered with, and does not show
+        # which one that is. These services were registered with the present one.
+        self._current: set[str] = set()
+        self._place: Place | None = None
+
+    def read(self) -> None:
+        """Read what the agent has; raise UnansweredError if it does not answer or refuses our token."""
+        # The token's file may have been renewed.
+        token = read_token(self.host, "REGISTRATOR_TOKEN_FILE")
+        if token != self._token:
+            self._token, self._current = token, set()
+        try:
+            services = self._ask("agent/services")
+        except RefusedError:
+            raise
+        except UnansweredError:
+            # The agent may listen elsewhere since its restart.
+            place = discovery.find(self.host)
+            if place in {None, self._place}:
+                raise
+            self._place = place
+            services = self._ask("agent/services")
+        checks = self._ask("agent/checks")
+        failing = {ident for ident in self.services if self.health.get(f"service:{ident}") == "critical"}
+        self._reaped = (self._reaped | failing).difference(services)
+        self.services, self._foreign, self._refused = {}, {}, {}
+        for ident, entry in services.items():
+            values = (entry.get(key) for key in ("Service", "Address", "Port"))
+            value = (*values, tuple(entry.get("Tags") or ()), entry.get("Meta"))
+            if is_of_container(ident, entry):
+                self.services[ident] = value
+            else:
+                self._foreign[fold(ident)] = value
+        self.health = {ident: str(check.get("Status")) for ident, check in checks.items()}
+        self._owners = {fold(ident): fold(str(check.get("ServiceID"))) for ident, check in checks.items()}
+        by_severity = sorted((each for each in checks.values() if each.get("Status") in SEVERITY), key=_severity)
+        self._statuses = {fold(str(check.get("ServiceID"))): check["Status"] for check in by_severity}
+
+    def read_synced(self) -> synced.Synced:
+        """Return what the cluster's catalogue has of the agent's services."""
+        return synced.read(self.host, self._place, self.services)
+
+    def status(self, service: Service) -> str:
+        """Return the worst status of the service's checks; critical if one of the node is; empty without checks."""
+        return "critical" if self._statuses.get("") == "critical" else self._statuses.get(fold(service.ident), "")
+
+    def address(self) -> str:
+        """Return the address that the agent advertises to other hosts; raise UnansweredError if there is none."""
+        address = ask(self.host, "agent/self", seconds=SECONDS, at=self._place).text("Member", "Addr")
+        if not address:
+            raise UnansweredError("Consul does not show which address it advertises (set HOST_IP= to this host's)")
+        return address
+
+    def lacks_token(self) -> bool:
+        """Return whether there is no token where one is required: the agent then shows an empty list, not a refusal."""
+        return not self._token and ask(self.host, "agent/self", token="", seconds=SECONDS, at=self._place).is_refused
+
+    def make_equal(self, wanted: dict[str, Service], unknown: dict[str, str]) -> dict[str, str]:
+        """Register, correct and deregister what differs; return what is refused, by the services' IDs.
+
+        ``unknown`` are the names of containers that the engine did not describe, by their IDs: their services stay.
+        """
+        refused = self._refused
+
+        def change(ident: str) -> None:
+            if SILENT in refused.values():
+                return
+            reason = self._register(wanted[ident]) if ident in wanted else self._deregister(ident)
+            if reason:
+                refused[ident] = reason
+
+        self._current.intersection_update(wanted)
+        self._reaped.intersection_update(wanted)
+        changes = [
+            ident
+            for ident in self.differences(wanted)
+            if ident not in refused and (ident in wanted or not self._is_of(ident, unknown))
+        ]
+        renewals = wanted.keys() - self._current - refused.keys() - set(changes)
+        reaped = set(self._reaped)
+        for_each(change, [*changes, *renewals], at_once=AT_ONCE, seconds=BURST_SECONDS)
+        if SILENT in refused.values():
+            raise UnansweredError(SILENT)
+        self.corrected += len(set(changes).difference(refused))
+        self.expected += len(reaped - self._reaped)
+        return dict(refused)
+
+    def _is_of(self, ident: str, containers: dict[str, str]) -> bool:
+        """Return whether a service belongs to one of the containers, by its mark or by Registrator's ID."""
+        meta = self.services[ident][-1]
+        mark = meta.get(CONTAINER) if isinstance(meta, dict) else None
+        return any(mark == each[:12] or f":{name}:" in ident for each, name in containers.items())
+
+    def differences(self, wanted: dict[str, Service]) -> list[str]:
+        """Return the IDs of the services that the agent has too much, lacks, or has otherwise."""
+        gone = [ident for ident in self.services if ident not in wanted]
+        return gone + [ident for ident, service in wanted.items() if not self.has(service)]
+
+    def lists(self, service: Service) -> bool:
+        """Return whether the agent has it by its name and address, whoever registered it."""
+        return self.services.get(service.ident, ())[:3] == service.entry[:3]
+
+    def has(self, service: Service) -> bool:
+        """Return whether the agent has the service as it should be, with its health."""
+        is_healthy = not service.health or self.health.get(service.health_check) == service.health
+        return is_healthy and self.services.get(service.ident) == self._with_their_tags(service).entry
+
+    def _marks(self, service: Service) -> tuple[object, object]:
+        """Return the marks of the container and of the checks with which the agent has the service."""
+        meta = self.services.get(service.ident, (None,))[-1]
+        return (meta.get(CONTAINER), meta.get(CHECKS)) if isinstance(meta, dict) else (None, None)
+
+    def _with_their_tags(self, service: Service) -> Service:
+        """Return the service with the tags that the agent has, if other programs may change them."""
+        if not service.is_tagged_by_others or self._marks(service)[0] != service.meta[CONTAINER]:
+            return service
+        return service._replace(tags=cast("tuple[str, ...]", self.services[service.ident][3]))
+
+    def conflict(self, service: Service) -> str:
+        """Return why the service is not registered in place of another one; empty if there is none."""
+        ident = fold(service.ident)
+        foreign = self._foreign.get(ident)
+        if foreign and foreign[:3] != service.entry[:3]:
+            return "another program has registered a service with this ID"
+        if service.checks and self._owners.get(fold(service.own_check), ident) != ident:
+            return "another service has a check with this ID"
+        return ""
+
+    def _register(self, service: Service) -> str:
+        """Register a service, or change its health alone; return why the agent refuses that."""
+        service = self._with_their_tags(service)
+        reason = self.conflict(service)
+        if reason:
+            return reason
+        if self.services.get(service.ident) != service.entry or service.ident not in self._current:
+            reason = self._send(service)
+            if reason:
+                return reason
+            self.services[service.ident] = service.entry
+            self._current.add(service.ident)
+            self._reaped.discard(service.ident)
+        if service.health:
+            # A registration keeps the status of a check that exists.
+            reason = self._put(f"agent/check/update/{quote(service.health_check, safe='')}", {"Status": service.health})
+            if reason:
+                return reason
+            self.health[service.health_check] = service.health
+        return ""
+
+    def _send(self, service: Service) -> str:
+        """Send the definition of a service; return why the agent refuses it."""
+        if service.ident in self._reaped:
+            # It stays out of DNS until its check passes, whatever its initial status is.
+            service = service._replace(checks=tuple({**check, "Status": "critical"} for check in service.checks))
+        definition = service.definition
+        # Replacing the checks would also end a maintenance, and remove the checks that others have added.
+        is_same = self._marks(service) == (service.meta[CONTAINER], service.meta.get(CHECKS))
+        path = "agent/service/register" + ("" if is_same else "?replace-existing-checks=true")
+        if self._token and service.ident in self.services and service.ident not in self._current:
+            # The agent would write an unchanged service or check only at its next full sync, a minute or more later.
+            checks = [{**check, "Notes": RENEWAL} for check in definition["Checks"]]
+            reason = self._put(path, {**definition, "Meta": {**service.meta, RENEWAL: "true"}, "Checks": checks})
+            if reason:
+                return reason
+        return self._put(path, definition)
+
+    def _deregister(self, ident: str) -> str:
+        reason = self._put(f"agent/service/deregister/{quote(ident, safe='')}", None)
+        if not reason:
+            self.services.pop(ident, None)
+        return reason
+
+    def _put(self, path: str, value: Any) -> str:
+        content = b"" if value is None else json.dumps(value).encode()
+        status, body = fetch(
+            self.host, path, method="PUT", token=self._token, content=content, seconds=SECONDS, at=self._place
+        )
+        # A service that is not there needs no removal.
+        if status == MISSING and value is None:
+            return ""
+        if status in {0, OK}:
+            return "" if status else SILENT
+        return shorten(body.decode("utf-8", "replace")) or f"HTTP {status}"
+
+    def _ask(self, path: str) -> dict[str, Any]:
+        answer: Answer = ask(self.host, path, token=self._token, seconds=SECONDS, at=self._place)
+        if answer.is_refused:
+            raise RefusedError("Consul refuses the registrar's token" if self._token else "Consul requires a token")
+        if not answer.is_ok or not isinstance(answer.value, dict):
+            raise UnansweredError(SILENT)
+        # Whoever holds the port may answer anything.
+        return {ident: entry for ident, entry in answer.value.items() if isinstance(entry, dict)}

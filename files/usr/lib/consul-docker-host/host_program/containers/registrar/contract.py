@@ -1,0 +1,349 @@
+"""Translate a container into Consul's services, by the variables and labels SERVICE_* that Registrator introduced.
+
+https://gliderlabs.github.io/registrator/latest/user/services/
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import zlib
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from host_program.containers.registrar.checks import OFF, read_checks
+from host_program.containers.registrar.keys import (
+    for_port,
+    full_name,
+    read_labels,
+    read_settings,
+    withhold,
+    without_port,
+)
+from host_program.containers.registrar.options import Publisher
+from host_program.containers.registrar.ports import Port, explain, find_ports, own_address
+from host_program.containers.registrar.ports import split_ports as split_ports  # noqa: PLC0414 - a released name
+from host_program.containers.registrar.template import UNFILLED, Templates
+from host_program.settings import is_address
+
+NOT_META = {"also", "id", "name", "tags"}
+# Consul refuses a service with other keys or values: https://developer.hashicorp.com/consul/api-docs/agent/service#meta
+META_KEY = re.compile(r"(?!consul-)[A-Za-z0-9_-]{1,128}")
+META_VALUE_LIMIT = 512
+META_LIMIT = 60
+# The author of an image chooses its ports, variables and labels. With more of them than this, one container would delay
+# all others, and fill the catalogue that each server of the cluster keeps.
+SETTINGS_LIMIT = 1000
+PORTS_LIMIT = 500
+SIZE_LIMIT = 256 * 1024
+NAME_LIMIT = 255
+REASONS_LIMIT = 5
+# Clients find Consul's servers by this service, which the cluster registers itself.
+SERVERS = "consul"
+# The marks of our services: the container's ID, and a checksum of the checks, which the agent does not list.
+CONTAINER, CHECKS = "docker-container", "docker-checks"
+# What a service belongs to, by the labels that compose and Swarm give their containers.
+GROUPS = {
+    "docker-project": ("com.docker.compose.project", "com.docker.stack.namespace"),
+    "docker-service": ("com.docker.compose.service", "com.docker.swarm.service.name"),
+}
+# Nomad gives each container that it starts this label, and registers the services that its job names:
+# https://github.com/hashicorp/nomad/blob/main/drivers/docker/driver.go
+NOMAD = "com.hashicorp.nomad.alloc_id"
+IMAGE_ID = re.compile("[0-9a-f]{12,64}")
+# Consul registers other names, but its DNS does not find them: it takes what comes before a dot for a tag.
+DNS_LABEL = re.compile("[A-Za-z0-9_-]{1,63}")
+TAG_SEPARATOR = re.compile(r"(?<!\\),|\n")
+
+
+class Service(NamedTuple):
+    """A service as the agent registers it; ``health`` is the status that Docker gives, or empty."""
+
+    ident: str
+    name: str
+    address: str
+    port: int
+    tags: tuple[str, ...]
+    meta: dict[str, str]
+    checks: tuple[dict[str, Any], ...]
+    health: str
+
+    @property
+    def health_check(self) -> str:
+        """The ID of the check that has Docker's status."""
+        return f"docker-health:{self.ident}"
+
+    @property
+    def own_check(self) -> str:
+        """The ID of the check that the container has chosen, by which it reports to Consul itself.
+
+        Consul gives this ID to the only check of a service, but of two it would call the first one "service:ID:1", as
+        the only one of a service "ID:1".
+        """
+        return f"service:{self.ident}"
+
+    @property
+    def has_dns_name(self) -> bool:
+        """Whether DNS can be asked for its name."""
+        return DNS_LABEL.fullmatch(self.name) is not None
+
+    @property
+    def is_tagged_by_others(self) -> bool:
+        """Whether other programs may change its tags in the catalogue."""
+        return self.meta.get("enable_tag_override") == "true"
+
+    @property
+    def entry(self) -> tuple[object, ...]:
+        """What the agent lists of it."""
+        return self.name, self.address, self.port, self.tags, self.meta
+
+    @property
+    def definition(self) -> dict[str, Any]:
+        """The body of the request that registers it."""
+        checks = [{"CheckID": self.own_check, **check} for check in self.checks]
+        if self.health:
+            # Consul has no check without an end, and this one is changed only when Docker reports a change.
+            health = {"CheckID": self.health_check, "Name": "HEALTHCHECK of the container", "TTL": "87600h"}
+            checks.append({**health, "Status": self.health})
+        return {
+            "ID": self.ident,
+            "Name": self.name,
+            "Address": self.address,
+            "Port": self.port,
+            "Tags": list(self.tags),
+            "Meta": self.meta,
+            "Checks": checks,
+            "EnableTagOverride": self.is_tagged_by_others,
+        }
+
+
+class Published(NamedTuple):
+    """The services of a container, and why something of it is not published as it asks."""
+
+    services: tuple[Service, ...] = ()
+    reasons: tuple[str, ...] = ()
+
+
+class Source(NamedTuple):
+    """What the services of a container are made of."""
+
+    container: dict[str, Any]
+    publisher: Publisher
+    labels: dict[str, str]
+    templates: Templates
+
+
+def describe(container: dict[str, Any], publisher: Publisher) -> Published:
+    """Return what a container publishes, by Docker's description of it."""
+    state = container.get("State") or {}
+    if not state.get("Running") or state.get("Restarting"):
+        return Published()
+    if state.get("Paused"):
+        return Published(reasons=("is paused",))
+    settings, labels = read_settings(container), read_labels(container)
+    if NOMAD in labels or not _is_chosen(labels, publisher.labels):
+        return Published()
+    if len(settings) > SETTINGS_LIMIT:
+        return Published(reasons=(f"is not published: more than {SETTINGS_LIMIT} variables and labels are SERVICE_*",))
+    settings, withheld = (settings, []) if publisher.has_all_variables else withhold(container, settings)
+    source = Source(container, publisher, labels, Templates(container, has_all_variables=publisher.has_all_variables))
+    ports = find_ports(container, settings, publisher)
+    services, reasons = _publish(source, ports, settings)
+    if services:
+        unused = without_port(settings, (port[:2] for port in ports[:PORTS_LIMIT]))
+        reasons += [f"{name} has no effect: the container publishes no such port of its own" for name in unused]
+    if services or not (settings.get("ignore") or (publisher.is_explicit and not settings)):
+        reasons += explain(container, settings, has_ports=bool(ports))
+    return Published(tuple(services), (*_limited(reasons), *(withheld if services else ())))
+
+
+def _publish(source: Source, ports: list[Port], settings: dict[str, str]) -> tuple[list[Service], list[str]]:
+    """Return the services of all ports, and what is wrong with their settings."""
+    services: list[Service] = []
+    reasons: list[str] = []
+    size = 0
+    chosen = list(_choose(source.publisher, ports, settings, reasons))
+    # Consul has one service for each ID.
+    owners = {fold(own["id"]): port for port, own, _ in chosen if own.get("id")}
+    for position, (port, own, suffixes) in enumerate(chosen):
+        if own.get("id") and owners[fold(own["id"])] != port:
+            own["id"] += _port_part(port)
+            reasons.append(f"SERVICE_ID is the same for several ports, so port {port.number} has the ID {own['id']}")
+        named, faults = _services(source, port, own, suffixes)
+        size += sum(len(json.dumps(service.definition)) for service in named)
+        if position >= PORTS_LIMIT or size > SIZE_LIMIT:
+            reasons.insert(0, f"port {port.number} and those after it are not published: they are too many or too long")
+            break
+        reasons += faults
+        services += named
+    return services, reasons
+
+
+def _choose(
+    publisher: Publisher, ports: list[Port], settings: dict[str, str], reasons: list[str]
+) -> Iterator[tuple[Port, dict[str, str], dict[str, str]]]:
+    """Yield the ports to publish, each with its settings and the suffixes of its names; at most one too many."""
+    count = 0
+    for position, port in enumerate(ports):
+        if position * len(settings) > PORTS_LIMIT * SETTINGS_LIMIT:
+            reasons.insert(0, f"port {port.number} and those after it are not published: they are too many")
+            return
+        common, special = for_port(settings, port.number, port.protocol)
+        own = {**common, **special}
+        if own.get("ignore"):
+            if own["ignore"].lower() in OFF:
+                reasons.append(f"SERVICE_IGNORE={own['ignore']} ignores, as any value does; make it empty to publish")
+        elif own.get("name") or not publisher.is_explicit:
+            if port.reason:
+                reasons.append(port.reason)
+                continue
+            # A name for all ports ends with the port, one for this port alone does not.
+            suffix = f"-{port.number}" if len(ports) > 1 else ""
+            yield port, own, {key: "" if key in special else suffix for key in ("name", "also")}
+            count += 1
+            if count > PORTS_LIMIT:
+                return
+
+
+def _port_part(port: Port) -> str:
+    return f":{port.number}" + (":udp" if port.protocol == "udp" else "")
+
+
+def _limited(reasons: list[str]) -> tuple[str, ...]:
+    """Return the first of the reasons, each once, and how many there are besides."""
+    unique = list(dict.fromkeys(reasons))
+    more = len(unique) - REASONS_LIMIT
+    return (*unique[:REASONS_LIMIT], *([f"and {more} more reasons"] if more > 0 else []))
+
+
+def _is_chosen(labels: dict[str, str], wanted: tuple[str, ...]) -> bool:
+    """Return whether a container has all labels, each given as NAME or NAME=VALUE."""
+    pairs = [each.partition("=") for each in wanted]
+    return all(name in labels and (not sign or labels[name] == value) for name, sign, value in pairs)
+
+
+def _services(
+    source: Source, port: Port, own: dict[str, str], suffixes: dict[str, str]
+) -> tuple[list[Service], list[str]]:
+    """Return the services of a port, one for each of its names, and what is wrong with its settings."""
+    name = (own.get("name") or _default_name(source.container)) + suffixes["name"]
+    first, reasons = _service(source, port, own, name)
+    if first is None:
+        return [], reasons
+    names = [f"{each}{suffixes['also']}" for each in _split(own.get("also", ""))]
+    faults = {name: _name_fault(name, "SERVICE_ALSO") for name in names if name != first.name}
+    # No container's name has a colon, so no other service has these IDs.
+    others = [
+        first._replace(ident=f"{first.ident}:name:{name}", name=name) for name, fault in faults.items() if not fault
+    ]
+    reasons += [
+        f'DNS cannot find "{each.name}": set a SERVICE_NAME of at most 63 letters, digits, - and _'
+        for each in (first, *others)
+        if not each.has_dns_name
+    ]
+    return [first, *others], [*reasons, *filter(None, faults.values())]
+
+
+def _service(source: Source, port: Port, own: dict[str, str], name: str) -> tuple[Service | None, list[str]]:
+    """Return the service of a port by its own settings, and what is wrong with them."""
+    container, publisher = source.container, source.publisher
+    default = f"{publisher.name}:{str(container.get('Name') or '').lstrip('/')}{_port_part(port)}"
+    ident = own.get("id") or default
+    fault = _name_fault(name, "SERVICE_NAME") or _name_fault(ident, "SERVICE_ID")
+    if ident != default and fold(ident).startswith(fold(f"{publisher.name}:")):
+        fault = "SERVICE_ID must not begin with this host's name, as the IDs of other containers do"
+    if fault:
+        return None, [f"port {port.number} is not published: {fault}"]
+    reasons: list[str] = []
+    address = _address(source, port, own, reasons)
+    tags = [*_tags(source, own, reasons), *(["udp"] if port.protocol == "udp" else [])]
+    checks, faults = read_checks(own, address, port.outside, may_redirect=publisher.may_redirect)
+    reasons += faults
+    meta = _meta(source, own, reasons)
+    status = str((((container.get("State") or {}).get("Health")) or {}).get("Status") or "")
+    health = publisher.health.get(status, "") if own.get("check") != "none" else ""
+    if checks or health:
+        meta[CHECKS] = f"{zlib.crc32(json.dumps([checks, bool(health)], sort_keys=True).encode()):08x}"
+    return Service(ident, name, address, port.outside, tuple(tags), meta, tuple(checks), health), reasons
+
+
+def _address(source: Source, port: Port, own: dict[str, str], reasons: list[str]) -> str:
+    """Return the address of a port's service: that of a label, the container's own, or the published one."""
+    label = source.publisher.address_label
+    given = source.labels.get(label, "").partition("/")[0]
+    if is_address(given):
+        return given
+    if given:
+        reasons.append(f"the label {label} is not used: it must be an IP address")
+    address = own_address(source.container, own.get("network", "")) if source.publisher.is_at_container else ""
+    if address and port.outside != port.number:
+        reasons.append(
+            f"-ip-from-container gives the container's address with the host's port {port.outside}, "
+            f"but it listens at {port.number}; use -internal"
+        )
+    return address or port.address
+
+
+def _tags(source: Source, own: dict[str, str], reasons: list[str]) -> Iterator[str]:
+    """Yield the container's tags and the host's, with their templates filled in."""
+    for key, text in (("SERVICE_TAGS", own.get("tags", "")), *(("-tags", each) for each in source.publisher.tags)):
+        filled, faults = source.templates.fill(text)
+        reasons += [f"a tag of {key} is left out, because of its template: {fault}" for fault in faults]
+        if not all(tag.isprintable() or (faults and UNFILLED in tag) for tag in _split(filled)):
+            reasons.append(f"a tag of {key} is left out: it contains a character that cannot be printed")
+        yield from split_tags(filled)
+
+
+def _meta(source: Source, own: dict[str, str], reasons: list[str]) -> dict[str, str]:
+    """Return the metadata of a service, with the mark of its container."""
+    labels = source.labels
+    groups = {key: labels[name] for key, names in GROUPS.items() for name in names if labels.get(name)}
+    meta = {**groups, **{key: value for key, value in own.items() if key not in NOT_META}}
+    wrong = {key for key, value in meta.items() if not is_meta(key, value)}
+    reasons += [
+        f"{full_name(key)} is not added: metadata needs a key of letters, digits, - and _ that does not begin with "
+        f"consul-, and one line of at most {META_VALUE_LIMIT} bytes"
+        for key in sorted(wrong)
+    ]
+    right = sorted(meta.keys() - wrong)
+    reasons += [f"{full_name(key)} is not added: a service has at most {META_LIMIT} keys" for key in right[META_LIMIT:]]
+    return {**{key: meta[key] for key in right[:META_LIMIT]}, CONTAINER: str(source.container.get("Id"))[:12]}
+
+
+def _name_fault(text: str, key: str) -> str:
+    """Return why a service may not have the text as its name or ID; empty if it may."""
+    if len(text) > NAME_LIMIT:
+        return f"{key} is longer than {NAME_LIMIT} characters"
+    if not text.isprintable():
+        return f"{key} contains a character that cannot be printed"
+    if fold(text) == SERVERS:
+        return f"{SERVERS} is the service of Consul's own servers; set another {key}"
+    # Consul's API would take them for a part of its path, and never remove the service.
+    return f"{key} must not be {text}" if text in {".", ".."} else ""
+
+
+def fold(ident: str) -> str:
+    """Return an ID as Consul's catalogue compares it: letter by letter, without their case; an agent regards it."""
+    return "".join(character.lower()[0] for character in ident)
+
+
+def _default_name(container: dict[str, Any]) -> str:
+    """Return the last part of the image's name; an image that was given by its ID has none, so the container's."""
+    image = str((container.get("Config") or {}).get("Image") or "")
+    name = image.partition("@")[0].rpartition("/")[2].partition(":")[0]
+    is_named = name and not image.startswith("sha256:") and not IMAGE_ID.fullmatch(name)
+    return name if is_named else str(container.get("Name") or "").lstrip("/")
+
+
+def _split(text: str) -> list[str]:
+    return [part.replace("\\,", ",").strip() for part in TAG_SEPARATOR.split(text) if part.strip()]
+
+
+def split_tags(text: str) -> list[str]:
+    r"""Return the tags of a list with commas or line ends, trimmed; a comma that belongs to a tag is written as \,."""
+    return [tag for tag in _split(text) if tag.isprintable()]
+
+
+def is_meta(key: str, value: str) -> bool:
+    """Return whether Consul accepts the pair in a service's metadata."""
+    return META_KEY.fullmatch(key) is not None and len(value.encode()) <= META_VALUE_LIMIT and value.isprintable()

@@ -1,0 +1,111 @@
+"""Read a container's variables and labels SERVICE_*: which port a key is for, and which variables stay private."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import Any
+
+from host_program.containers.registrar.checks import KEYS as CHECK_KEYS
+
+PREFIX = "SERVICE_"
+# Keys with a meaning of their own. Many applications have other variables SERVICE_* that are not meant for a registrar.
+KNOWN = {"also", "enable_tag_override", "id", "ignore", "name", "network", "ports", "tags", *CHECK_KEYS}
+EXPLICIT = "meta_"
+# A key for one port or a range of ports, and maybe for one protocol.
+SCOPED = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?_(?:(tcp|udp)_)?(.+)", re.DOTALL)
+SECRET_NAME = re.compile(
+    r"passw|passphrase|secret|token|credential|private|authorization|bearer|jwt|base64|signature|cookie|webhook"
+    r"|(keys?|pass|pwd|auth|salt)(?![a-z])|(?<![a-z])(creds?|dsn|hex|otp|pat|pin|psk|pw|sas|seed)(?![a-z])",
+    re.IGNORECASE,
+)
+# A URL with a password, a connection string with one, a private key, a JSON Web Token.
+SECRET_VALUE = re.compile(r"://[^/\s:@]*:[^/\s]+@|(?i:password|pwd)=|PRIVATE KEY|^eyJ[\w-]+\.")
+# Only the beginning of a value is searched, because the author of an image chooses its length.
+SEARCHED = 2048
+SECRET = "may be a secret; to publish it, use a label or SERVICE_META_*"  # noqa: S105 - a message
+NOT_ASKED = "not metadata without a key such as SERVICE_NAME; set one, or use a label"
+NAMES_PER_LINE = 4
+NAMES_LIMIT = 40
+
+
+def read_labels(container: dict[str, Any]) -> dict[str, str]:
+    """Return the container's labels."""
+    labels = (container.get("Config") or {}).get("Labels") or {}
+    return {str(name): str(value) for name, value in labels.items()}
+
+
+def read_variables(container: dict[str, Any]) -> dict[str, str]:
+    """Return the container's environment variables."""
+    lines = (str(line).partition("=") for line in (container.get("Config") or {}).get("Env") or ())
+    return {name: value for name, sign, value in lines if sign}
+
+
+def _keyed(pairs: dict[str, str]) -> dict[str, str]:
+    return {name[len(PREFIX) :].lower(): value for name, value in pairs.items() if name.startswith(PREFIX)}
+
+
+def read_settings(container: dict[str, Any]) -> dict[str, str]:
+    """Return the variables and labels SERVICE_*, by their keys in lower case; even an empty label overrides."""
+    return {**_keyed(read_variables(container)), **_keyed(read_labels(container))}
+
+
+def bare(key: str) -> str:
+    """Return a key without its port and protocol."""
+    match = SCOPED.fullmatch(key)
+    return match[4] if match else key
+
+
+def is_secret(name: str, value: str) -> bool:
+    """Return whether an environment variable looks like a secret."""
+    return bool(SECRET_NAME.search(name) or SECRET_VALUE.search(value[:SEARCHED]))
+
+
+def withhold(container: dict[str, Any], settings: dict[str, str]) -> tuple[dict[str, str], list[str]]:
+    """Return the settings without the variables that must not become metadata, and lines with their names."""
+    has_asked = any(value and bare(key) in KNOWN for key, value in settings.items())
+    labels = _keyed(read_labels(container))
+    causes = {
+        key: SECRET if is_secret(key, value) else NOT_ASKED
+        for key, value in settings.items()
+        if key not in labels and bare(key) not in KNOWN and not bare(key).startswith(EXPLICIT)
+        if not has_asked or is_secret(key, value)
+    }
+    lines = []
+    for cause in (SECRET, NOT_ASKED):
+        names = [full_name(key) for key in sorted(causes) if causes[key] == cause and settings[key]]
+        if len(names) > NAMES_LIMIT:
+            names[NAMES_LIMIT:] = [f"and {len(names) - NAMES_LIMIT} more"]
+        for at in range(0, len(names), NAMES_PER_LINE):
+            lines.append(f"left out {', '.join(names[at : at + NAMES_PER_LINE])}: {cause}")  # noqa: PERF401
+    return {key: value for key, value in settings.items() if key not in causes}, lines
+
+
+def full_name(key: str) -> str:
+    """Return a key as its user has written it."""
+    return f"{PREFIX}{key.upper()}"
+
+
+def _is_for(match: re.Match[str], port: int, protocol: str) -> bool:
+    return int(match[1]) <= port <= int(match[2] or match[1]) and match[3] in {None, protocol}
+
+
+def for_port(settings: dict[str, str], port: int, protocol: str) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the settings for every port, and those for this one.
+
+    A narrower range overrides a wider one, and SERVICE_80_TCP_NAME overrides SERVICE_80_NAME.
+    """
+    matches = {key: SCOPED.fullmatch(key) for key in settings}
+    common = {key: settings[key] for key, match in matches.items() if not match and not key.isdigit()}
+    own = [match for match in matches.values() if match and _is_for(match, port, protocol)]
+    own.sort(key=lambda match: (int(match[1]) - int(match[2] or match[1]), bool(match[3])))
+    return common, {match[4]: settings[match[0]] for match in own}
+
+
+def without_port(settings: dict[str, str], ports: Iterable[tuple[int, str]]) -> list[str]:
+    """Return the keys that are for none of the ports, such as one with the host's port in place of the container's."""
+    matches = [SCOPED.fullmatch(key) for key, value in settings.items() if value and bare(key) != "ignore"]
+    left = [match for match in matches if match]
+    for port in ports:
+        left = [match for match in left if not _is_for(match, *port)]
+    return [full_name(match[0]) for match in left]

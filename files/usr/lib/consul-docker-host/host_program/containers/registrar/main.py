@@ -1,0 +1,267 @@
+"""Keep the catalogue equal to the containers that run: the loop, and when it looks at what."""
+
+from __future__ import annotations
+
+import threading
+import time
+from typing import Any, NamedTuple
+
+from host_program.containers.registrar import UnansweredError, engine, metrics, options
+from host_program.containers.registrar.catalogue import Catalogue
+from host_program.containers.registrar.contract import Published, Service, describe, fold
+from host_program.containers.registrar.metrics import Metrics
+from host_program.containers.registrar.options import parse_options as parse_options  # noqa: PLC0414 - a released name
+from host_program.containers.registrar.options import read_options
+from host_program.containers.registrar.stopping import Stopping
+from host_program.settings import Host
+from host_program.system.output import say, shorten
+
+# Everything is looked at this often (s), because an event may be lost.
+INTERVAL = 10.0
+# With events of more containers than this, their list comes first.
+FEW = 8
+# While Consul or the engine does not answer, it is asked again after 1 s, later after 5.
+PAUSES = (1.0, 5.0)
+ADDRESS_SECONDS = 60.0
+PAUSED = Published(reasons=("is paused",))
+STOPPING = Published(reasons=("was asked to stop; if it is to go on, restart it",))
+
+
+class Seen(NamedTuple):
+    """What a container publishes, and its line in the engine's list at that time."""
+
+    line: str
+    name: str
+    started: str
+    published: Published
+
+
+class Hints:
+    """The containers to look at next, each with its last event, or the last one with a signal."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._containers: dict[str, engine.Event] = {}
+        self._is_everything = True
+
+    def add(self, event: engine.Event) -> None:
+        """Add the container of an event."""
+        with self._changed:
+            former = self._containers.get(event.ident)
+            if event.signal or not former or not former.signal:
+                self._containers[event.ident] = event
+            self._changed.notify()
+
+    def put_back(self, containers: dict[str, engine.Event]) -> None:
+        """Add containers again that could not be looked at."""
+        with self._changed:
+            self._containers = {**containers, **self._containers}
+
+    def add_everything(self) -> None:
+        """Add all containers."""
+        with self._changed:
+            self._is_everything = True
+            self._changed.notify()
+
+    def take(self, seconds: float) -> tuple[bool, dict[str, engine.Event]]:
+        """Wait for a hint, at most this long; return whether all containers are due, and those with an event."""
+        with self._changed:
+            if not self._is_everything and not self._containers:
+                self._changed.wait(seconds)
+            taken = self._is_everything, self._containers
+            self._is_everything, self._containers = False, {}
+            return taken
+
+
+class Registrar:
+    """What was seen of the containers, and the catalogue that follows."""
+
+    def __init__(self, host: Host) -> None:
+        self.host = host
+        self.seen: dict[str, Seen] = {}
+        self.catalogue = Catalogue(host)
+        self._publisher = read_options(host)
+        self._has_fixed_address = bool(self._publisher.address)
+        self._asked_at = 0.0
+        self._stopping = Stopping(host)
+        # The names of containers that the engine has not described yet, by their IDs.
+        self.unknown: dict[str, str] = {}
+        # Whether the engine has not described a container that had an event.
+        self.has_missed = False
+        self._reported: set[str] = set()
+        self._refused = 0
+        # How many services were wrong although no event had announced a change.
+        self._missed = 0
+
+    def correct(self, *, is_announced: bool = True) -> None:
+        """Make the catalogue equal to what was seen, by an event or, if not ``is_announced``, by a regular look."""
+        self._stopping.save()
+        before = self.catalogue.corrected - self.catalogue.expected
+        refused = self.catalogue.make_equal(wanted(self.seen), self.unknown)
+        self._refused = len(refused)
+        if not is_announced:
+            self._missed += self.catalogue.corrected - self.catalogue.expected - before
+        self._report(refused)
+
+    def count(self) -> Metrics:
+        """Return the counts after a look at everything."""
+        return Metrics(
+            containers=len(self.seen),
+            services=len(wanted(self.seen)),
+            refused=self._refused,
+            not_published=len(left_out(self.seen)),
+            corrected=self.catalogue.corrected,
+            missed=self._missed,
+            last_look=int(time.time()),
+        )
+
+    def look(self, hints: dict[str, engine.Event], *, is_everything: bool) -> None:
+        """Look at the catalogue and all containers, or at the containers with an event; change nothing."""
+        now = time.monotonic()
+        listed: dict[str, engine.Listed] = {}
+        if is_everything:
+            self.catalogue.read()
+            self._find_address(now)
+        # Docker does not describe a container that was paused during its health check, and all others would wait for
+        # that. Its list shows a pause later than the event, so the event is enough.
+        paused = {ident for ident, event in hints.items() if event.action == "pause" and ident in self.seen}
+        self.seen.update({ident: Seen("", self.seen[ident].name, "", PAUSED) for ident in paused})
+        hints = {ident: event for ident, event in hints.items() if ident not in paused}
+        if is_everything or len(hints) > FEW or any(self._may_be_paused(*hint) for hint in hints.items()):
+            listed = engine.running(self.host)
+            self.seen = {ident: seen for ident, seen in self.seen.items() if ident in listed}
+            self.unknown = {}
+            self._stopping.keep(listed)
+            # A question about each container that has ended would delay those that have just started.
+            hints = {ident: event for ident, event in hints.items() if ident in listed}
+            for ident in [ident for ident, each in listed.items() if each.is_paused or ident in paused]:
+                self.seen[ident] = Seen("", listed.pop(ident).name, "", PAUSED)
+                hints.pop(ident, None)
+        changed = {
+            ident for ident, each in listed.items() if ident not in self.seen or self.seen[ident].line != each.line
+        }
+        described = engine.inspect(self.host, changed.union(hints))
+        self.has_missed = not described.keys() >= hints.keys()
+        for ident in changed.difference(described).difference(self.seen):
+            self.unknown[ident] = listed[ident].name
+        for ident, container in described.items():
+            self.unknown.pop(ident, None)
+            if container is None:
+                self.seen.pop(ident, None)
+            else:
+                line = listed[ident].line if ident in listed else ""
+                self._note(ident, container, event=hints.get(ident), line=line)
+
+    def _may_be_paused(self, ident: str, event: engine.Event) -> bool:
+        """Return whether a container may be paused after an event, such as a new name for one that was."""
+        seen = self.seen.get(ident)
+        return event.action == "pause" or (seen is not None and seen.published is PAUSED and event.action != "unpause")
+
+    def _note(self, ident: str, container: dict[str, Any], *, event: engine.Event | None, line: str) -> None:
+        """Note what a container publishes: nothing from the request to stop on, for as long as a stop takes."""
+        state = container.get("State") or {}
+        started = str(state.get("StartedAt") or "")
+        if event and engine.is_stop(container, event):
+            self._stopping.add(ident, container)
+        is_stopping = self._stopping.has(ident, container)
+        try:
+            published = describe(container, self._publisher)
+        except (ValueError, TypeError, KeyError, AttributeError) as error:
+            published = Published(reasons=(f"cannot be read: {error}",))
+        if is_stopping:
+            published = STOPPING if published.services else Published()
+        # Without a line, the next look at everything looks at it again: the list may be older than this.
+        is_settled = (
+            state.get("Running") and not is_stopping and not state.get("Restarting") and not state.get("Paused")
+        )
+        name = str(container.get("Name") or "").lstrip("/")
+        self.seen[ident] = Seen(line if is_settled else "", name, started, published)
+
+    def _find_address(self, now: float) -> None:
+        """Ask the agent now and then for the address that it advertises, unless the settings name one."""
+        if self._has_fixed_address or (self._publisher.address and now - self._asked_at < ADDRESS_SECONDS):
+            return
+        self._asked_at = now
+        try:
+            address = self.catalogue.address()
+        except UnansweredError:
+            # With ACLs the agent may answer only some.
+            if not self._publisher.address:
+                raise
+            return
+        if address != self._publisher.address:
+            self._publisher = self._publisher._replace(address=address)
+            self.seen = {}
+
+    def _report(self, refused: dict[str, str]) -> None:
+        """Report what is new since the last look: what is not published, and why."""
+        lines = {f"{name}: {reason}" for name, reason in left_out(self.seen) if reason not in STOPPING.reasons}
+        lines |= {f"{ident} is not changed in Consul: {reason}" for ident, reason in refused.items()}
+        say(*(shorten(line) for line in sorted(lines - self._reported)))
+        self._reported = lines
+
+
+def wanted(seen: dict[str, Seen]) -> dict[str, Service]:
+    """Return the services that Consul should have; of two with the same ID, that of the younger container."""
+    by_age = sorted(seen.values(), key=lambda each: each.started)
+    services = {fold(service.ident): service for each in by_age for service in each.published.services}
+    return {service.ident: service for service in services.values()}
+
+
+def left_out(seen: dict[str, Seen]) -> list[tuple[str, str]]:
+    """Return what is not published and why, each with the name of its container."""
+    by_age = sorted(seen.values(), key=lambda each: each.started)
+    owners = {fold(service.ident): each.name for each in by_age for service in each.published.services}
+    reasons = []
+    for each in sorted(by_age, key=lambda each: each.name):
+        reasons += [(each.name, reason) for reason in each.published.reasons]
+        reasons += [
+            (each.name, f"{service.name} is not published: the younger container {owner} has the same SERVICE_ID")
+            for service in each.published.services
+            if (owner := owners[fold(service.ident)]) != each.name
+        ]
+    return reasons
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Run until systemd ends this program. The services stay, because their containers still answer."""
+    del arguments
+    say(*options.faults(host), *options.differences(host))
+    hints, registrar = Hints(), Registrar(host)
+    threading.Thread(target=_listen, args=(host, hints), daemon=True).start()
+    reported, failures, due = "", 0, 0.0
+    while True:
+        is_everything, containers = hints.take(max(due - time.monotonic(), 0.0))
+        try:
+            is_due = is_everything or time.monotonic() >= due
+            former = registrar.unknown
+            registrar.look(containers, is_everything=is_due)
+            registrar.correct(is_announced=is_everything or bool(containers))
+            if is_due:
+                metrics.write(host, registrar.count())
+                # An engine under load refuses some questions. One that hangs for a container is not asked all the time.
+                is_partial = registrar.has_missed or bool(registrar.unknown.keys() - former.keys())
+                due = time.monotonic() + (PAUSES[0] if is_partial else INTERVAL)
+            elif registrar.has_missed:
+                due = min(due, time.monotonic() + PAUSES[0])
+            reported, failures = "", 0
+        except UnansweredError as error:
+            if str(error) != reported:
+                say(f"{error}; the services stay as they are until it does")
+            hints.put_back(containers)
+            reported, failures, due = str(error), failures + 1, 0.0
+            time.sleep(PAUSES[min(failures, len(PAUSES)) - 1])
+
+
+def _listen(host: Host, hints: Hints) -> None:
+    """Pass events on as hints; what happens between two streams is found by a look at everything."""
+    while True:
+        try:
+            for event in engine.events(host):
+                if event.ident:
+                    hints.add(event)
+                else:
+                    hints.add_everything()
+        except OSError:
+            pass
+        time.sleep(PAUSES[0])

@@ -1,0 +1,116 @@
+"""Find the ports of a container, and where other hosts reach them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Any, NamedTuple
+
+from host_program.containers.registrar.keys import bare
+from host_program.containers.registrar.options import Publisher
+from host_program.settings import PORT_LIMIT
+
+# The addresses that stand for every one, by whether the host's own is an IPv6 address.
+EVERY = {False: {"", "0.0.0.0"}, True: {"", "::"}}  # noqa: S104 - nothing is bound
+PORT = re.compile(r"([1-9][0-9]{0,4})(?:/(tcp|udp))?")
+SHARED = "container:"
+
+
+class Port(NamedTuple):
+    """A port of a container, and where others reach it; ``reason`` is why they do not."""
+
+    number: int
+    protocol: str
+    address: str = ""
+    outside: int = 0
+    reason: str = ""
+
+
+def find_ports(container: dict[str, Any], settings: dict[str, str], publisher: Publisher) -> list[Port]:
+    """Return the container's ports that others may reach, in their order."""
+    bindings = _bindings(container)
+    exposed = split_ports(_exposed(container, settings))
+    chosen, mode = settings.get("network", ""), _mode(container)
+    if mode == "host":
+        ports = [Port(*port, publisher.address, port[0]) for port in exposed]
+    elif mode.startswith(SHARED) and not ((chosen or publisher.is_internal) and own_address(container, chosen)):
+        # Podman lists the ports of a pod with each of its containers.
+        ports = []
+    elif chosen or publisher.is_internal:
+        address = own_address(container, chosen)
+        reason = "" if address else f"has no address in the network {chosen}" if chosen else "has no address"
+        ports = [Port(*port, address, port[0], reason) for port in exposed | split_ports(bindings)]
+    else:
+        ports = [
+            _outside(port, bindings[name], publisher.address)
+            for name in bindings
+            for port in split_ports([name])
+            if bindings[name]
+        ]
+    return sorted(ports)
+
+
+def explain(container: dict[str, Any], settings: dict[str, str], *, has_ports: bool) -> Iterator[str]:
+    """Yield why ports are not found that Registrator would register, or that the container has a name for."""
+    bindings, exposed, mode = _bindings(container), _exposed(container, settings), _mode(container)
+    for name in dict.fromkeys([*exposed, *bindings]):
+        if name and not split_ports([name]):
+            yield f"port {name} is not published: it must be one port of TCP or UDP, such as 80 or 53/udp"
+    is_named = any(value and bare(key) == "name" for key, value in settings.items())
+    if has_ports or not (is_named or (exposed and not bindings)):
+        return
+    if mode.startswith(SHARED):
+        yield (
+            f"is not published: it uses the network of container {mode[len(SHARED) :][:12]}; "
+            "publish the port there, and name it there with SERVICE_<port>_NAME"
+        )
+    elif mode == "host":
+        yield "is not published: its image exposes no port; set SERVICE_PORTS"
+    elif mode == "none":
+        yield "is not published: it has no network"
+    else:
+        yield "is not published: it has no published port; use --publish, or set SERVICE_NETWORK"
+
+
+def _bindings(container: dict[str, Any]) -> dict[str, Any]:
+    return (container.get("NetworkSettings") or {}).get("Ports") or {}
+
+
+def _exposed(container: dict[str, Any], settings: dict[str, str]) -> list[str]:
+    # SERVICE_PORTS is for a container in the host's network whose image exposes none.
+    named = filter(None, (name.strip() for name in settings.get("ports", "").split(",")))
+    return [*((container.get("Config") or {}).get("ExposedPorts") or ()), *named]
+
+
+def _mode(container: dict[str, Any]) -> str:
+    return str((container.get("HostConfig") or {}).get("NetworkMode") or "")
+
+
+def split_ports(names: Iterable[str]) -> set[tuple[int, str]]:
+    """Return the numbers and protocols of names such as 80/tcp; others, such as ranges, are left out."""
+    matches = [PORT.fullmatch(name.strip()) for name in names]
+    ports = {(int(match[1]), match[2] or "tcp") for match in matches if match}
+    return {port for port in ports if port[0] <= PORT_LIMIT}
+
+
+def own_address(container: dict[str, Any], chosen: str) -> str:
+    """Return the container's address in a network; without a name, in Docker's default one, or else in the first."""
+    networks = (container.get("NetworkSettings") or {}).get("Networks") or {}
+    named = [networks.get(chosen)] if chosen else [networks.get("bridge"), *networks.values()]
+    return next((each["IPAddress"] for each in named if each and each.get("IPAddress")), "")
+
+
+def _outside(port: tuple[int, str], bindings: list[dict[str, str]], address: str) -> Port:
+    """Return where other hosts reach a published port: not at 127.0.0.1, and at the host's address if at any."""
+    number, protocol = port
+    every = EVERY[":" in address]
+    for binding in bindings:
+        bound, outside = binding.get("HostIp") or "", int(binding.get("HostPort") or 0)
+        if not outside:
+            continue
+        if bound in every:
+            return Port(number, protocol, address, outside)
+        if bound not in {*EVERY[False], "::", "::1"} and not bound.startswith("127."):
+            return Port(number, protocol, bound, outside)
+    at = " and ".join(dict.fromkeys(binding.get("HostIp") or "" for binding in bindings))
+    return Port(number, protocol, reason=f"port {number} is published only at {at}, which other hosts do not reach")

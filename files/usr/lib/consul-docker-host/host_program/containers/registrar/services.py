@@ -1,0 +1,102 @@
+"""The command "services": which container is published as what, where and how healthy, and what is not, and why."""
+
+from __future__ import annotations
+
+from host_program.containers.registrar import UnansweredError, engine, options
+from host_program.containers.registrar.catalogue import Catalogue
+from host_program.containers.registrar.checks import join_port
+from host_program.containers.registrar.contract import Service
+from host_program.containers.registrar.main import Registrar, left_out, wanted
+from host_program.containers.registrar.synced import Synced
+from host_program.settings import Host
+from host_program.system.output import Failure, say, say_json, shorten
+
+HEADINGS = ("CONTAINER", "SERVICE", "ADDRESS", "HEALTH", "CONSUL")
+REGISTERED, MISSING, UNSYNCED, HIDDEN, UNVERIFIED = "registered", "missing", "agent only", "not in DNS", "unverified"
+NOTES = {
+    MISSING: "the agent does not have the service; see consul-docker-host check",
+    UNSYNCED: "the agent has the service, but the catalogue and DNS do not; see consul-docker-host check",
+    UNVERIFIED: "the agent has the service, but the catalogue cannot be read: no server answers, or no token of this "
+    "host may read the node and the service",
+}
+IMAGE = (
+    "with REGISTRATOR_ENGINE=image, Registrator publishes every variable SERVICE_* as metadata, also a secret; "
+    "the lines above compare Consul with what the engine native would register"
+)
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Print the services of this host's containers; change nothing."""
+    if engine.is_stopped(host):
+        raise Failure("Docker is stopped, so no container runs")
+    registrar = Registrar(host)
+    try:
+        registrar.look({}, is_everything=True)
+    except UnansweredError as error:
+        raise Failure(f"{error}; see consul-docker-host check") from None
+    services, catalogue = wanted(registrar.seen), registrar.catalogue
+    synced = catalogue.read_synced()
+    published = [
+        (seen.name, service, _state(service, catalogue, synced))
+        for seen in sorted(registrar.seen.values(), key=lambda each: each.name)
+        for service in seen.published.services
+        if services.get(service.ident) is service
+    ]
+    rows = [
+        {
+            "container": name,
+            "service": service.name,
+            "address": join_port(service.address, service.port),
+            "health": service.health,
+            "is_registered": state not in {MISSING, UNSYNCED},
+            "id": service.ident,
+            "state": state,
+            "status": catalogue.status(service),
+        }
+        for name, service, state in published
+    ]
+    conflicts = [
+        (name, f"{service.name} is not published: {catalogue.conflict(service)}")
+        for name, service, _ in published
+        if catalogue.conflict(service)
+    ]
+    reasons = [{"container": name, "reason": reason} for name, reason in (*left_out(registrar.seen), *conflicts)]
+    ghosts = sorted({*catalogue.services, *synced.entries}.difference(services))
+    notes = [f"{state}: {note}" for state, note in NOTES.items() if any(row["state"] == state for row in rows)]
+    is_native = host.values["REGISTRATOR_ENGINE"] == "native"
+    notes += [*options.faults(host), *options.differences(host)] if is_native else [IMAGE]
+    if arguments:
+        say_json(
+            {"version": 1, "services": rows, "not_published": reasons, "without_container": ghosts, "notes": notes}
+        )
+        return 0
+    lines = [
+        HEADINGS,
+        *(
+            (
+                str(row["container"]),
+                str(row["service"]),
+                str(row["address"]),
+                str(row["status"] or row["health"] or "-"),
+                str(row["state"]),
+            )
+            for row in rows
+        ),
+    ]
+    widths = [max(map(len, column)) for column in zip(*lines)]
+    say(*("  ".join(cell.ljust(width) for cell, width in zip(line, widths)) for line in lines))
+    say(*(shorten(f"{each['container']}: {each['reason']}") for each in reasons))
+    say(*(f"{ident} is in Consul, but has no container" for ident in ghosts), *notes)
+    return 0
+
+
+def _state(service: Service, catalogue: Catalogue, synced: Synced) -> str:
+    """Return how far a service has come on its way into DNS."""
+    if not catalogue.lists(service):
+        return MISSING
+    is_synced = synced.has(service)
+    if is_synced is False:
+        return UNSYNCED
+    if not service.has_dns_name or catalogue.status(service) == "critical":
+        return HIDDEN
+    return REGISTERED if is_synced else UNVERIFIED

@@ -1,0 +1,57 @@
+"""Ask the cluster's catalogue for this node's services. DNS answers from there, and the agent may fail to fill it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+from typing import Any, NamedTuple
+from urllib.parse import quote
+
+from host_program.consul.api import Place, ask, read_token
+from host_program.containers.forget import is_of_container
+from host_program.containers.registrar.contract import Service
+from host_program.settings import Host
+
+# It takes one that may read both the node and the service, which the registrar's own policy does not allow.
+TOKENS = ("AGENT_TOKEN_FILE", "DNS_TOKEN_FILE", "REGISTRATOR_TOKEN_FILE")
+SECONDS = 2.0
+
+
+class Synced(NamedTuple):
+    """The containers' services in the catalogue, and the IDs of which it would show if it had them."""
+
+    entries: dict[str, tuple[Any, ...]]
+    readable: frozenset[str]
+
+    def has(self, service: Service) -> bool | None:
+        """Return whether the catalogue has the service by its name and address; None if that cannot be read."""
+        if service.ident in self.entries:
+            return self.entries[service.ident] == service.entry[:3]
+        return False if service.ident in self.readable else None
+
+
+def read(host: Host, place: Place | None, idents: Collection[str]) -> Synced:
+    """Read the catalogue with one token after the other, until one may read the agent's services with these IDs."""
+    tokens = list(dict.fromkeys(read_token(host, key) for key in TOKENS))
+    names = (ask(host, "agent/self", token=token, at=place).text("Config", "NodeName") for token in tokens)
+    node = next(filter(None, names), host.values["NODE_NAME"] or os.uname().nodename)
+    # Any server may answer, as for DNS.
+    path = f"catalog/node/{quote(node, safe='', errors='replace')}?stale"
+    entries: dict[str, tuple[Any, ...]] = {}
+    readable: set[str] = set()
+    for token in tokens:
+        answer = ask(host, path, token=token, seconds=SECONDS, at=place)
+        services = answer.pick("Services")
+        if not answer.is_ok and not answer.is_refused:
+            break
+        # Consul leaves out what a token may not read, without an error; so does the agent in its own list.
+        if not isinstance(services, dict):
+            continue
+        for ident, entry in services.items():
+            if isinstance(entry, dict) and is_of_container(ident, entry):
+                entries[ident] = tuple(entry.get(key) for key in ("Service", "Address", "Port"))
+        listed = ask(host, "agent/services", token=token, at=place).value
+        readable.update(listed if isinstance(listed, dict) else ())
+        if readable.issuperset(idents):
+            break
+    return Synced(entries, frozenset(readable))

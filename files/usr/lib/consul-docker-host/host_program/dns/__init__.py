@@ -1,0 +1,1 @@
+"""Configure dnsmasq, and make the host's resolver use it."""

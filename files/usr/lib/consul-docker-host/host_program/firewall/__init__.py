@@ -1,0 +1,1 @@
+"""Guard the address with nftables rules."""

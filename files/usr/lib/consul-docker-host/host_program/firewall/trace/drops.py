@@ -1,0 +1,182 @@
+"""Find the rules of firewalls that drop the packets of this host or of its containers to our address.
+
+The rules are followed as the kernel would follow them, and nothing is changed.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import NamedTuple
+
+from host_program.firewall.trace import iptables_rules, nft_rules
+from host_program.firewall.trace.packet import INPUT, OUTPUT, PREROUTING, Drop, Packet
+from host_program.firewall.trace.result import Blocked, Firewall
+from host_program.settings import Host
+from host_program.system.files import read_text
+from host_program.system.output import shorten
+from host_program.system.process import have, run
+
+DEFAULT_BRIDGE = "docker0"
+# The names of the tables that iptables keeps in nftables, and of its chains there.
+IPTABLES_TABLES = ("filter", "mangle", "nat", "raw", "security")
+IPTABLES_CHAINS = ("INPUT", "OUTPUT", "PREROUTING")
+LEGACY_TABLES = "/proc/net/ip_tables_names"
+# Where the rules of the next boot come from.
+SAVED = {
+    iptables_rules.TOOL: ("/etc/iptables/rules.v4", "/etc/sysconfig/iptables"),
+    nft_rules.TOOL: ("/etc/nftables.conf", "/etc/sysconfig/nftables.conf"),
+}
+# Rules that send a reply, and none.
+REPLYING, NEVER = re.compile("-j REJECT|^reject$"), re.compile("(?!)")
+COMMENT = re.compile(r'-m comment --comment ("(\\.|[^"\\])*"|\S+) ?')
+ELSEWHERE = "the firewall's own configuration"
+
+
+class Rules(NamedTuple):
+    """All rules of this host, by tool."""
+
+    iptables: dict[str, dict[str, iptables_rules.Table]]
+    nft: nft_rules.Ruleset
+
+
+def look(host: Host, *, is_host_answered: bool, are_containers_answered: bool, container: str) -> Firewall:
+    """Look for the rules that drop what gets no answer; ``container`` is the address of such a container."""
+    rules = _read(host)
+    address = host.built_in.address
+    ports = (("udp", 53), ("tcp", host.built_in.http_port))
+    itself = Blocked()
+    if not is_host_answered:
+        packets = [
+            Packet(hook, "lo", address, address, protocol, port)
+            for protocol, port in ports
+            for hook in (OUTPUT, PREROUTING, INPUT)
+        ]
+        itself = _blocked(host, rules, packets)
+    containers = Blocked()
+    if not are_containers_answered:
+        interface = _interface_to(container)
+        packets = [
+            Packet(hook, interface, container or "172.17.0.2", address, protocol, port)
+            for protocol, port in ports
+            for hook in (PREROUTING, INPUT)
+        ]
+        containers = _blocked(host, rules, packets)
+    return Firewall(itself, containers)
+
+
+def look_for_silence(host: Host, *, has_containers: bool, is_any_asked: bool) -> Blocked:
+    """Return what drops questions to our address without a reply, so that each name waits for the next server.
+
+    If any of the servers may be asked, ours is the only one, and a rule that sends a reply does the same harm.
+    """
+    address = host.built_in.address
+    groups = [[Packet(hook, "lo", address, address, "udp", 53) for hook in (OUTPUT, PREROUTING, INPUT)]]
+    if has_containers:
+        groups.append([Packet(hook, DEFAULT_BRIDGE, "172.17.0.2", address, "udp", 53) for hook in (PREROUTING, INPUT)])
+    rules = _read(host)
+    for packets in groups:
+        blocked = _blocked(host, rules, packets, left_out=NEVER if is_any_asked else REPLYING)
+        if blocked.is_blocked:
+            return blocked
+    return Blocked()
+
+
+def _read(host: Host) -> Rules:
+    tools = {"iptables": "iptables-save"}
+    if read_text(host.path(LEGACY_TABLES)).strip() and have("iptables-legacy-save"):
+        tools["iptables-legacy"] = "iptables-legacy-save"
+    iptables = {tool: iptables_rules.parse(run(program).out) for tool, program in tools.items() if have(program)}
+    try:
+        nft = json.loads(run("nft", "--json", "list", "ruleset").out)
+    except (ValueError, RecursionError):
+        nft = {}
+    return Rules(iptables, nft_rules.parse(nft))
+
+
+def _interface_to(container: str) -> str:
+    words = run("ip", "-4", "-o", "route", "get", container).out.split() if container else []
+    return words[words.index("dev") + 1] if "dev" in words[:-1] else DEFAULT_BRIDGE
+
+
+def _blocked(host: Host, rules: Rules, packets: list[Packet], *, left_out: re.Pattern[str] | None = None) -> Blocked:
+    """Return what drops one of the packets; one drop for each chain that the kernel calls.
+
+    With ``left_out``, rules with this text do not count, nor does what is not certain.
+    """
+    drops: dict[tuple[str, tuple[str, ...]], Drop] = {}
+    for packet in packets:
+        for drop in _drops(rules, packet):
+            drops.setdefault((drop.tool, drop.place), drop)
+    certain = [drop for drop in drops.values() if drop.is_certain]
+    if left_out:
+        certain = [drop for drop in certain if not left_out.search(drop.rule)]
+    else:
+        certain = certain or list(drops.values())
+    interface = packets[0].interface
+    if not certain:
+        return Blocked(interface)
+    reasons = dict.fromkeys(_reason(drop) for drop in certain)
+    remedies = [_remedy(host, rules, drop, interface) for drop in certain]
+    commands = " && ".join(dict.fromkeys(command for command, _ in remedies))
+    saved = " and ".join(dict.fromkeys(place for _, place in remedies if place))
+    also = f"; and the same in {saved}" if saved else ""
+    return Blocked(interface, " and ".join(reasons), commands + also)
+
+
+def _drops(rules: Rules, packet: Packet) -> list[Drop]:
+    verdicts = [iptables_rules.find_drop(tables, packet, tool) for tool, tables in rules.iptables.items()]
+    drops = [drop for drop in verdicts if drop]
+    # nft shows the rules of iptables as well, but not what their extensions match.
+    skipped = frozenset(
+        ("ip", table, chain)
+        for table in (IPTABLES_TABLES if rules.iptables.get(iptables_rules.TOOL) else ())
+        for chain in IPTABLES_CHAINS
+    )
+    return [*drops, *nft_rules.find_drops(rules.nft, packet, skipped=skipped)]
+
+
+def _reason(drop: Drop) -> str:
+    chain = f"chain {drop.chain} of {drop.tool}"
+    if drop.tool == nft_rules.TOOL:
+        chain = f"chain {' '.join((*drop.place[:2], drop.chain))} of nftables"
+    # A comment of Oracle's rules is longer than all else in the line.
+    return f"packets are dropped by {chain} ({shorten(COMMENT.sub('', drop.rule))})"
+
+
+def _remedy(host: Host, rules: Rules, drop: Drop, interface: str) -> tuple[str, str]:
+    """Return the command that lets the packets in, and the file that needs the same rule for the next boot."""
+    address = host.built_in.address
+    is_from_network = drop.hook != OUTPUT and interface != "lo"
+    saved = next((place for place in SAVED.get(drop.tool, ()) if _has_table(host, place, drop)), ELSEWHERE)
+    if drop.tool == nft_rules.TOOL:
+        if drop.place[1] == "firewalld" and is_from_network:
+            return _firewalld_remedy(address, interface), ""
+        return f"nft insert rule {' '.join(drop.place)} ip daddr {address} accept", saved
+    chains = rules.iptables[drop.tool].get("filter", iptables_rules.Table({}, {})).rules
+    if "INPUT_ZONES" in chains and is_from_network:
+        return _firewalld_remedy(address, interface), ""
+    if "ufw-user-input" in chains and drop.place[0] != "-t":
+        return f"ufw allow {'out ' if drop.hook == OUTPUT else ''}to {address}", ""
+    return f"{drop.tool} {_insert(drop.place)} -d {address} -j ACCEPT", saved
+
+
+def _has_table(host: Host, place: str, drop: Drop) -> bool:
+    """Return whether a file of saved rules is the place for one more; nft refuses a file with a table unknown to it."""
+    text = read_text(host.path(place))
+    if drop.tool != nft_rules.TOOL:
+        return bool(text.strip())
+    return re.search(rf"\btable\s+{drop.place[0]}\s+{re.escape(drop.place[1])}\b", text) is not None
+
+
+def _insert(place: tuple[str, ...]) -> str:
+    return " ".join((*place[:-1], "-I", place[-1]))
+
+
+def _firewalld_remedy(address: str, interface: str) -> str:
+    zone = run("firewall-cmd", f"--get-zone-of-interface={interface}")
+    name = zone.out.strip()
+    option = f"--zone=trusted --add-interface={interface}"
+    if zone.is_ok and name and " " not in name:
+        option = f"--zone={name} --add-rich-rule='rule family=ipv4 destination address={address} accept'"
+    return f"firewall-cmd {option} && firewall-cmd --permanent {option}"

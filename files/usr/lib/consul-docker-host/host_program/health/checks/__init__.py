@@ -1,0 +1,75 @@
+"""The chain from the settings to a container: the only list of its links, each with the function that checks it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+from host_program.health.checks import (
+    address,
+    api,
+    consul,
+    container,
+    dns,
+    dnsmasq,
+    docker,
+    environment,
+    guard,
+    joined,
+    link,
+    registrator,
+    resolver,
+    settings,
+    upstreams,
+)
+from host_program.health.finding import BROKEN, OK, STATES, Finding
+from host_program.health.probes import Facts
+
+# The order is that of their dependencies.
+LINKS: dict[str, Callable[[Facts], Iterable[Finding]]] = {
+    "settings": settings.check,
+    "link": link.check,
+    "address": address.check,
+    "guard": guard.check,
+    "consul": consul.check,
+    "api": api.check,
+    "joined": joined.check,
+    "dns": dns.check,
+    "dnsmasq": dnsmasq.check,
+    "upstreams": upstreams.check,
+    "resolver": resolver.check,
+    "environment": environment.check,
+    "docker": docker.check,
+    "registrator": registrator.check,
+    "container": container.check,
+}
+
+
+class Line(NamedTuple):
+    """A line of the report: a link and a finding."""
+
+    link: str
+    finding: Finding
+
+
+# These links ask at our address, so they are broken if a firewall drops this host's own packets to it.
+ASKING_AT_ADDRESS = {"consul", "api", "joined", "dns", "dnsmasq", "resolver"}
+
+
+def walk(facts: Facts) -> tuple[Line, ...]:
+    """Check every link; a link may have several lines, or none if it depends on a broken one."""
+    lines = (Line(name, finding) for name, check in LINKS.items() for finding in check(facts))
+    if not facts.firewall.host.is_blocked:
+        return tuple(lines)
+    return tuple(
+        Line(link, finding._replace(remedy='fix "address" first'))
+        if link in ASKING_AT_ADDRESS and finding.state == BROKEN
+        else Line(link, finding)
+        for link, finding in lines
+    )
+
+
+def worst(lines: Iterable[Line]) -> str:
+    """Return the worst state of all lines."""
+    states = {line.finding.state for line in lines}
+    return next(state for state in STATES if state in states or state == OK)

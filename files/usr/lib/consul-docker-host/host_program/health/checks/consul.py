@@ -1,0 +1,177 @@
+"""Check the link "consul": the agent's program."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from host_program.consul import access, blocked_units, private_api, subcommands, version
+from host_program.consul.config import endpoints
+from host_program.health.checks import reasons
+from host_program.health.finding import OK, WARN, Finding, broken, ok, starting, stopping, warn
+from host_program.health.probes import Facts
+from host_program.health.probes.consul import PACKAGED_UNIT
+from host_program.health.probes.processes import Process
+from host_program.settings import APPLY, FILE
+
+INSTALL = "install consul from HashiCorp's repository"
+FIX = "fix that file"
+SET_ADDRESS = f"set HOST_IP= in {FILE}, then: consul-docker-host apply"
+# Consul's words if it has to choose among the addresses of several network cards, or finds none that is private.
+NO_ADDRESS = re.compile(r"No default interface|(?:Multiple|No) private IPv4 address")
+# Consul itself only proposes to delete all data, which a single server has alone.
+AWAY = (
+    "if only the clock was set, or this machine slept: delete server_metadata.json in Consul's data directory; if this "
+    "server was away, and others have its data: delete the whole directory"
+)
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Check that the agent answers, and report the first reason if it does not."""
+    name = facts.host.built_in.consul_unit
+    if facts.consul.agent.is_leaving or facts.unit(name).is_stopping:
+        yield stopping("is leaving its cluster", f"if it does not start again by itself: systemctl start {name}")
+    elif facts.consul.agent.advertised:
+        yield _running(facts)
+        yield from _blocked_commands(facts)
+        if access.are_acls_ignored(facts.host, facts.consul.agent.itself):
+            yield warn(
+                "ACLs deny by default here, but the servers have none, so every request is allowed",
+                f"set ACL=deny in {FILE} on the servers, or ACL=off here, then: {APPLY}",
+            )
+    else:
+        yield _silent(facts)
+
+
+def _blocked_commands(facts: Facts) -> Iterator[Finding]:
+    """Yield a finding for each line of a unit with a command that the agent refuses."""
+    host, config = facts.host, facts.consul.effective
+    blocked = access.blocked_by(facts.consul.agent.itself, config)
+    for entry, command in blocked_units.find(host, config, blocked):
+        remedy = f"{_instead(facts, command)}, then: systemctl daemon-reload"
+        if command == "leave":
+            remedy += f" && systemctl restart {host.built_in.consul_unit}"
+        elif command in {"join", "acl set-agent-token"}:
+            remedy += f" && {APPLY}"
+        if not subcommands.is_blocked(command.split(), config.theirs.texts(access.LIST)):
+            remedy += f"; or {private_api.unblocking(host, config.theirs)}, then: {APPLY}"
+        yield warn(f"{entry.key}= in {entry.place} runs consul {command}, which the agent blocks", remedy)
+
+
+def _instead(facts: Facts, command: str) -> str:
+    if command == "leave":
+        is_interrupt = blocked_units.is_stopped_by_interrupt(facts.host)
+        setting = "skip_leave_on_interrupt = false" if is_interrupt else "leave_on_terminate = true"
+        return f"remove that line, and set {setting} in Consul's configuration, which makes it leave at each stop"
+    if command == "join":
+        return f"remove that line, and set RETRY_JOIN= in {FILE}, or retry_join_wan in Consul's configuration"
+    if command == "acl set-agent-token":
+        return f"remove that line, and set AGENT_TOKEN_FILE= in {FILE}"
+    if command == "connect proxy":
+        return "use ACLs that deny by default"
+    return f"run it as root, as consul-docker-host consul {command}"
+
+
+def _running(facts: Facts) -> Finding:
+    if facts.consul.foreign:
+        return _foreign(facts, facts.consul.foreign[0])
+    if not facts.consul.has_command:
+        return warn("is running, but would fail to restart: there is no consul command", INSTALL)
+    if facts.consul.invalid:
+        reason = facts.consul.invalid
+        return warn(f"is running, but would fail to restart: {reason}", SET_ADDRESS if _lacks_address(reason) else FIX)
+    if facts.consul.waiting:
+        return _waits_for_restart(facts.consul.waiting)
+    untested = version.untested(facts.consul.agent.itself.text("Config", "Version"))
+    return ok(f"runs; {untested}" if untested else "runs")
+
+
+def _foreign(facts: Facts, process: Process) -> Finding:
+    """Return the finding that another unit, or a container, runs an agent in the host's network."""
+    name = facts.host.built_in.consul_unit
+    if facts.unit(name).is_live:
+        # Two agents that run side by side have ports of their own, for example in two datacenters.
+        return ok(f"runs; the agent in {process.shown} keeps its own configuration")
+    text = f"runs in {process.shown}, not in {name}"
+    if facts.consul.is_served:
+        return ok(f"{text}, and keeps its own configuration")
+    return warn(f"{text}, which is not changed", endpoints.invitation(facts.host))
+
+
+def _waits_for_restart(text: str) -> Finding:
+    """Return the finding why the package has not restarted Consul, as it noted itself; the remedy is a part of it."""
+    for separator in ("; ", ". "):
+        reason, _, remedy = text.partition(separator)
+        if remedy:
+            return warn(reason, remedy)
+    return warn(text, "consul-docker-host apply, after the reason is fixed")
+
+
+def _silent(facts: Facts) -> Finding:
+    host, consul = facts.host, facts.consul
+    name = host.built_in.consul_unit
+    if not consul.has_command:
+        return broken("not installed: there is no consul command", f"{INSTALL}; it then starts by itself")
+    for port in (host.built_in.http_port, host.built_in.dns_port):
+        if port in facts.holders:
+            return reasons.held(facts.holders[port], port, "consul")
+    # The file is checked before the others are validated, because they are incomplete without it.
+    if consul.wanted_file:
+        return broken(
+            f"{name} does not start without {consul.wanted_file}",
+            f"echo 'data_dir = \"/opt/consul\"' >{consul.wanted_file} && systemctl start {name}",
+        )
+    if consul.invalid:
+        return _invalid(consul.invalid)
+    return _waiting(facts) or _away(facts) or _program(facts)
+
+
+def _away(facts: Facts) -> Finding | None:
+    """Return whether a server refuses to go on, while its program runs and tries again."""
+    unit = facts.unit(facts.host.built_in.consul_unit)
+    if not unit.is_live and not unit.is_failing:
+        return None
+    # Only a silent agent needs this.
+    from host_program.consul import restart  # noqa: PLC0415
+    from host_program.consul.config import effective  # noqa: PLC0415
+
+    absence = restart.find_absence(facts.host, effective.read(facts.host).config)
+    return broken(f"refuses to start: {absence}", f"{AWAY}; it then starts by itself") if absence else None
+
+
+def _program(facts: Facts) -> Finding:
+    """Return the state of the program, of which nothing else is known."""
+    name = facts.host.built_in.consul_unit
+    if facts.unit(name).is_starting and not facts.consul.agent.itself.is_refused:
+        return starting("is starting")
+    return ok("runs") if facts.consul.is_running else reasons.stopped(facts, name)
+
+
+def _invalid(reason: str) -> Finding:
+    if "No default interface" in reason:
+        return broken("the host has no default route from which to derive its address", SET_ADDRESS)
+    if _lacks_address(reason):
+        return broken(f"cannot start: {reason}", SET_ADDRESS)
+    return broken(f"cannot start: {reason}", f"{FIX}; Consul then starts by itself")
+
+
+def _lacks_address(reason: str) -> bool:
+    """Return whether Consul does not know at which address other hosts reach it; no file has the mistake then."""
+    return NO_ADDRESS.search(reason) is not None
+
+
+def _waiting(facts: Facts) -> Finding | None:
+    """Return what an agent in a container is waiting for, because its unit is active meanwhile."""
+    name, image = facts.host.built_in.consul_unit, facts.host.values["CONSUL_IMAGE"]
+    if name == PACKAGED_UNIT or not facts.unit(name).is_running:
+        return None
+    if not facts.docker.is_answering:
+        return broken("waits for Docker", 'fix "docker" first')
+    if facts.consul.has_image is False:
+        return broken(f"its image is not on this host: {image}", f"docker pull {image} && systemctl restart {name}")
+    return None
+
+
+def is_running(facts: Facts) -> bool:
+    """Return whether the agent runs, even if it does not answer."""
+    return next(check(facts)).state in {OK, WARN}

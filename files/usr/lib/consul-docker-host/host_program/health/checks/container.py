@@ -1,0 +1,60 @@
+"""Check the link "container": DNS from inside containers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from host_program.health.checks.guard import allow
+from host_program.health.finding import Finding, broken, ok, warn
+from host_program.health.probes import Facts
+from host_program.health.probes.docker import Asked
+from host_program.settings import APPLY
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Check the answers; if Docker does not answer, the link "docker" reports it."""
+    docker, address = facts.docker, facts.host.built_in.address
+    if not docker.is_answering:
+        return
+    if not facts.is_root:
+        yield warn("only root can test from inside a container", "sudo consul-docker-host check")
+    elif docker.has_stopped:
+        yield warn(
+            "Docker stopped answering, so no container was tested",
+            "run the check again; if it still fails: journalctl -u docker",
+        )
+    elif not docker.askable:
+        yield ok("there is no container on a bridge network to test from")
+    elif not facts.has_dns:
+        yield warn("skipped: the host itself gets no answer", 'fix "dnsmasq" first')
+    elif not docker.asked:
+        yield ok("there is no container on a bridge network to test from")
+    elif not docker.are_answered:
+        yield _cut_off(facts, docker.asked[-1])
+    else:
+        names = " ".join(container.name for container in docker.asked)
+        foreign = [] if docker.is_leading else [each.name for each in docker.asked if not each.is_led]
+        without = f"; started without --dns {address}: {' '.join(foreign)}" if foreign else ""
+        yield ok(f"tested from inside: {names}{without}")
+
+
+def _cut_off(facts: Facts, asked: Asked) -> Finding:
+    address, blocked = facts.host.built_in.address, facts.firewall.containers
+    at = f"{address}:{facts.host.built_in.http_port}" if asked.lacks_api else address
+    text = f"{asked.name} gets no answer from {at}, but the host does"
+    bridge = blocked.interface
+    guard = facts.guard
+    if guard and bridge in {*guard.refused, *guard.unknown}:
+        return broken(f"{text}: the guard blocks its bridge {bridge}", allow(facts.host, (bridge,)))
+    again = f", then: {APPLY}" if guard and guard.is_refusing else ""
+    if blocked.is_blocked:
+        return broken(f"{text}: {blocked.reason}", f"{blocked.remedy}{again}")
+    if again:
+        return broken(f"{text}: the guard refuses its questions, because a firewall dropped them", APPLY)
+    if guard and (guard.refused or guard.unknown):
+        return broken(f"{text}: the guard blocks its bridge", allow(facts.host, guard.refused + guard.unknown))
+    return broken(
+        f"{text}, and no rule of iptables or nftables is known to drop its queries",
+        f"nft list ruleset shows all rules; if the container's bridge {bridge} is missing in "
+        f"consul_docker_host: {allow(facts.host, (bridge,))}",
+    )

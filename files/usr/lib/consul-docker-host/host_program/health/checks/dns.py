@@ -1,0 +1,131 @@
+"""Check the link "dns": Consul's own DNS, which dnsmasq asks."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from typing import Any
+
+from host_program.consul import recursors
+from host_program.consul.config import endpoints
+from host_program.consul.config.effective import BUILT_IN
+from host_program.health.finding import Finding, broken, ok, starting, stopping, warn
+from host_program.health.probes import Facts
+from host_program.health.probes.consul import dns_port
+from host_program.settings import APPLY, FILE, STATE
+
+# The rights that DNS needs.
+POLICY = "/usr/share/consul-docker-host/policies/dns.hcl"
+# Only this version of dnsmasq removes the records from a truncated answer.
+EMPTIES_TRUNCATED = "2.90"
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Check the answer for the name of Consul's own servers."""
+    built_in, reply = facts.host.built_in, facts.consul.reply
+    port = dns_port(facts.host, facts.consul.dns)
+    if facts.consul.has_site_names and facts.consul.agent.leader:
+        yield warn("the site's name servers still answer Consul's names, and not this agent", APPLY)
+    elif facts.consul.has_site_names and facts.dnsmasq.reply is not None and facts.dnsmasq.reply.is_known:
+        yield ok("Consul's DNS is not asked until this host has joined: the site's name servers answer")
+    elif reply is None and (facts.unit(built_in.consul_unit).is_stopping or facts.consul.agent.is_leaving):
+        yield stopping("Consul's DNS has stopped", 'see "consul"')
+    elif reply is None and not facts.consul.agent.advertised and facts.unit(built_in.consul_unit).is_starting:
+        yield starting("Consul's DNS does not answer yet")
+    elif reply is None and facts.consul.effective.config.values and _is_elsewhere(facts):
+        yield _elsewhere(facts)
+    elif reply is None:
+        again = f"fix the links above; if they are ok: systemctl restart {built_in.consul_unit}"
+        yield broken(
+            f"Consul's DNS does not answer at {built_in.address}:{port}",
+            'fix "consul" first' if facts.consul.is_left_alone else again,
+        )
+    elif not reply.is_known:
+        yield warn(
+            f"Consul's DNS answers at port {port}, but does not know {facts.consul_name}",
+            nameless(facts),
+        )
+    else:
+        yield from [*_truncation(facts), *_recursors(facts)] or [ok(f"Consul's DNS answers at port {port}")]
+
+
+def settings_of(facts: Facts) -> dict[str, Any]:
+    """Return Consul's settings by their dotted keys, with the domain in which it answers."""
+    values = {key: value.value for key, value in facts.consul.effective.config.values.items()}
+    return values | {"domain": facts.consul_name.removeprefix("consul.service.")}
+
+
+def _truncation(facts: Facts) -> Iterator[Finding]:
+    effective, key = facts.consul.effective, "dns_config.enable_truncate"
+    if effective.get(key) is True and facts.dnsmasq.version == EMPTIES_TRUNCATED:
+        yield warn(
+            f"musl before 1.2.4 finds no service with more than 3 instances: {effective.place(key)}, "
+            f"and dnsmasq {EMPTIES_TRUNCATED} empties truncated answers",
+            f"remove that setting, then: systemctl restart {facts.host.built_in.consul_unit}",
+        )
+
+
+def _recursors(facts: Facts) -> Iterator[Finding]:
+    """Yield what is wrong with the recursors, which the package chooses only when Consul starts."""
+    host, config, options = facts.host, facts.consul.effective.config, facts.dnsmasq.options
+    servers = config.texts("recursors")
+    is_ours = config.source("recursors") == BUILT_IN
+    is_dnsmasq = any(each.removesuffix(":53") in _addresses_of_dnsmasq(facts) for each in servers)
+    way_back = recursors.way_back(host, settings_of(facts), options) if is_dnsmasq else None
+    if way_back:
+        restart = f"systemctl restart {host.built_in.consul_unit}"
+        yield warn(
+            f"queries loop between Consul and dnsmasq: {facts.consul.effective.place('recursors')}, and {way_back}",
+            APPLY if is_ours else f"set recursors to the name servers of your network, then: {restart}",
+        )
+    elif is_ours and not is_dnsmasq:
+        upstreams = recursors.upstreams(host, options)
+        if upstreams and set(upstreams).isdisjoint(servers):
+            yield warn(
+                f"Consul resolves host names at {' '.join(servers)}, but the host's name servers have changed", APPLY
+            )
+
+
+def _addresses_of_dnsmasq(facts: Facts) -> set[str]:
+    is_at_loopback = not os.path.exists(facts.host.path(f"{STATE}/loopback-server"))
+    return {facts.host.built_in.address, *(("127.0.0.1",) if is_at_loopback else ())}
+
+
+def _is_elsewhere(facts: Facts) -> bool:
+    """Return whether keys that people set make Consul's DNS listen somewhere else, or nowhere."""
+    built_in, endpoint = facts.host.built_in, facts.consul.dns
+    return bool(endpoint.reasons) and not endpoint.serves(built_in.address, endpoint.port or built_in.dns_port)
+
+
+def _elsewhere(facts: Facts) -> Finding:
+    built_in, endpoint = facts.host.built_in, facts.consul.dns
+    port = dns_port(facts.host, endpoint)
+    reasons = ", ".join(endpoint.reasons)
+    if facts.consul.other_reply is not None and facts.dnsmasq.reply is not None:
+        return ok(f"Consul's DNS answers at {endpoint.shown} ({reasons}), and dnsmasq asks it there")
+    addition = f"add {endpoints.addition(facts.host)} to {endpoint.key}"
+    wanted = addition if endpoint.port else f'make it {built_in.dns_port} and addresses.dns "127.0.0.1"'
+    state = f"listens at {endpoint.shown}" if endpoint.port else "is off"
+    return broken(
+        f"Consul's DNS does not answer at {built_in.address}:{port}, it {state}: {reasons}",
+        f"{wanted}, then: systemctl restart {built_in.consul_unit}",
+    )
+
+
+def nameless(facts: Facts) -> str:
+    """Return the remedy if Consul does not answer for its own name."""
+    host, effective = facts.host, facts.consul.effective
+    policy = str(effective.get("acl.default_policy") or "") if effective.get("acl.enabled") else ""
+    token = next((key for key in ("acl.tokens.dns", "acl.tokens.default") if effective.get(key)), "")
+    # A line of the settings file has its effect at the next start.
+    is_denied = policy == "deny" or host.values["ACL"] == "deny"
+    if is_denied and not token and not host.values["DNS_TOKEN_FILE"]:
+        place = effective.place("acl.default_policy") or "ACL=deny"
+        return f"set DNS_TOKEN_FILE= in {FILE} to the file of a token, which DNS needs with {place}, then: {APPLY}"
+    if is_denied and facts.consul.agent.leader:
+        place = f"{token} in {effective.config.source(token)}" if token else f"DNS_TOKEN_FILE= in {FILE}"
+        return f"give the token of {place} the rules of {POLICY}"
+    if facts.consul.agent.leader:
+        log = f"journalctl -u {host.built_in.consul_unit}"
+        return f"see {log}, or if the cluster's servers have ACLs, set DNS_TOKEN_FILE= in {FILE}, then: {APPLY}"
+    return 'fix "joined" first'

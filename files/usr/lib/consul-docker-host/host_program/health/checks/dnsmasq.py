@@ -1,0 +1,119 @@
+"""Check the link "dnsmasq": port 53 at our address, for containers and the host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from host_program.consul import recursors
+from host_program.health import dnsmasq_effects
+from host_program.health.checks import reasons
+from host_program.health.checks.dns import nameless, settings_of
+from host_program.health.finding import OK, Finding, broken, ok, warn
+from host_program.health.probes import Facts
+from host_program.settings import APPLY, FILE
+from host_program.system import systemd
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Check its answers, for its own names even if Consul does not answer."""
+    dnsmasq = facts.dnsmasq
+    if not dnsmasq.has_command:
+        yield broken("not installed", "install dnsmasq; it then starts by itself")
+    elif 53 in facts.holders:
+        yield _replaced(facts, reasons.held_dns(facts.holders[53], facts.host.built_in.address))
+    elif "held" in dnsmasq.limits:
+        yield _replaced(facts, _held(facts))
+    elif dnsmasq.invalid:
+        yield _invalid(facts)
+    elif not dnsmasq.is_answering and "port" in dnsmasq.limits:
+        yield broken(
+            f"does not answer at port 53: {dnsmasq.limits['port']}",
+            "remove that line, then: systemctl restart dnsmasq",
+        )
+    elif not dnsmasq.is_answering and "off" in dnsmasq.limits:
+        yield warn(
+            f"is not started: {dnsmasq.limits['off']}",
+            f"if DHCP is wanted, systemctl enable --now dnsmasq; else remove that line, then: {APPLY}",
+        )
+    elif "command" in dnsmasq.limits and not facts.unit(systemd.DNSMASQ).is_stopped:
+        yield _overridden(facts)
+    elif not dnsmasq.is_answering:
+        yield reasons.stopped(facts, systemd.DNSMASQ)
+    else:
+        yield from _with_effects(facts, _answering(facts))
+
+
+def _with_effects(facts: Facts, finding: Finding) -> list[Finding]:
+    """Return the finding of its answer, and one for each option that changes Consul's answers."""
+    domains = recursors.domains(facts.host, settings_of(facts))
+    dnsmasq, advertised = facts.dnsmasq, facts.consul.agent.advertised
+    effects = list(dnsmasq_effects.check(facts.host, dnsmasq.options, domains, advertised, dnsmasq.version))
+    if not effects:
+        return [finding]
+    if _is_nameless(facts):
+        finding = finding._replace(remedy=f"fix the options below, then: {finding.remedy}")
+    return effects if finding.state == OK else [finding, *effects]
+
+
+def _replaced(facts: Facts, finding: Finding) -> Finding:
+    """Return the finding that another program has our address, which is not a fault where it knows Consul's names.
+
+    Such as a BIND that serves every address and forwards Consul's domain: the host and its containers lack nothing.
+    """
+    if not facts.dnsmasq.is_finding:
+        return finding
+    return ok(f"{finding.text}, and answers for {facts.consul_name}; if you want dnsmasq there: {finding.remedy}")
+
+
+def _held(facts: Facts) -> Finding:
+    """Return the finding that another program answers at our address, of which only the unit is known."""
+    address, text = facts.host.built_in.address, facts.dnsmasq.limits["held"]
+    leave = reasons.LEAVE_ADDRESS.get(text.partition(".service ")[0], "limit it to other addresses than {address}")
+    remedy = f"{leave.format(address=address)}, then restart it; dnsmasq then answers by itself"
+    return broken(f"does not answer at {address}:53: {text}", remedy)
+
+
+def _invalid(facts: Facts) -> Finding:
+    """Return the finding that dnsmasq refuses a file."""
+    mistake = facts.dnsmasq.invalid
+    if not facts.dnsmasq.is_answering:
+        return broken(f"cannot start: {mistake}", "fix or remove that line; dnsmasq then starts by itself")
+    if _is_nameless(facts):
+        # It has run since before the install, with the options from then.
+        return broken(
+            f"answers without Consul's names, and would fail to restart: {mistake}",
+            "fix or remove that line, then: consul-docker-host apply",
+        )
+    return warn(f"answers, but would fail to restart: {mistake}", "fix or remove that line")
+
+
+def _answering(facts: Facts) -> Finding:
+    """Return the finding of what it answers for Consul's name."""
+    reply, name = facts.dnsmasq.reply, facts.consul_name
+    if reply is None:
+        return ok('answers; Consul\'s names need "dns"')
+    if reply.is_known:
+        return ok(f"answers for {name}")
+    if _is_nameless(facts):
+        remedy = 'fix "consul" first' if facts.consul.is_left_alone else "systemctl restart dnsmasq"
+        return broken(f"answers, but does not know {name}, which Consul knows", remedy)
+    return warn(f"answers, but does not know {name}", nameless(facts))
+
+
+def _is_nameless(facts: Facts) -> bool:
+    """Return whether dnsmasq does not pass on the names that Consul's DNS answers."""
+    consul, dnsmasq = facts.consul, facts.dnsmasq
+    is_known = any(reply is not None and reply.is_known for reply in (consul.reply, consul.other_reply))
+    return is_known and dnsmasq.reply is not None and not dnsmasq.reply.is_known
+
+
+def _overridden(facts: Facts) -> Finding:
+    """Return the finding that a drop-in starts dnsmasq without the addresses and servers of this package."""
+    address, text = facts.host.built_in.address, facts.dnsmasq.limits["command"]
+    remedy = (
+        "put its options into a file of /etc/dnsmasq.d and remove its ExecStart lines, "
+        "then: systemctl daemon-reload && systemctl restart dnsmasq"
+    )
+    if not facts.dnsmasq.is_answering:
+        return broken(f"does not answer at {address}: {text}", remedy)
+    return warn(f"answers, but UPSTREAMS and DNS_LISTEN in {FILE} have no effect: {text}", remedy)

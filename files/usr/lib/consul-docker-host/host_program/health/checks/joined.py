@@ -1,0 +1,153 @@
+"""Check the link "joined": this host knows the cluster's leader."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from host_program.consul.config.agent_config import without_secrets
+from host_program.consul.config.effective import Effective
+from host_program.health.checks import consul
+from host_program.health.finding import STARTING, Finding, broken, ok, warn
+from host_program.health.probes import Facts, join
+from host_program.health.probes.join import JoinError
+from host_program.settings import FILE, Host
+
+OPEN_GOSSIP = "; warning: gossip is not encrypted, so whoever reaches its port can join the cluster (GOSSIP_KEY_FILE=)"
+APPLY = "then: consul-docker-host apply"
+# A server that waits for others cannot know whether they are late or do not exist.
+FORMING_SECONDS = 300
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Check whether there is a leader; a host that is to join servers does not do its work without one."""
+    agent = facts.consul.agent
+    if agent.is_leaving or (not agent.advertised and not (agent.itself.is_refused and consul.is_running(facts))):
+        return
+    if agent.leader:
+        # A key divides a cluster whose other members have none, so this is not a fault of this host.
+        yield ok(f"leader {agent.leader}" + (OPEN_GOSSIP if agent.is_gossip_open else ""))
+    elif _is_server(facts):
+        yield _server(facts)
+    else:
+        yield _client(facts)
+
+
+def _is_server(facts: Facts) -> bool:
+    is_server = facts.consul.agent.is_server
+    return bool(facts.consul.effective.get("server")) if is_server is None else is_server
+
+
+def _server(facts: Facts) -> Finding:
+    error, effective = facts.consul.join_error, facts.consul.effective
+    if error and error.cause not in {join.DOWN, join.ADDRESS, join.OTHER}:
+        return _not_joined(facts.host, effective, error)
+    waiting = _leaderless(facts, error)
+    if not _servers(facts) or not (error or facts.consul.agent.is_alone):
+        return waiting
+    # The servers of a new cluster start one after the other, so the first one has nobody to join.
+    if facts.unit(facts.host.built_in.consul_unit).is_younger_than(FORMING_SECONDS):
+        return waiting._replace(state=STARTING)
+    return _without_answer(facts)
+
+
+def _leaderless(facts: Facts, error: JoinError | None) -> Finding:
+    """Return the finding that the servers have not elected a leader yet."""
+    effective = facts.consul.effective
+    expected = effective.get("bootstrap_expect") or int(facts.host.values["BOOTSTRAP_EXPECT"] or 0)
+    last = f"; the last try: {_shown(error)}" if error else ""
+    if expected == 1 or effective.get("bootstrap"):
+        remedy = f"if its cluster had other servers, start them; or see journalctl -u {facts.host.built_in.consul_unit}"
+        return warn("no leader yet: a server that is alone elects itself within a minute", remedy)
+    servers = f"{expected} servers elect one" if expected else "the servers elect one"
+    remedy = f"set RETRY_JOIN= to the addresses of all servers in {FILE} on each of them, {APPLY}"
+    if _servers(facts):
+        remedy = "start the other servers; all of them need the same BOOTSTRAP_EXPECT= (Consul's bootstrap_expect)"
+    return warn(f"no leader yet: {servers} when they know each other{last}", remedy)
+
+
+def _client(facts: Facts) -> Finding:
+    agent = facts.consul.agent
+    if agent.known_servers:
+        return broken(
+            f"joined {agent.known_servers} servers, but they have no leader",
+            "consul-docker-host check on the servers reports why",
+        )
+    if not _servers(facts):
+        until = "; until then the site's name servers answer Consul's names" if facts.consul.has_site_names else ""
+        wanted = "RETRY_JOIN= to the cluster's servers (in a new cluster: ROLE=server and BOOTSTRAP_EXPECT=1)"
+        return warn(f"not joined: no server is configured{until}", f"set {wanted} in {FILE}, {APPLY}")
+    return _without_answer(facts)
+
+
+def _servers(facts: Facts) -> list[str]:
+    """Return the servers that this host is to join."""
+    return facts.consul.effective.config.texts("retry_join") or facts.host.values["RETRY_JOIN"].split()
+
+
+def _without_answer(facts: Facts) -> Finding:
+    """Return the finding that none of the servers answers, with Consul's own reason if it is known."""
+    host, effective = facts.host, facts.consul.effective
+    if facts.consul.join_error:
+        return _not_joined(host, effective, facts.consul.join_error)
+    shown = " ".join(without_secrets("retry_join", _servers(facts)))
+    if not facts.is_root:
+        return broken(f"not joined: no answer from {shown}", "sudo consul-docker-host check reports the reason")
+    return broken(
+        f"not joined: no answer from {shown}",
+        f"start the servers, or correct {_place(host, effective, 'retry_join', 'RETRY_JOIN')}",
+    )
+
+
+def _not_joined(host: Host, effective: Effective, error: JoinError) -> Finding:
+    return broken(f"not joined: {_shown(error)}", _remedy(host, effective, error))
+
+
+def _shown(error: JoinError) -> str:
+    """Return what Consul itself reports."""
+    target = without_secrets("retry_join", error.target)
+    if error.cause == join.CONFLICT:
+        return f"the node at {target} has this host's name" + (f", {error.detail}" if error.detail else "")
+    if error.cause == join.LOCKED:
+        return f"{target}: systemd keeps programs from the cloud's metadata"
+    return f"{target}: {error.reason}"
+
+
+def _remedy(host: Host, effective: Effective, error: JoinError) -> str:
+    """Return the remedy for a cause; every one of them names the place that sets the value."""
+    servers = _place(host, effective, "retry_join", "RETRY_JOIN")
+    gossip_key = _place(host, effective, "encrypt", "GOSSIP_KEY_FILE")
+    command = "consul keyring -list"
+    set_key = f"the key that `{command}` prints there, with this package `consul-docker-host {command}`"
+    remedies = {
+        join.DOWN: f"no Consul listens there: start it on that host, or correct {servers}",
+        join.ADDRESS: f"open TCP and UDP port {_port(error.target)} between the two hosts, or correct {servers}",
+        join.NAME: f"add it to the name server or /etc/hosts, or correct the name in {servers}",
+        join.LOCKED: f"boot with systemd.imds.network=unlocked, or name the servers by their addresses in {servers}",
+        join.PROVIDER: f"correct {servers}",
+        join.DATACENTER: f"{_place(host, effective, 'datacenter', 'DATACENTER', error.detail)}; or correct {servers}",
+        join.CONFLICT: _place(host, effective, "node_name", "NODE_NAME", "another name"),
+        join.NO_KEY: _place(host, effective, "encrypt", "GOSSIP_KEY_FILE", "the cluster's gossip key"),
+        join.WRONG_KEY: _place(host, effective, "encrypt", "GOSSIP_KEY_FILE", set_key),
+        join.NO_ENCRYPTION: f"the cluster has no gossip key: remove {gossip_key}",
+        join.OTHER: f"see journalctl -u {host.built_in.consul_unit}, or correct {servers}",
+    }
+    return remedies[error.cause]
+
+
+def _place(host: Host, effective: Effective, key: str, name: str, wanted: str = "") -> str:
+    """Return where a value is set, or with ``wanted`` what to set there; both with the command for its effect."""
+    source = effective.theirs.source(key)
+    if source and name not in host.lines:
+        set_value = f"set {key} in {source} to {wanted}" if wanted else f"{key} in {source}"
+        return f"{set_value}, then: systemctl restart {host.built_in.consul_unit}"
+    if not wanted:
+        return f"{name}= in {FILE}, {APPLY}"
+    value = f"{name}={wanted}" if " " not in wanted else f"{name}= to {wanted}"
+    if name == "GOSSIP_KEY_FILE":
+        value = f"{name}= to the file of {wanted}"
+    return f"set {value} in {FILE}, {APPLY}"
+
+
+def _port(target: str) -> str:
+    port = target.rpartition(":")[2]
+    return port if port.isdigit() else "8301"

@@ -1,0 +1,78 @@
+"""Report why a program does not run and how to start it; several links use this."""
+
+from __future__ import annotations
+
+from host_program.health.finding import Finding, broken
+from host_program.health.probes import Facts
+from host_program.health.probes.ports import Holder
+
+RESOLVED = "set DNSStubListenerExtra= in resolved.conf to the addresses that it serves, without {address}"
+# How a name server leaves our address to dnsmasq, by the program's name. It keeps the other addresses that it serves,
+# because a network may depend on them.
+LEAVE_ADDRESS = {
+    "unbound": "give unbound's configuration a line for each address that it serves, such as interface: 127.0.0.1",
+    "named": "set listen-on {{ !{address}; any; }}; in the options of BIND's configuration",
+    "dnsmasq": "give that dnsmasq the addresses that it serves (listen-address=) and bind-interfaces",
+    "pihole-FTL": 'set dns.listeningMode = "SINGLE" and dns.interface in pihole.toml',
+    "coredns": "add bind with the addresses that it serves, such as 127.0.0.1, to the Corefile",
+    "consul": "set addresses.dns in Consul's configuration to the addresses that it serves, such as 127.0.0.1",
+    # The name of its process, and that of its unit.
+    "systemd-resolve": RESOLVED,
+    "systemd-resolved": RESOLVED,
+    "kresd": "call net.listen('127.0.0.1', 53) in its configuration, for each address that it serves",
+    "pdns_recursor": "set local-address= in its configuration to the addresses that it serves, such as 127.0.0.1",
+    "dnscrypt-proxy": "set listen_addresses in dnscrypt-proxy.toml to those that it serves, such as ['127.0.0.1:53']",
+}
+
+
+def held(holder: Holder, port: int, program: str) -> Finding:
+    """Return the finding that another program holds the program's port."""
+    if holder.program == "docker-proxy":
+        remedy = f"docker ps --filter publish={port} names the container; let it publish another port"
+    elif holder.unit.endswith(".service"):
+        remedy = f"systemctl disable --now {holder.unit}"
+    elif holder.process == 1:
+        remedy = "systemctl list-sockets names the socket unit; disable that unit"
+    else:
+        remedy = f"kill {holder.process}"
+    return broken(_holding(holder, port), f"{remedy}; {program} then starts by itself")
+
+
+def held_dns(holder: Holder, address: str) -> Finding:
+    """Return the finding that another program holds port 53 of our address.
+
+    If it is a name server, the host may have no other one, so it must be limited to its own addresses, not stopped.
+    """
+    if holder.program == "docker-proxy":
+        # It belongs to Docker's unit, whose restart would end other containers and change nothing.
+        recreate = "recreate it with its port at single addresses, such as -p 127.0.0.1:53:53"
+        remedy = f"docker ps --filter publish=53 names the container; {recreate}; dnsmasq then starts by itself"
+        return broken(_holding(holder, 53), remedy)
+    leave = LEAVE_ADDRESS.get(holder.program)
+    if leave is None and holder.at == address:
+        return held(holder, 53, "dnsmasq")
+    leave = (leave or "limit it to other addresses than {address}").format(address=address)
+    again = f"systemctl restart {holder.unit}" if holder.unit.endswith(".service") else f"start {holder.program} again"
+    return broken(_holding(holder, 53), f"{leave}, then: {again}; dnsmasq then starts by itself")
+
+
+def _holding(holder: Holder, port: int) -> str:
+    return f"{holder.at}:{port} is held by {holder.program} (process {holder.process})"
+
+
+def stopped(facts: Facts, name: str) -> Finding:
+    """Return the finding why a program does not run, by the state of its unit."""
+    unit = facts.unit(name)
+    if unit.is_masked:
+        return broken(f"{name} is masked", f"systemctl unmask {name} && systemctl start {name}")
+    if unit.is_missing:
+        return broken(f"there is no {name}", f"install the package that provides {name}")
+    if unit.is_stopped:
+        return broken(f"{name} is stopped", f"systemctl start {name}")
+    if unit.is_failing:
+        complaint = facts.complaints.get(name)
+        return broken(
+            f"{name} keeps crashing" + (f": {complaint}" if complaint else ""),
+            f"see journalctl -u {name}; it restarts automatically once fixed",
+        )
+    return broken("no answer", f"systemctl restart {name}")

@@ -1,0 +1,56 @@
+"""Check the link "resolver": the host's own names are resolved by dnsmasq."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from host_program.health.finding import Finding, ok, warn
+from host_program.health.probes import Facts, names
+from host_program.settings import APPLY, FILE
+
+# How a program that insists on its own resolv.conf leaves it to the host. Its server goes on answering for its names.
+INSISTING = {
+    "Tailscale": "tailscale set --accept-dns=false; if this host needs the names of the tailnet, put "
+    "server=/ts.net/100.100.100.100",
+    "NetBird": "netbird up --disable-dns; if this host needs the names of NetBird's network, put "
+    "server=/DOMAIN/ADDRESS with its domain and its name server",
+}
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Check whether the host finds Consul by name."""
+    way, address = facts.resolver.way, facts.host.built_in.address
+    leaving = next((how for name, how in INSISTING.items() if f"{names.UNFIT}{name}" in way), "")
+    if facts.resolver.is_finding is None:
+        silence = "does not answer" if facts.consul.reply is None else f"does not know {facts.consul_name}"
+        yield warn(f"{way}; skipped: Consul's DNS {silence}", 'fix "dns" first')
+    elif facts.resolver.is_finding:
+        yield ok(way)
+    elif leaving:
+        yield warn(
+            f"{facts.consul_name} is not found: {way}", f"{leaving} into a file of /etc/dnsmasq.d, then: {APPLY}"
+        )
+    elif names.UNFIT in way:
+        yield warn(f"{facts.consul_name} is not found: {way}", names.unfit_remedy(facts.host, facts.dnsmasq.limits))
+    elif "is not changed" in way:
+        yield warn(
+            f"{facts.consul_name} is not found: {way}",
+            f"configure the program that writes that file to use {address} as name server",
+        )
+    elif facts.resolver.bypass:
+        yield warn(
+            f"{facts.consul_name} is not found: programs ask {facts.resolver.bypass} first, not systemd-resolved",
+            f"put {address} before the other servers of DNS= in /etc/systemd/resolved.conf, "
+            "then: systemctl restart systemd-resolved",
+        )
+    elif "own hook" in way:
+        yield warn(
+            f"{facts.consul_name} is not found: {way}, but resolvconf prefers the servers of an interface",
+            f"if a VPN sets exclusive servers (wg-quick: DNS=), set {address} there, and its servers as UPSTREAMS= "
+            f"in {FILE}, then: consul-docker-host apply",
+        )
+    else:
+        yield warn(
+            f"{facts.consul_name} is not found: {way}",
+            'consul-docker-host apply; if "dnsmasq" is broken, fix that first',
+        )

@@ -1,0 +1,85 @@
+"""Check the link "settings": /etc/default/consul-docker-host and the files that it names."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+
+from host_program.consul.config.effective import KEYS, assignment
+from host_program.health.finding import Finding, broken, ok, warn
+from host_program.health.probes import Facts
+from host_program.settings import APPLY, FILE
+from host_program.system.output import shorten
+
+# The generator's drop-in, which has our directories; it has no effect on a drop-in with a later name.
+GENERATED = "zz-consul-docker-host.conf"
+UNPROTECTED = "Consul keeps its last good protections, and does not start after a reboot"
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Check the lines; a wrong one is a warning, unless Consul would lack a protection without it."""
+    if not facts.settings_file.is_readable:
+        yield warn(f"only root can read {FILE}", "sudo consul-docker-host check")
+    elif not facts.settings_file.problems:
+        without_effect = _without_effect(facts)
+        yield from [without_effect] if without_effect else list(_outranked(facts)) or [ok(f"{FILE} is valid")]
+    unprotected = {problem: key for key, problem in facts.settings_file.unprotected}
+    for problem in facts.settings_file.problems:
+        key = unprotected.get(problem)
+        hint = f" (write it as {key}=VALUE)" if key and key != problem.key else _hint(facts, problem.reason)
+        text, remedy = shorten(str(problem)), f"fix the line or the file{hint}, then: {APPLY}"
+        yield broken(f"{text}; {UNPROTECTED}", remedy) if key else warn(text, remedy)
+
+
+def _hint(facts: Facts, reason: str) -> str:
+    """Return the key that was probably meant by one that is not known."""
+    name, _, rest = reason.partition('" is not a known key')
+    if rest or name == reason:
+        return ""
+    import difflib  # noqa: PLC0415 - only a mistake needs it
+
+    wanted = name.lstrip('"').upper().replace("-", "_")
+    near = difflib.get_close_matches(wanted, facts.host.built_in.keys, n=1)
+    return f" (did you mean {near[0]}?)" if near else ""
+
+
+def _without_effect(facts: Facts) -> Finding | None:
+    """Return the finding that Consul does not read what the settings file sets, or None if it does."""
+    effective = facts.consul.effective
+    command = effective.config.command
+    if effective.has_ours or command is None:
+        return None
+    if command.limit:
+        # What has no line has no effect that could be missed.
+        lines = [f"{name}=" for name in facts.host.lines if name in KEYS.values()]
+        remedy = f"set the same in Consul's own configuration, and remove {' '.join(lines)} from {FILE}"
+        reason = f"{command.place} {command.limit}"
+        verb = "has" if len(lines) == 1 else "have"
+        return warn(f"{' '.join(lines)} {verb} no effect on Consul: {reason}", remedy) if lines else None
+    again = f"systemctl daemon-reload && systemctl restart {command.unit}"
+    path = command.place.rpartition(":")[0]
+    if os.path.dirname(path).endswith(".d") and os.path.basename(path) > GENERATED:
+        again = f"mv {path} {os.path.dirname(path)}/override.conf && {again}"
+    return warn(f"has no effect on Consul: the command in {command.place} does not read it", again)
+
+
+def _outranked(facts: Facts) -> Iterator[Finding]:
+    """Yield a finding for each line whose value a flag of Consul's command replaces, because flags come last."""
+    host, config = facts.host, facts.consul.effective.config
+    command = config.command
+    for key, value in config.values.items():
+        name = KEYS.get(key, "")
+        is_flag = all(source.startswith("-") for source in value.sources)
+        if command is None or not is_flag or name not in host.lines or _is_same(host.values[name], value.value):
+            continue
+        flag = value.source.partition(" ")[0]
+        yield warn(
+            f"{name}= has no effect on Consul: {assignment(key, value)} outranks it",
+            f"remove {flag} from the command in {command.place}, then: systemctl daemon-reload && "
+            f"systemctl restart {command.unit}; or remove {name}= from {FILE}",
+        )
+
+
+def _is_same(text: str, value: object) -> bool:
+    """Return whether the value of a line, which may be empty, changes nothing about Consul's."""
+    return text in {"", str(value)} or (isinstance(value, bool) and value is (text == "server"))

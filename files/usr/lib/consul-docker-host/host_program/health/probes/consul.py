@@ -1,0 +1,332 @@
+"""Ask the agent, and find out why it does not answer."""
+
+from __future__ import annotations
+
+import glob
+import os
+import re
+import time
+from typing import NamedTuple
+
+from host_program.consul import account, api, discovery, domains, private_api, upstream_fallback
+from host_program.consul.api import Answer, Place, Secure
+from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul.config.effective import Effective
+from host_program.consul.config.endpoints import Endpoint
+from host_program.consul.layers import DNSMASQ_PORT
+from host_program.consul.validation import validate
+from host_program.health.probes import join, processes
+from host_program.health.probes.join import JoinError
+from host_program.health.probes.processes import Process
+from host_program.settings import RUN, WAITING_RESTART, Host
+from host_program.system import dns_client as dns
+from host_program.system import docker, json_files
+from host_program.system.dns_client import Reply
+from host_program.system.files import read_text
+from host_program.system.output import shorten
+from host_program.system.process import TIMED_OUT, have, run
+from host_program.system.systemd import Unit
+
+# HashiCorp's unit; an agent in a container has our own unit.
+PACKAGED_UNIT = agent_config.PACKAGED_UNIT
+DIRECTORY = agent_config.DIRECTORY
+# The states of a member that leaves its cluster: https://github.com/hashicorp/serf/blob/master/serf/serf.go
+LEAVING = (2, 3)
+# More files than this would take longer to compare than the check itself takes.
+FILES_LIMIT = 500
+# The texts that Consul prints before the file and the mistake in it.
+NOISE = re.compile(
+    r"^(?:Config validation failed: )?(?:failed to parse )?(?:config: )?|1 error occurred:", re.MULTILINE
+)
+
+
+class Agent(NamedTuple):
+    """The agent's description of itself, the cluster's leader, and the services registered here.
+
+    ``place`` is where it answered if that is not our address. ``stranger`` is the user of a program that listens at our
+    address and is not Consul.
+    """
+
+    itself: Answer
+    leader: str
+    services: tuple[tuple[str, str, str], ...]
+    place: Place | None = None
+    stranger: str = ""
+
+    @property
+    def advertised(self) -> str:
+        """The agent's address in the cluster; empty if the agent does not answer."""
+        return self.itself.text("Member", "Addr") if self.itself.is_ok else ""
+
+    @property
+    def is_at_ours(self) -> bool:
+        """Whether something answers at our address."""
+        return self.itself.status != 0 and self.place is None
+
+    @property
+    def is_answering(self) -> bool:
+        """Whether its API answers, wherever that is."""
+        return self.itself.status != 0
+
+    @property
+    def is_private(self) -> bool:
+        """Whether it has answered with TLS, or at a Unix socket."""
+        return isinstance(self.place, (Secure, str))
+
+    @property
+    def plain_addresses(self) -> list[str]:
+        """The addresses and ports at which it says that it serves plain HTTP."""
+        listed = self.itself.pick("DebugConfig", "HTTPAddrs")
+        addresses = map(str, listed) if isinstance(listed, list) else ()
+        return [each.removeprefix("tcp://") for each in addresses if each.startswith("tcp://")]
+
+    @property
+    def is_leaving(self) -> bool:
+        """Whether it is about to leave its cluster."""
+        return self.itself.pick("Member", "Status") in LEAVING
+
+    @property
+    def is_server(self) -> bool | None:
+        """Whether it is a server; None if it does not answer."""
+        value = self.itself.pick("Config", "Server")
+        return value if isinstance(value, bool) else None
+
+    @property
+    def is_gossip_open(self) -> bool:
+        """Whether the agent says that it has no gossip key."""
+        return self.itself.text("Stats", "serf_lan", "encrypted") == "false"
+
+    @property
+    def is_alone(self) -> bool:
+        """Whether it says that no other member of its cluster answers it."""
+        counts = [self.itself.text("Stats", "serf_lan", key) for key in ("members", "failed", "left")]
+        if not all(count.isdigit() for count in counts):
+            return False
+        members, failed, left = map(int, counts)
+        return members - failed - left == 1
+
+    @property
+    def known_servers(self) -> int:
+        """How many servers it knows; 0 for a server itself."""
+        text = self.itself.text("Stats", "consul", "known_servers")
+        return int(text) if text.isdigit() else 0
+
+    @property
+    def shown_place(self) -> str:
+        """Where it answered, for people."""
+        return discovery.shown(self.place) if self.place else ""
+
+
+class Consul(NamedTuple):
+    """The agent, and the reasons why it does not start.
+
+    ``reply`` is its DNS's answer for its own name, and ``other_reply`` the one at ``dns`` if that is not our address.
+    ``wanted_file`` is the file without which systemd skips its unit. ``invalid`` is the mistake in its files.
+    ``has_image`` is whether Docker has the image of an agent that runs in a container (None: not asked).
+    ``join_error`` is why it has not joined. ``effective`` is the configuration with which it starts, and ``http`` and
+    ``dns`` are where it then listens. ``waiting`` is why a restart of it waits. ``foreign`` are agents that another
+    unit, or a container that is not ours, runs in the host's network. ``has_site_names`` is whether other servers than
+    the agent answer Consul's names. ``is_private`` is whether its configuration keeps the API from plain HTTP, and
+    ``is_moved`` whether the rendering has noted that the API is not at the usual port.
+    """
+
+    agent: Agent
+    has_command: bool
+    is_running: bool
+    reply: Reply | None
+    other_reply: Reply | None
+    wanted_file: str
+    invalid: str
+    has_image: bool | None
+    join_error: JoinError | None
+    effective: Effective
+    http: Endpoint
+    dns: Endpoint
+    waiting: str
+    foreign: tuple[Process, ...]
+    has_site_names: bool
+    is_private: bool = False
+    is_moved: bool = False
+
+    @property
+    def is_served(self) -> bool:
+        """Whether it answers at our address: with its API or, if that is private, with its DNS."""
+        return self.agent.is_at_ours or (self.agent.is_private and self.reply is not None)
+
+    @property
+    def is_unchanged(self) -> bool:
+        """Whether the agent has a command to which we do not add our directories."""
+        command = self.effective.config.command
+        return bool(self.foreign) or (command is not None and bool(command.limit))
+
+    @property
+    def is_left_alone(self) -> bool:
+        """Whether the running agent does not have our configuration for a reason that the link "consul" reports."""
+        return bool(self.waiting or self.foreign)
+
+
+def own_name(host: Host, agent: Agent, effective_config: Effective) -> str:
+    """Return the name under which Consul knows its own servers: in the running agent's domain, or else the next one."""
+    running = agent.itself.text("DebugConfig", "DNSDomain").strip(".")
+    return f"consul.service.{running or domains.domain(host, effective_config)}"
+
+
+def ask_agent(host: Host, http: Endpoint, config: Effective | None = None) -> Agent:
+    """Ask the agent about itself and, if it answers, about leader and services: at our address, or where it listens."""
+    place, itself = discovery.locate(host, config or effective.read(host))
+    elsewhere = None if place == (host.built_in.address, host.built_in.http_port) else place
+    if itself.is_ok or itself.is_refused:
+        return Agent(itself, api.ask(host, "status/leader", at=place).text(), _services(host, place), elsewhere)
+    return Agent(itself, "", (), elsewhere, account.stranger(host) if has_usual_port(host, http) else "")
+
+
+def has_usual_port(host: Host, http: Endpoint) -> bool:
+    """Return whether Consul needs the usual port of the API; if not, any program may have it."""
+    return http.has_tcp and http.port == host.built_in.http_port
+
+
+def _services(host: Host, at: Place | None) -> tuple[tuple[str, str, str], ...]:
+    value = api.ask(host, "agent/services", at=at).value
+    services = value.values() if isinstance(value, dict) else ()
+    return tuple(
+        (str(each.get("ID", "")), str(each.get("Service", "")), str(each.get("Address") or ""))
+        for each in services
+        if isinstance(each, dict)
+    )
+
+
+def dns_port(host: Host, endpoint: Endpoint) -> int:
+    """Return the port at which Consul's DNS is asked at our address."""
+    return endpoint.port or host.built_in.dns_port
+
+
+def ask_names(host: Host, name: str, agent: Agent, unit: Unit, endpoint: Endpoint) -> Reply | None:
+    """Ask Consul's DNS for Consul, unless its API does not answer and its unit is stopped, to save the wait."""
+    if not agent.advertised and not is_running(unit):
+        return None
+    if endpoint.port == DNSMASQ_PORT and not endpoint.serves(host.built_in.address, endpoint.port):
+        # dnsmasq would answer in Consul's place.
+        return None
+    return dns.resolve(host.built_in.address, dns_port(host, endpoint), name)
+
+
+def ask_names_elsewhere(name: str, agent: Agent, endpoint: Endpoint, *, ours: str) -> Reply | None:
+    """Ask Consul's DNS for Consul where it listens according to its configuration, if that is not our address."""
+    for address in endpoint.connectable if endpoint.port and agent.advertised else ():
+        if address != ours:
+            reply = dns.resolve(address, endpoint.port, name)
+            if reply:
+                return reply
+    return None
+
+
+def is_running(unit: Unit) -> bool:
+    """Return whether Consul runs, by its unit or, without systemd, by its process."""
+    return unit.is_live if unit.is_known else run("pidof", "consul").is_ok
+
+
+def look(
+    host: Host,
+    *,
+    agent: Agent,
+    replies: tuple[Reply | None, Reply | None],
+    unit: Unit,
+    is_root: bool,
+    effective_config: Effective,
+) -> Consul:
+    """Find out why the agent does not start, or would not restart, as far as its answers give a reason to look."""
+    is_packaged = host.built_in.consul_unit == PACKAGED_UNIT
+    has_command = not is_packaged or have("consul")
+    is_silent = not agent.advertised
+    may_validate = is_root and is_packaged and has_command and (is_silent or is_changed(host, effective_config))
+    is_waiting = is_silent and not is_packaged and unit.is_running
+    endpoint = endpoints.dns(host, effective_config)
+    # Our own agent in a container has a unit of another name than its process.
+    foreign = tuple(each for each in processes.agents(host) if each.unit != unit.name) if is_packaged else ()
+    return Consul(
+        agent=agent,
+        has_command=has_command,
+        is_running=is_running(unit) if is_silent else True,
+        reply=replies[0],
+        other_reply=replies[1],
+        wanted_file=_wanted_file(host, unit) if is_silent and unit.is_stopped else "",
+        invalid=_invalid(host, effective_config) if may_validate else "",
+        has_image=docker.has_image(host.values["CONSUL_IMAGE"], seconds=4) if is_waiting else None,
+        join_error=join.look(unit) if not is_silent and not agent.leader else None,
+        effective=effective_config,
+        http=endpoints.http(host, effective_config),
+        dns=endpoint,
+        waiting=_waiting(host, unit),
+        foreign=foreign,
+        has_site_names=upstream_fallback.are_used(host),
+        is_private=private_api.is_kept(host, effective_config.theirs) and (unit.is_live or not foreign),
+        is_moved=os.path.exists(host.path(api.MOVED)),
+    )
+
+
+def _waiting(host: Host, unit: Unit) -> str:
+    """Return why a restart waits, unless Consul has started since; a command that is not ours leaves the note."""
+    path = host.path(WAITING_RESTART)
+    age = time.time() - _changed_at(path) / 1e9
+    is_over = bool(unit.since) and time.monotonic() - unit.since / 1e6 < age
+    return "" if is_over else shorten(read_text(path, 1000))
+
+
+def is_changed(host: Host, effective_config: Effective) -> bool:
+    """Return whether a file that Consul reads at its start is newer than its start.
+
+    The inode's change time is compared, because nobody can set it back.
+    """
+    try:
+        started = os.stat(host.path(f"{RUN}/consul.started")).st_ctime_ns
+    except OSError:
+        return True
+    places = [host.path(each) for each in (*agent_config.paths(effective_config.theirs), f"{RUN}/consul.d")]
+    files = [
+        path
+        for place in places
+        for path in (place, *glob.glob(f"{glob.escape(place)}/*.json"), *glob.glob(f"{glob.escape(place)}/*.hcl"))
+    ]
+    return any(_changed_at(path) > started for path in files[:FILES_LIMIT])
+
+
+def _changed_at(path: str) -> int:
+    try:
+        return os.stat(path).st_ctime_ns
+    except OSError:
+        return 0
+
+
+def _wanted_file(host: Host, unit: Unit) -> str:
+    """Return the file without which systemd silently skips the unit; empty if it exists."""
+    condition = re.search(r"^ConditionFileNotEmpty=(/\S+)$", run("systemctl", "cat", unit.name).out, re.MULTILINE)
+    if not condition:
+        return ""
+    try:
+        return "" if os.path.getsize(host.path(condition[1])) else condition[1]
+    except OSError:
+        return condition[1]
+
+
+def _invalid(host: Host, effective_config: Effective) -> str:
+    """Return the mistake in the files that Consul starts with, as found by our parser or as Consul reports it."""
+    theirs = effective_config.theirs
+    if theirs.command and theirs.command.problem:
+        # Nobody knows what such a line makes of its files.
+        return ""
+    fault = json_files.find_fault(host.root, *theirs.files) or next((str(each) for each in theirs.faults), "")
+    if fault:
+        return fault
+    flags = theirs.command.flags if theirs.command else []
+    validation = validate(host, "consul", validated(host, effective_config), flags=flags)
+    # A validation that timed out proves nothing about the files.
+    if validation.is_ok or validation.code == TIMED_OUT:
+        return ""
+    return shorten(NOISE.sub("", validation.out + validation.err))
+
+
+def validated(host: Host, effective_config: Effective) -> list[str]:
+    """Return the paths that Consul reads, in its order: the layer below, the administrator's, and the layer above."""
+    layers = {place: [host.path(place)] if os.path.isdir(host.path(place)) else [] for place in agent_config.LAYERS}
+    theirs = [host.path(each) for each in agent_config.paths(effective_config.theirs)]
+    return [*layers[agent_config.BELOW], *theirs, *layers[agent_config.ABOVE]]

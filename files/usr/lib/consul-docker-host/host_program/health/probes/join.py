@@ -1,0 +1,162 @@
+"""Find out why the agent has not joined its cluster: Consul's own last reason, from the journal of its unit."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from host_program.system.output import shorten
+from host_program.system.process import run
+from host_program.system.systemd import Unit
+
+LINES = "400"
+METADATA = "169.254.169.254"
+# One record has a line for each server that did not answer.
+LINES_LIMIT = 50
+# The causes, in the order in which they are more telling if servers give different reasons.
+CONFLICT, LOCKED, PROVIDER, WRONG_KEY, NO_KEY, NO_ENCRYPTION, DATACENTER, NAME, DOWN, ADDRESS, OTHER = (
+    "conflict",
+    "locked",
+    "provider",
+    "wrong key",
+    "no key",
+    "no encryption",
+    "datacenter",
+    "name",
+    "down",
+    "address",
+    "other",
+)
+ORDER = (CONFLICT, PROVIDER, WRONG_KEY, NO_KEY, NO_ENCRYPTION, DATACENTER, NAME, DOWN, ADDRESS, OTHER)
+REASONS = (
+    (CONFLICT, re.compile(r"Node name conflicts with another node at (?P<target>\S+?)\. ")),
+    # A server also logs this when another node's name is the one that is taken.
+    (
+        CONFLICT,
+        re.compile(r"(?:Syncing|sync remote).*Node name (?P<detail>\S+) is reserved by node .*?\((?P<target>[^)]+)\)"),
+    ),
+    (
+        PROVIDER,
+        re.compile(
+            r'Cannot discover address:(?: cluster=\w+)? address="?(?P<target>[^"]*?)"? error="?(?P<reason>[^"]*)'
+        ),
+    ),
+    (WRONG_KEY, re.compile(r"Failed to join (?P<target>\S+): (?P<reason>No installed keys could decrypt the message)")),
+    (
+        NO_KEY,
+        re.compile(r"Failed to join (?P<target>\S+): (?P<reason>Remote state is encrypted and encryption is not)"),
+    ),
+    (
+        NO_ENCRYPTION,
+        re.compile(r"Failed to join (?P<target>\S+): (?P<reason>Encryption is configured but remote state)"),
+    ),
+    # The detail becomes part of a remedy, and the other cluster chooses it.
+    (
+        DATACENTER,
+        re.compile(
+            r"Failed to join (?P<target>\S+): (?P<reason>Member '.*' part of wrong datacenter '(?P<detail>[\w-]+)')",
+            re.ASCII,
+        ),
+    ),
+    (NAME, re.compile(r"Failed to resolve (?P<target>\S+): (?P<reason>.*)")),
+    (DOWN, re.compile(r"Failed to join (?P<target>\S+): .*(?P<reason>connection refused)")),
+    (
+        ADDRESS,
+        re.compile(
+            r"Failed to join (?P<target>\S+): .*(?P<reason>i/o timeout|no route to host|network is unreachable|"
+            r"invalid argument|permission denied)"
+        ),
+    ),
+    (OTHER, re.compile(r"Failed to join (?P<target>\S+): (?P<reason>.*)")),
+)
+# A record of the log: its level, and the part of Consul that writes it. The lines of a long value follow, indented.
+RECORD = re.compile(r"(?:\S+ ){0,2}\[\w+\]\s+[\w.-]+: (?:\w+: )?")
+# Other records have names and IDs of services, which a container may choose like a reason.
+JOINING = re.compile(
+    r"\((?:LAN|WAN)\)|Join|Cannot discover address|Failed to (?:join|resolve)|Node name conflicts|Syncing node info"
+    r"|failed to sync remote state"
+)
+# Another member's words are a part of some reasons.
+LENGTH_LIMIT = 1000
+# The reasons of the servers of an attempt follow this line; an agent that is leaving has none.
+ATTEMPT = re.compile(r"couldn't join(?!.*after Leave)")
+JOINED = re.compile(r"Join cluster completed|\(LAN\) joined")
+
+
+class JoinError(NamedTuple):
+    """Why the agent has not joined: the cause, the server that it concerns, Consul's own words, and a detail.
+
+    The detail is the cluster's datacenter, or the name that another node has.
+    """
+
+    cause: str
+    target: str
+    reason: str
+    detail: str = ""
+
+
+def look(unit: Unit) -> JoinError | None:
+    """Return the reason in the journal of the unit's present run; None if there is none, or none may be read."""
+    field = f"_SYSTEMD_INVOCATION_ID={unit.invocation}" if unit.invocation else f"_SYSTEMD_UNIT={unit.name}"
+    error = parse(run("journalctl", "-q", "-o", "cat", "-n", LINES, field).out)
+    return error._replace(cause=LOCKED) if error and error.cause == PROVIDER and _is_cloud_locked() else error
+
+
+def _is_cloud_locked() -> bool:
+    """Return whether a route keeps all programs from the cloud's metadata, as systemd 261 and later can set it.
+
+    https://www.freedesktop.org/software/systemd/man/latest/systemd-imdsd@.service.html
+    """
+    return run("ip", "-4", "-o", "route", "show", METADATA).out.startswith("prohibit ")
+
+
+def parse(text: str) -> JoinError | None:
+    """Return the reason of the last attempt in Consul's log."""
+    conflict = None
+    attempt: list[JoinError] = []
+    for line in _lines(text):
+        if JOINED.search(line) or ATTEMPT.search(line):
+            attempt = []
+        error = _parse_line(line)
+        if error and error.cause == CONFLICT:
+            conflict = error
+        elif error:
+            attempt.append(error)
+    if conflict:
+        return conflict
+    return min(attempt, key=lambda error: ORDER.index(error.cause)) if attempt else None
+
+
+def _lines(text: str) -> Iterator[str]:
+    """Yield the lines of the records about joining, of which a line of the log may hold several."""
+    is_about_joining = False
+    for line in text.splitlines():
+        whole = _as_text(line) if line.startswith("{") else line
+        record = RECORD.match(whole)
+        if record:
+            is_about_joining = JOINING.match(whole, record.end()) is not None
+        if is_about_joining:
+            parts = whole.replace("\\n", "\n").replace("\\t", " ").replace('\\"', "'").splitlines()
+            yield from (part[:LENGTH_LIMIT] for part in parts[:LINES_LIMIT])
+
+
+def _as_text(line: str) -> str:
+    """Return a record that is logged as JSON in the form of the others."""
+    try:
+        record = json.loads(line)
+    except (ValueError, RecursionError):
+        return ""
+    message, address, error = (record.get(key) for key in ("@message", "address", "error"))
+    return f'[JSON] agent: {message}: address="{address}" error="{error}"'
+
+
+def _parse_line(line: str) -> JoinError | None:
+    for cause, pattern in REASONS:
+        match = pattern.search(line)
+        if match:
+            groups = match.groupdict()
+            reason = groups.get("reason") or match[0][match[0].find("Node name") :]
+            return JoinError(cause, shorten(groups["target"]), shorten(reason), shorten(groups.get("detail") or ""))
+    return None

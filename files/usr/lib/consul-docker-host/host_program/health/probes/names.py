@@ -1,0 +1,238 @@
+"""Ask for names: from dnsmasq, by the host's own resolver, and by the variable for Consul's address."""
+
+from __future__ import annotations
+
+import glob
+import os
+import re
+from typing import NamedTuple
+
+from host_program.consul import upstream_fallback
+from host_program.dns import dnsmasq_conf
+from host_program.dns.dnsmasq_conf import Option
+from host_program.firewall import firewall_block
+from host_program.settings import APPLY, FILE, LIBRARY, RUN, STATE, Host
+from host_program.system import dns_client
+from host_program.system.dns_client import Reply
+from host_program.system.files import read_text
+from host_program.system.output import shorten
+from host_program.system.process import TIMED_OUT, have, run
+from host_program.system.threads import Future
+
+# Package managers leave files with these names, which dnsmasq does not read.
+LEFTOVER = re.compile(r"\.rpm[nso]|\.dpkg-")
+# pam_env accepts lines as for a shell: https://man7.org/linux/man-pages/man8/pam_env.8.html
+VARIABLE = re.compile(r"^[ \t]*(?:export[ \t]+)?CONSUL_HTTP_ADDR=", re.MULTILINE)
+OF_DOMAIN = re.compile(r"^[ \t]*server[ \t]*=[ \t]*/\S+/([^/\s]+)", re.MULTILINE)
+OPTIONS = dnsmasq_conf.COMMAND_LINE
+
+
+# Where systemd-resolved answers other programs.
+STUBS = {"127.0.0.53", "127.0.0.54"}
+# The resolver script prints this if it leaves resolv.conf alone because dnsmasq would answer less.
+UNFIT = "it is not changed, because "
+# And this if systemd-resolved has the file.
+BY_RESOLVED = "systemd-resolved asks dnsmasq"
+
+
+class Dnsmasq(NamedTuple):
+    """Whether dnsmasq is installed, its reply for Consul's name, whether it answers, and the mistake in its files.
+
+    ``limits`` are the texts why it cannot serve the host itself, by their kinds: see the script "dnsmasq".
+    """
+
+    has_command: bool
+    reply: Reply | None
+    is_answering: bool
+    invalid: str
+    limits: dict[str, str]
+    options: tuple[Option, ...] = ()
+    version: str = ""
+
+    @property
+    def is_finding(self) -> bool:
+        """Whether the reply has Consul's name, also if another program at the address has sent it."""
+        return self.reply is not None and self.reply.is_known
+
+
+class Upstreams(NamedTuple):
+    """The servers that dnsmasq asks for outside names, and the code of an answer from them (None: no answer)."""
+
+    servers: tuple[str, ...]
+    code: int | None
+
+    @property
+    def is_resolved(self) -> bool:
+        """Whether all of them are systemd-resolved, which may ask dnsmasq again."""
+        return bool(self.servers) and STUBS.issuperset(self.servers)
+
+
+class Resolver(NamedTuple):
+    """How the host's resolver uses dnsmasq, and whether the host finds Consul by name (None: not asked).
+
+    ``bypass`` is the server that programs ask first although systemd-resolved manages the file; empty if they ask it.
+    """
+
+    way: str
+    is_finding: bool | None
+    bypass: str
+
+
+def name_to_ask(host: Host, name: str, port: int, *, has_cache: bool) -> str:
+    """Return the name of Consul's servers, or that of a node if the agent cannot read the catalogue.
+
+    An agent with a cache then lets a query for a service wait for seconds, while one for a node fails at once.
+    """
+    if not has_cache or upstream_fallback.are_used(host):
+        return name
+    node = name.replace(".service.", ".node.", 1)
+    reply = dns_client.ask(host.built_in.address, port, node)
+    return node if reply and reply.code == dns_client.SERVER_FAILURE else name
+
+
+def look_at_dnsmasq(host: Host, name: str) -> Dnsmasq:
+    """Ask dnsmasq, for Consul's name unless it is empty, and run its own test of its files."""
+    has_command = have("dnsmasq")
+    reply, is_answering = ask(host, name)
+    invalid = _invalid(host) if has_command else ""
+    version = dns_client.ask_dnsmasq_for_version(host.built_in.address) if reply else ""
+    return Dnsmasq(has_command, reply, is_answering, invalid, limits(host), tuple(dnsmasq_conf.read(host)), version)
+
+
+def limits(host: Host) -> dict[str, str]:
+    """Return why dnsmasq cannot serve the host itself, as the script "dnsmasq" found at its start."""
+    reasons: dict[str, str] = {}
+    if not os.path.exists(host.path(f"{RUN}/dnsmasq.limits")) and os.path.exists(host.path(f"{STATE}/dnsmasq-off")):
+        # Nothing was applied yet.
+        return {"off": "it was switched off, and would serve DHCP"}
+    for line in read_text(host.path(f"{RUN}/dnsmasq.limits"), 65536).splitlines():
+        subject, _, text = line.partition(" ")
+        reasons.setdefault(subject, text)
+    reasons.pop("", None)
+    return reasons
+
+
+def ask(host: Host, name: str) -> tuple[Reply | None, bool]:
+    """Ask port 53 at our address for a name, and without an answer for one of dnsmasq's own names."""
+    address = host.built_in.address
+    reply = dns_client.resolve(address, 53, name) if name else None
+    return reply, reply is not None or dns_client.ask_dnsmasq(address, "cachesize") is not None
+
+
+def look_at_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
+    """Ask dnsmasq for its servers and, through them, for the root, which every site's server answers in some way.
+
+    A repeated question makes dnsmasq ask all its servers. Some servers answer only questions for addresses.
+    """
+    if not dnsmasq.is_answering:
+        return None
+    address = host.built_in.address
+    answered = dns_client.ask_dnsmasq_for_servers(address)
+    of_domains = _servers_of_domains(host)
+    outside = [server.removesuffix("#53") for server in answered if not server.startswith(f"{address}#")]
+    servers = tuple(server for server in outside if server not in of_domains) or tuple(outside)
+    later_address = Future(lambda: _ask_twice(address, dns_client.A))
+    reply = _ask_twice(address, dns_client.NS)
+    if reply is None or reply.code == dns_client.REFUSED:
+        reply = later_address.get() or reply
+    return Upstreams(servers, reply.code if reply else None)
+
+
+def _servers_of_domains(host: Host) -> set[str]:
+    """Return the servers that dnsmasq's files name for single domains, such as Consul's."""
+    texts = [read_text(host.path(path), 65536) for path in (f"{RUN}/servers", *_files(host))]
+    return {server.removesuffix("#53") for text in texts for server in OF_DOMAIN.findall(text)}
+
+
+def _files(host: Host) -> list[str]:
+    """Return dnsmasq's main file and those of its directory."""
+    fragments = (path[len(host.root) :] for path in glob.glob(host.path("/etc/dnsmasq.d/*")))
+    return ["/etc/dnsmasq.conf", *sorted(fragments)]
+
+
+def _ask_twice(address: str, record_type: int) -> Reply | None:
+    return dns_client.ask(address, 53, ".", record_type=record_type) or dns_client.ask(
+        address, 53, ".", record_type=record_type
+    )
+
+
+def unfit_remedy(host: Host, limits: dict[str, str]) -> str:
+    """Return how to go on where resolv.conf is not changed because dnsmasq would answer less."""
+    if not limits:
+        return "systemctl unmask dnsmasq && consul-docker-host apply"
+    if limits.keys() & {"off", "port", "held", "command"}:
+        return 'fix "dnsmasq" first'
+    if "servers" in limits:
+        return f"set UPSTREAMS= in {FILE}, then: consul-docker-host apply"
+    if limits.keys() & {"pods", "firewall", "lan"}:
+        return _remedy_for_containers(host, limits)
+    if "loop" in limits:
+        return f"remove that line, set UPSTREAMS= in {FILE} to the servers of your network, then: {APPLY}"
+    line = f"nameserver {host.built_in.address}"
+    alternative = f"if this host needs none of these answers, put {line} first in /etc/resolv.conf"
+    return f"remove that line, then: consul-docker-host apply; or, {alternative}"
+
+
+def _remedy_for_containers(host: Host, limits: dict[str, str]) -> str:
+    """Return how to go on where containers that get the servers of resolv.conf do not reach dnsmasq."""
+    if "pods" in limits:
+        file = f"{RUN}/resolv.conf"
+        return f"name {file} as the kubelet's resolvConf (k3s: resolv-conf), then: {APPLY}"
+    if "firewall" in limits:
+        return f"{firewall_block.remedy(host)}, then: {APPLY}"
+    return (
+        "start these containers with a server of their own (--dns), and put nameserver "
+        f"{host.built_in.address} first in /etc/resolv.conf"
+    )
+
+
+def look_at_resolver(host: Host, name: str, *replies: Reply | None) -> Resolver:
+    """Ask the resolver script for its decision and, if Consul answers for its name, whether the host finds it."""
+    way = run(f"{host.path(LIBRARY)}/resolver", "path").out.strip()
+    is_known = any(reply and reply.is_known for reply in replies)
+    is_finding = run("getent", "ahosts", name).is_ok if is_known else None
+    first = (_named_servers(host, "/etc/resolv.conf") or [""])[0]
+    is_bypassed = way.endswith(BY_RESOLVED) and first not in {host.built_in.address, *STUBS}
+    return Resolver(way, is_finding, first if is_bypassed else "")
+
+
+def _named_servers(host: Host, path: str) -> list[str]:
+    return re.findall(r"^nameserver[ \t]+(\S+)", read_text(host.path(path), 65536), re.MULTILINE)
+
+
+def servers_of_resolv_conf(host: Host) -> tuple[str, ...]:
+    """Return the name servers of /etc/resolv.conf and, behind resolved's own address, those that resolved asks."""
+    addresses: list[str] = []
+    for path in ("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"):
+        addresses += [each for each in _named_servers(host, path) if each not in {host.built_in.address, "127.0.0.53"}]
+        if addresses:
+            break
+    return tuple(dict.fromkeys(addresses))
+
+
+def has_variable(host: Host) -> bool:
+    """Return whether /etc/environment has the variable for Consul's address."""
+    return VARIABLE.search(read_text(host.path("/etc/environment"))) is not None
+
+
+def _invalid(host: Host) -> str:
+    """Return why dnsmasq cannot start, as dnsmasq reports it, or as we know it if dnsmasq's test does not find it."""
+    foreign, dynamic = _file_with(host, "bind-interfaces"), _file_with(host, "bind-dynamic")
+    if foreign and dynamic:
+        return f"bind-interfaces in {foreign} and bind-dynamic in {dynamic} exclude each other"
+    options = OPTIONS.search(read_text(host.path(f"{RUN}/dnsmasq.env")))
+    test = run("dnsmasq", "--test", *(options[1].split() if options else ()))
+    lines = [line for line in (test.out + test.err).splitlines() if line]
+    # A test that timed out proves nothing about the files.
+    if test.is_ok or test.code == TIMED_OUT or not lines:
+        return ""
+    return shorten(lines[0].removeprefix("dnsmasq: "))
+
+
+def _file_with(host: Host, key: str) -> str:
+    """Return the first of dnsmasq's files that sets this key."""
+    line = re.compile(rf"^[ \t]*{key}[ \t]*(#.*)?$", re.MULTILINE)
+    for path in _files(host):
+        if not LEFTOVER.search(os.path.basename(path)) and line.search(read_text(host.path(path))):
+            return path
+    return ""

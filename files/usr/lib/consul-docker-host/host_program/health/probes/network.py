@@ -1,0 +1,92 @@
+"""Look at the interface, its address and the guard of the address."""
+
+from __future__ import annotations
+
+import os
+from typing import NamedTuple
+
+from host_program.firewall import firewall_block
+from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
+from host_program.system.process import TIMED_OUT, have, run
+
+
+class Network(NamedTuple):
+    """Whether the interface exists and is up, and the interfaces that have the address.
+
+    ``user`` is how another program uses the address, empty if none does.
+    """
+
+    is_there: bool
+    is_up: bool
+    holders: tuple[str, ...]
+    user: str = ""
+
+
+class Guard(NamedTuple):
+    """Whether nft is installed, whether the guard's table is up to date, and the bridges of containers that it blocks.
+
+    ``refused`` lead out of the host; ``unknown`` have containers of an engine that no file and no network of Docker
+    names. ``missing`` are the parts of the table that the kernel or nft has refused. Containers on the bridges in
+    ``open`` reach the servers of Consul on other hosts, or all containers for a reason in there: living or published.
+    Those on the bridges in ``stopped`` have tried and may not.
+    ``is_refusing``: the guard refuses what containers ask, because a firewall dropped it.
+    ``has_answered`` is false if the guard took too long, so that nothing is known about its table.
+    """
+
+    has_nft: bool
+    is_current: bool
+    refused: tuple[str, ...]
+    unknown: tuple[str, ...] = ()
+    has_answered: bool = True
+    missing: tuple[str, ...] = ()
+    open: tuple[str, ...] = ()
+    stopped: tuple[str, ...] = ()
+    is_refusing: bool = False
+
+
+def look(host: Host) -> Network:
+    """Look at the interface, and for the address on all interfaces."""
+    link = run("ip", "-o", "link", "show", "dev", host.built_in.interface).out
+    flags = link.partition("<")[2].partition(">")[0].split(",")
+    addresses = run("ip", "-4", "-o", "address", "show", "to", f"{host.built_in.address}/32").out
+    # With a network behind it, it is the gateway of containers, who reach this host there as well.
+    lines = [line.split() for line in addresses.splitlines() if f" {host.built_in.address}/32 " in line]
+    holders = tuple(line[1] for line in lines)
+    if os.path.exists(host.path(OTHER_LINK)):
+        # The administrator's own interface may have the address as well: see the script "link".
+        theirs = read_built_in(host.root).interface
+        holders = tuple(name for name in holders if name != theirs)
+    user = run(f"{host.path(LIBRARY)}/link", "user").out.strip()
+    return Network(is_there=bool(link.strip()), is_up="UP" in flags, holders=holders, user=user)
+
+
+def look_at_guard(host: Host) -> Guard:
+    """Ask the guard about its table, which only root can."""
+    if not have("nft"):
+        return Guard(has_nft=False, is_current=False, refused=())
+    script = f"{host.path(LIBRARY)}/guard"
+    # A bridge that the administrator allows by name no longer counts.
+    allowed = host.values["BRIDGES"].split()
+    # It waits as long as for Docker: on a busy host nft takes its time.
+    done = run(script, "look", seconds=8.0)
+    bridges = [line.split() for line in done.out.splitlines()]
+    blocked = [(reason, name) for reason, name in bridges if not _matches(name, allowed)]
+    return Guard(
+        has_nft=True,
+        is_current=done.is_ok,
+        refused=_named("refused", blocked),
+        unknown=_named("unknown", blocked),
+        has_answered=done.code != TIMED_OUT,
+        missing=_named("missing", blocked),
+        open=_named("open", blocked),
+        stopped=_named("stopped", blocked),
+        is_refusing=firewall_block.is_refusing(host),
+    )
+
+
+def _named(wanted: str, lines: list[tuple[str, str]]) -> tuple[str, ...]:
+    return tuple(name for reason, name in lines if reason == wanted)
+
+
+def _matches(name: str, patterns: list[str]) -> bool:
+    return any(name.startswith(pattern[:-1]) if pattern.endswith("*") else name == pattern for pattern in patterns)

@@ -1,0 +1,84 @@
+"""Compare the catalogue with the containers."""
+
+from __future__ import annotations
+
+import time
+from typing import NamedTuple
+
+from host_program.settings import Host
+
+
+class Published(NamedTuple):
+    """How many services the containers have, those that Consul lacks or has otherwise, and why they are not known.
+
+    ``is_refused``: the reason is a token that is missing, or has too few rights. ``missed`` are the containers that
+    Registrator's image has not registered in time; of that program nothing else is known. The agent has the
+    services ``unsynced``, but the cluster's catalogue does not, and with ``stale`` ones it is the other way round. Of
+    ``unverified`` services the catalogue cannot be read. ``options`` is what is wrong with REGISTRATOR_OPTIONS.
+    """
+
+    total: int = 0
+    wrong: tuple[str, ...] = ()
+    left_out: int = 0
+    fault: str = ""
+    is_refused: bool = False
+    missed: tuple[str, ...] = ()
+    unsynced: tuple[str, ...] = ()
+    stale: tuple[str, ...] = ()
+    unverified: int = 0
+    options: tuple[str, ...] = ()
+
+
+def look(host: Host) -> Published | None:
+    """Look at the services; None if nothing registers them, or Registrator's image cannot be compared."""
+    if not host.built_in.registrator:
+        return None
+    return _compare(host) if host.values["REGISTRATOR_ENGINE"] == "native" else _ask_for_missed(host)
+
+
+def _ask_for_missed(host: Host) -> Published | None:
+    from host_program.containers.registrar import UnansweredError, engine, image  # noqa: PLC0415
+
+    try:
+        return None if engine.is_stopped(host) else Published(missed=image.missed(host))
+    except UnansweredError:
+        return None
+
+
+def _compare(host: Host) -> Published:
+    # Most hosts need neither, and importing them takes time.
+    from host_program.containers.registrar import RefusedError, UnansweredError, engine, options  # noqa: PLC0415
+    from host_program.containers.registrar.main import Registrar, left_out, wanted  # noqa: PLC0415
+
+    if engine.is_stopped(host):
+        return Published(fault="Docker is stopped")
+    if engine.lacks_socket(host):
+        return Published(fault="Podman's socket is off; systemctl enable --now podman.socket registers its containers")
+    registrar = Registrar(host)
+    catalogue = registrar.catalogue
+    try:
+        # What has just begun or ended is registered a moment later, and the agent takes another to tell the servers.
+        for pause in (0.0, 1.0, 2.0):
+            time.sleep(pause)
+            registrar.look({}, is_everything=True)
+            services = wanted(registrar.seen)
+            wrong = catalogue.differences(services)
+            synced = catalogue.read_synced()
+            states = {ident: synced.has(service) for ident, service in services.items() if ident not in wrong}
+            unsynced = [ident for ident, state in states.items() if state is False]
+            stale = synced.entries.keys() - catalogue.services.keys() - services.keys()
+            if not (unsynced or stale) and (pause or not wrong):
+                break
+    except UnansweredError as error:
+        return Published(fault=str(error), is_refused=isinstance(error, RefusedError))
+    if wrong and catalogue.lacks_token():
+        return Published(fault="Consul requires a token", is_refused=True)
+    return Published(
+        len(services),
+        tuple(sorted(wrong)),
+        len(left_out(registrar.seen)),
+        unsynced=tuple(sorted(unsynced)),
+        stale=tuple(sorted(stale)),
+        unverified=list(states.values()).count(None),
+        options=options.faults(host),
+    )

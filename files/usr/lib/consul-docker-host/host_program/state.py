@@ -1,0 +1,139 @@
+"""List every state file of a host, with who writes it and what it says.
+
+Files below /var/lib outlive a boot and an upgrade, so their names and formats never change. Those below /run last until
+the next boot, but an upgrade finds them too. Shell scripts and units test some of both directly.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+
+from host_program.system.files import Prefixed, read_text
+
+RUN = "/run/consul-docker-host"
+STATE = "/var/lib/consul-docker-host"
+# Who writes each file, by its path: a subpackage, a shell script, or "package" for the maintainer scripts.
+WRITERS: dict[str, str] = {}
+
+
+class StateFile(str):
+    """The path of a state file or directory, without the host's prefix."""
+
+    __slots__ = ()
+
+    def exists(self, host: Prefixed) -> bool:
+        """Return whether the host has it."""
+        return os.path.exists(host.path(self))
+
+    def read(self, host: Prefixed) -> str:
+        """Return its text; empty if it is missing."""
+        return read_text(host.path(self))
+
+    def remove(self, host: Prefixed) -> None:
+        """Remove it if it exists."""
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(host.path(self))
+
+
+def _stored(name: str, writer: str) -> StateFile:
+    WRITERS[f"{STATE}/{name}"] = writer
+    return StateFile(f"{STATE}/{name}")
+
+
+def _runtime(name: str, writer: str) -> StateFile:
+    WRITERS[f"{RUN}/{name}"] = writer
+    return StateFile(f"{RUN}/{name}")
+
+
+# What the installation found on the host.
+EXISTING_CONSUL = _stored("living-consul", "package")  # marker: Consul ran before the package
+OTHER_AGENT = _stored("other-agent", "package")  # marker: another unit runs Consul, so consul.service is not started
+OTHER_REGISTRAR = _stored("other-registrar", "package")  # the program that registers containers in place of ours
+CLOSED_BEFORE = _stored("closed-before", "package")  # marker: no container reached the pre-existing Consul's API
+UPSTREAM_FALLBACK = _stored("site-names", "package")  # marker: the site's servers answer .consul until the agent joins
+DNSMASQ_EVERYWHERE = _stored("dnsmasq-everywhere", "package")  # marker: dnsmasq served this host before the package
+DNSMASQ_OFF = _stored("dnsmasq-off", "package")  # marker: dnsmasq was switched off, and would serve DHCP
+
+# Steps of the package manager and of an image build.
+CONFFILES_BEFORE = _stored("before", "package")  # directory: the administrator's files in the place of our conffiles
+CONFFILES_EDITED = _stored("edited", "package")  # directory: edited conffiles during an upgrade
+TAKEN_OVER = _stored("taken-over", "package")  # marker: a standalone snippet is being replaced
+PRESET_DUE = _stored("preset-due", "package")  # marker: rpm has not enabled the target yet
+UPGRADE_DUE = _stored("upgrade-due", "package")  # marker: rpm has not applied the upgrade yet
+SELINUX_POLICY = _stored("policy.cil", "package")  # the module that is loaded
+PRELOAD = _stored("preload", "image")  # directory: container images for the first boot
+REMOVED = _runtime("removed", "package")  # marker: the package is being removed
+
+# The address and the environment.
+OTHER_LINK = _stored("other-link", "link")  # our interface, where the administrator has one of the usual name
+ON_LOOPBACK = _stored("on-loopback", "link")  # marker: the address is on the loopback interface
+LINK_MADE = _runtime("link-made", "link")  # marker: we created the interface
+ADDRESS_MADE = _runtime("address-made", "link")  # marker: we added the address
+ENVIRONMENT_MADE = _stored("environment-made", "environment")  # marker: we created /etc/environment
+API_ELSEWHERE = _stored("api-elsewhere", "environment")  # why CONSUL_HTTP_ADDR would lead away from Consul
+
+# Applying the settings.
+SAVED_SETTINGS = _stored("settings.env", "reconcile")  # the last applied settings, for shell scripts without Python
+RESTART_LOCK = _runtime("lock", "restarts")
+CONSUL_STARTED = _runtime("consul.started", "restarts")  # checksum of all that Consul has read at its start
+CONSUL_OURS_STARTED = _runtime("consul-ours.started", "restarts")  # the same of our files alone
+CONSUL_RELOADED = _runtime("consul-reload.started", "restarts")  # the same of what a reload reads again
+DNSMASQ_STARTED = _runtime("dnsmasq.started", "restarts")
+REGISTRAR_STARTED = _runtime("registrator.started", "restarts")
+
+# Consul.
+CONSUL_BELOW = _runtime("base.d", "consul")  # directory: what the administrator's files override
+CONSUL_ABOVE = _runtime("consul.d", "consul")  # directory: what overrides them
+CONSUL_TLS = _runtime("tls", "consul")  # directory: copies of the certificates
+CONSUL_COMPLETE = _runtime("consul.whole", "consul")  # marker: these three are complete
+CONSUL_SAVED = _stored("rendered", "consul")  # directory: a copy of them, for a start without Python
+CONSUL_LOCK = _runtime("render.lock", "consul")
+CONSUL_SERVERS = _runtime("consul.servers", "consul")  # dnsmasq's lines for Consul's domains, where they are unusual
+CONSUL_SERVERS_SAVED = _stored("consul.servers", "consul")
+CONSUL_ADDRESS = _stored("consul.address", "consul")  # the advertised address of the last start
+CONSUL_VERSION = _stored("consul.version", "consul")  # the version of Consul's program
+CONSUL_RESTART = _runtime("consul-restart", "consul")  # why a restart waits, or what prevents it
+LAST_ACCESS = _runtime("access", "consul")  # the last valid CONSUL_ACCESS
+API_MOVED = _runtime("api-moved", "consul")  # why the API has no plain HTTP at the usual port
+CLOUD_SERVERS = _runtime("cloud-servers", "consul")  # the servers that the cloud has named
+CLOUD_JOIN = _runtime("cloud-join", "consul")  # directory of the agent that asks the cloud
+ADMIN_AGENT = _runtime("root-agent", "consul")  # with -NUMBER: directory of a temporary agent for root
+CONSUL_DATA = _stored("consul", "agent")  # directory: the data of an agent in a container
+USER_MADE = _stored("user-made", "agent")  # marker: we created Consul's user
+
+# The firewall.
+GUARD_RULES = _runtime("guard.nft", "firewall")  # the loaded rules
+GUARD_RULES_SAVED = _stored("guard.nft", "firewall")  # the same for the next boot
+GUARD_UNSUPPORTED = _runtime("guard-without", "firewall")  # the features that the kernel or nft lacks
+GUARD_LOCK = _runtime("guard.lock", "firewall")
+DOCKER_BRIDGES = _runtime("docker-bridges", "firewall")  # the bridges that Docker has named
+CLUSTER_PORT_PUBLISHED = _runtime("published", "firewall")  # uptime when a container last had a port of the cluster
+FIREWALL_BLOCK = _stored("cut-off", "firewall")  # how another firewall drops DNS queries, and the remedy
+REFUSED_CONTAINERS = _stored("refused-containers", "firewall")  # marker: the guard rejects containers' DNS queries
+
+# DNS.
+DNSMASQ_ARGUMENTS = _runtime("dnsmasq.env", "dns")  # dnsmasq's command line, for its unit
+DNSMASQ_COMPLETE = _runtime("dnsmasq.whole", "dns")  # the file of upstream servers with which that was written
+DNSMASQ_BLOCKERS = _runtime("dnsmasq.limits", "dns")  # lines KIND TEXT: why the host cannot use dnsmasq
+DNSMASQ_FAILURES = _runtime("dnsmasq.failures", "dns")  # uptime and number of recent failures
+DNSMASQ_STOPPED = _runtime("dnsmasq.away", "dns")  # marker: resolv.conf has its own servers back
+DNSMASQ_LOCK = _runtime("dnsmasq.lock", "dns")
+UPSTREAM_SERVERS = _runtime("resolv.conf", "dns")  # the servers of resolv.conf without ours
+DOMAIN_SERVERS = _runtime("servers", "dns")  # dnsmasq's servers for single domains
+HOSTS = _runtime("hosts", "dns")  # /etc/hosts without the names of the loopback address
+LOCAL_NETWORKS_ONLY = _runtime("local-names", "dns")  # marker: the guard replaces dnsmasq's --local-service
+LOOPBACK_SERVER = _stored("loopback-server", "dns")  # the unit of another DNS server at 127.0.0.1
+WILDCARD_SERVER = _stored("everywhere-server", "dns")  # the unit of another DNS server at every address
+WILDCARD_SERVER_SEEN = _runtime("everywhere-seen", "dns")  # uptime when it last listened
+RESOLV_CONF_FIXED = _runtime("fixed", "dns")  # uptime and number of recent repairs of resolv.conf
+JOINED = _runtime("joined", "dns")  # written when the agent has joined, to end UPSTREAM_FALLBACK
+
+# Containers.
+DAEMON_JSON_BEFORE = _stored("daemon.json.before", "containers")  # Docker's file before we changed it
+DAEMON_JSON_WRITTEN = _stored("daemon.json.written", "containers")  # what we wrote
+DOCKER_DIRECTORY_MADE = _stored("docker-made", "containers")  # marker: we created /etc/docker
+REGISTRATOR_TOKEN = _runtime("registrator.env", "consul")  # the token for Registrator's container
+REGISTRATOR_MISSED = _runtime("registrator-missed", "containers")  # what Registrator has not registered
+REGISTRAR_METRICS = _runtime("registrar.prom", "containers")
+REGISTRAR_STOPPING = _runtime("registrar-stopping.json", "containers")  # containers that were asked to stop

@@ -1,0 +1,106 @@
+"""Ask Docker about its containers, only if Docker runs, because connecting to its socket would start it."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import time
+from collections.abc import Sequence
+from typing import Any
+
+from host_program.system.files import Prefixed
+from host_program.system.output import clean, say
+from host_program.system.process import TIMED_OUT, have, run
+from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit, show
+
+SECONDS = 5.0
+SOCKET = "/run/docker.sock"
+BRIDGE_NAME = "com.docker.network.bridge.name"
+ANSWER_LIMIT = 16 * 1024 * 1024
+# Docker's message for a container that does not exist, in lower case.
+NO_CONTAINER = "no such container"
+
+
+def may_ask() -> bool:
+    """Return whether Docker can be asked without starting it against its administrator's will."""
+    if not have("docker"):
+        return False
+    states = show(DOCKER, SNAP_DOCKER)
+    unit = choose_unit(states)
+    return not unit.is_known or unit.is_missing or unit.active == "active"
+
+
+def choose_unit(states: dict[str, Unit]) -> Unit:
+    """Return Docker's unit: that of the snap if the host has only the snap."""
+    unit, snap = states.get(DOCKER) or Unit(DOCKER), states.get(SNAP_DOCKER) or Unit(SNAP_DOCKER)
+    return snap if unit.load in {"", "not-found"} and snap.load == "loaded" else unit
+
+
+def inspect_running() -> list[dict[str, Any]]:
+    """Return Docker's description of each running container; empty if it does not answer in time."""
+    if os.environ.get("DPKG_ROOT") or not may_ask():
+        return []
+    names = run("docker", "ps", "-q", seconds=SECONDS).out.split()
+    return inspect(names, seconds=SECONDS) or [] if names else []
+
+
+def local_image(reference: str) -> str:
+    """Return the name by which Docker has an image: a digest behind a tag is for the download (docker.sh)."""
+    name = reference.partition("@")[0]
+    return name if ":" in name.rpartition("/")[2] else reference
+
+
+def has_image(image: str, *, seconds: float) -> bool | None:
+    """Return whether Docker has an image; None if it does not answer in time."""
+    done = run("docker", "image", "inspect", local_image(image), seconds=seconds)
+    return None if done.code == TIMED_OUT else done.is_ok
+
+
+def inspect(names: Sequence[str], *, seconds: float) -> list[dict[str, Any]] | None:
+    """Return the description of each container that still exists, or None if Docker does not answer in time."""
+    inspected = run("docker", "container", "inspect", *names, seconds=seconds)
+    # The client fails if a container has been removed meanwhile, and also if Docker itself does not answer.
+    if not inspected.is_ok and any(NO_CONTAINER not in line.lower() for line in inspected.err.splitlines() or [""]):
+        return None
+    try:
+        containers = json.loads(inspected.out)
+    except (ValueError, RecursionError):
+        return None
+    return [each for each in containers if isinstance(each, dict)] if isinstance(containers, list) else None
+
+
+def print_bridges(host: Prefixed, arguments: list[str]) -> int:
+    """Print the bridges that Docker's networks name; exit with 1 if Docker does not answer.
+
+    This asks the socket itself: the guard's sandbox permits no command of a snap, and the command takes longer.
+    """
+    del arguments
+    networks = ask_socket(host, '/networks?filters={"driver":["bridge"]}', seconds=2.0)
+    if not isinstance(networks, list):
+        return 1
+    options = [each.get("Options") or {} for each in networks if isinstance(each, dict)]
+    say(*(clean(str(each[BRIDGE_NAME])) for each in options if BRIDGE_NAME in each))
+    return 0
+
+
+def ask_socket(host: Prefixed, path: str, *, seconds: float) -> Any:
+    """Return the JSON that Docker's API answers; None if it does not answer in time."""
+    request = f"GET {path} HTTP/1.0\r\nHost: docker\r\n\r\n".replace('"', "%22").encode("ascii")
+    end = time.monotonic() + seconds
+    answer = bytearray()
+    try:
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
+            link.settimeout(seconds)
+            link.connect(host.path(SOCKET))
+            link.sendall(request)
+            while len(answer) < ANSWER_LIMIT:
+                link.settimeout(max(end - time.monotonic(), 0.001))
+                part = link.recv(65536)
+                if not part:
+                    break
+                answer += part
+        head, _, body = bytes(answer).partition(b"\r\n\r\n")
+        return json.loads(body) if head.split(None, 2)[1] == b"200" else None
+    except (OSError, ValueError, IndexError, RecursionError):
+        return None

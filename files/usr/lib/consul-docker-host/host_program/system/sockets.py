@@ -1,0 +1,168 @@
+"""Find out who listens at a port of this host, with the user, the process and the unit."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from host_program.system.files import Prefixed, read_text
+from host_program.system.process import run
+
+if TYPE_CHECKING:
+    import socket
+
+# The state of a listening socket: https://docs.kernel.org/networking/proc_net_tcp.html
+LISTENING = "0A"
+EVERY_IPV4, EVERY_IPV6 = "0.0.0.0", "::"  # noqa: S104 - nothing is bound
+# A program chooses its own name of at most 15 bytes. The text that must surround a name and its process is longer, so
+# that no name can imitate another process.
+PROCESS = re.compile(r'\("(.{1,15})",pid=(\d+),fd=\d+\)(?=,\("|\)(?:\s|$))')
+GROUP = re.compile(r"(?:^|\s)cgroup:(/[^\s\"]*)[^\"]*$")
+UNIT = re.compile(r"([^/\n]+\.(?:service|scope))(?=/|$)", re.MULTILINE)
+PAUSE = 0.002
+
+
+class Listener(NamedTuple):
+    """A listening socket: its address, port, and the user of the program that opened it."""
+
+    address: str
+    port: int
+    user: int
+
+
+class Holder(NamedTuple):
+    """A socket and who has it: the name and ID of each process that may be seen, and their control groups.
+
+    ``address`` is *, 0.0.0.0 or :: for every address; ``device`` is the interface to which it is bound, if any.
+    """
+
+    protocol: str
+    address: str
+    device: str
+    port: int
+    processes: tuple[tuple[str, int], ...]
+    groups: str
+
+    @property
+    def unit(self) -> str:
+        """The innermost service or scope of its control group; empty if that is not known."""
+        return "".join(UNIT.findall(self.groups)[-1:])
+
+
+def read(root: str = "") -> Iterator[Listener]:
+    """Yield every socket that listens for TCP, by the tables below ``root``."""
+    for fields in _rows(root):
+        if fields[3] == LISTENING:
+            address, port = _place(fields[1])
+            yield Listener(address, port, int(fields[7]))
+
+
+def _rows(root: str) -> Iterator[list[str]]:
+    """Yield the fields of every TCP socket: the second is its own place, the third that of the other end."""
+    for table in ("/proc/net/tcp", "/proc/net/tcp6"):
+        for line in read_text(root + table).splitlines()[1:]:
+            fields = line.split(None, 10)
+            if len(fields) > 7:
+                yield fields
+
+
+def addresses(host: Prefixed, port: int, users: frozenset[int] | None = None) -> set[str]:
+    """Return the addresses at which programs of this host listen at the port; :: stands for every address.
+
+    Those of other users are left out if ``users`` are given.
+    """
+    listening = (each for each in read(host.root) if each.port == port)
+    addresses = (each.address for each in listening if users is None or each.user in users)
+    return {address for address in addresses if ":" not in address or address == EVERY_IPV6}
+
+
+def owner(place: tuple[Any, ...], root: str = "") -> int | None:
+    """Return the user of the program that answers at an address and port.
+
+    None: nothing listens there. A program at the very address goes before one that listens everywhere.
+    """
+    address, port = place[:2]
+    every = (EVERY_IPV6,) if ":" in address else (EVERY_IPV4, EVERY_IPV6)
+    users = {each.address: each.user for each in read(root) if each.port == port}
+    return next((users[each] for each in (address, *every) if each in users), None)
+
+
+def acceptor(link: socket.socket, place: tuple[Any, ...], seconds: float) -> int | None:
+    """Return the user of the program that has taken a connection to an address and port; None if none has in time.
+
+    The one that listens there by now may have begun after the other one had taken the connection and closed its port.
+    """
+    ends = [(str(end[0]), int(end[1])) for end in (link.getpeername(), link.getsockname())]
+    ports = [f":{port:04X}" for _, port in ends]
+    end = time.monotonic() + seconds
+    while True:
+        same_ports = (each for each in _rows("") if each[1].endswith(ports[0]) and each[2].endswith(ports[1]))
+        taken = next((each for each in same_ports if [_place(each[1]), _place(each[2])] == ends), None)
+        if taken is None:
+            # A rule of the firewall has led it into a container, for which a program of its engine listens here.
+            return owner(place)
+        # Until its program takes it, a connection belongs to nobody, and has no inode.
+        if taken[9] != "0":
+            return int(taken[7])
+        if time.monotonic() >= end:
+            return None
+        time.sleep(PAUSE)
+
+
+def holders(*ports: int, seconds: float = 5.0) -> list[Holder]:
+    """Return the TCP and UDP sockets at these ports with their programs, which the kernel's tables do not name.
+
+    The control group is known even where this user, or root in a container, may not see the process.
+    """
+    wanted = " or ".join(f"sport = :{port}" for port in sorted(ports))
+    shown = run("ss", "-Hlntup", "--cgroup", wanted, seconds=seconds)
+    if not shown.is_ok:
+        # iproute2 before 5.8 has no such option.
+        shown = run("ss", "-Hlntup", wanted, seconds=seconds)
+    found = (_holder(line) for line in shown.out.split("\n"))
+    return [each for each in found if each and each.port in ports]
+
+
+def _holder(line: str) -> Holder | None:
+    """Parse a line of ss: protocol, state, two queues, both addresses, then the processes and the control group."""
+    fields = line.split(None, 6)
+    address, _, port = fields[4].rpartition(":") if len(fields) > 4 else ("", "", "")
+    if not port.isdigit():
+        return None
+    rest = fields[6] if len(fields) > 6 else ""
+    processes = tuple((name, int(number)) for name, number in PROCESS.findall(rest))
+    group = GROUP.search(rest)
+    groups = group[1] if group else read_text(f"/proc/{processes[0][1]}/cgroup") if processes else ""
+    address, _, device = address.replace("[", "").replace("]", "").partition("%")
+    return Holder(fields[0], address, device, int(port), processes, groups)
+
+
+def is_local(address: str) -> bool:
+    """Return whether an interface of this host has the address; if none has ours, a packet for it leaves the host."""
+    import socket  # noqa: PLC0415 - see _address
+
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    with socket.socket(family, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.bind((address, 0))
+        except OSError:
+            return False
+    return True
+
+
+def _place(text: str) -> tuple[str, int]:
+    """Return the address and port of a field; one of IPv4 also where the program listens by IPv6."""
+    number, _, port = text.partition(":")
+    return _address(number).removeprefix("::ffff:"), int(port, 16)
+
+
+def _address(number: str) -> str:
+    """Return an address as people write it; the kernel prints words of 32 bits in the order of the machine's bytes."""
+    words = [bytes.fromhex(number[at : at + 8])[::-1] for at in range(0, len(number), 8)]
+    # A start of Consul waits for this program, rarely asks for an address, and this import takes a tenth of its time.
+    import socket  # noqa: PLC0415
+
+    family = socket.AF_INET if len(words) == 1 else socket.AF_INET6
+    return socket.inet_ntop(family, b"".join(words))

@@ -1,0 +1,134 @@
+"""Read the states of units from systemd."""
+
+from __future__ import annotations
+
+import os
+import time
+from typing import NamedTuple
+
+from host_program.system.files import Prefixed
+from host_program.system.process import have, run
+
+DNSMASQ = "dnsmasq.service"
+DOCKER = "docker.service"
+# The snap of Docker has a unit, a command and a configuration file of its own.
+SNAP_DOCKER = "snap.docker.dockerd.service"
+REGISTRATOR = "consul-docker-host-registrator.service"
+GUARD = "consul-docker-host-guard.service"
+PROPERTIES = (
+    "Id",
+    "LoadState",
+    "ActiveState",
+    "SubState",
+    "ActiveEnterTimestampMonotonic",
+    "StateChangeTimestampMonotonic",
+    "InvocationID",
+    "NRestarts",
+)
+UP = ("active", "activating", "reloading")
+# A program that answers nothing yet is taken for starting as long as this after its unit's last change.
+STARTING_SECONDS = 30
+
+
+class Unit(NamedTuple):
+    """A unit's load state, active state and sub-state; ``since`` is in microseconds of the monotonic clock.
+
+    All states are empty if systemd does not answer. ``changed`` is the time of the last change of its state,
+    ``invocation`` the ID of its present run, and ``restarts`` how often systemd has restarted it by itself.
+    """
+
+    name: str
+    load: str = ""
+    active: str = ""
+    sub: str = ""
+    since: int = 0
+    changed: int = 0
+    invocation: str = ""
+    restarts: int = 0
+
+    @property
+    def is_known(self) -> bool:
+        """Whether systemd reported it."""
+        return bool(self.load)
+
+    @property
+    def is_running(self) -> bool:
+        """Whether its program runs now."""
+        return self.active == "active" and self.sub == "running"
+
+    @property
+    def is_live(self) -> bool:
+        """Whether its program runs now, even if it has not reported to be ready, as Consul does before it has joined.
+
+        See https://github.com/hashicorp/consul/issues/18097.
+        """
+        return self.is_running or (self.active == "activating" and self.sub == "start")
+
+    @property
+    def is_masked(self) -> bool:
+        """Whether the administrator masked it."""
+        return self.load == "masked"
+
+    @property
+    def is_missing(self) -> bool:
+        """Whether no installed package provides it."""
+        return self.load == "not-found"
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether it is stopped on purpose."""
+        return self.active == "inactive"
+
+    @property
+    def is_stopping(self) -> bool:
+        """Whether its program is being stopped."""
+        return self.active == "deactivating"
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether its program was started a moment ago, and has not crashed since."""
+        is_started = self.is_running or (self.active == "activating" and self.sub != "auto-restart")
+        return is_started and self.is_younger_than(STARTING_SECONDS)
+
+    def is_younger_than(self, seconds: float) -> bool:
+        """Return whether its state has changed since then, and not because it crashed."""
+        return bool(self.changed) and time.monotonic() - self.changed / 1_000_000 < seconds and not self.restarts
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether its program has failed, finally or until systemd's next attempt."""
+        return self.active == "failed" or self.sub == "auto-restart"
+
+
+def is_booted(host: Prefixed) -> bool:
+    """Return whether systemd runs this host, which is not so in a chroot or an image under construction."""
+    return os.path.isdir(host.path("/run/systemd/system")) and have("systemctl")
+
+
+def is_up(name: str) -> bool:
+    """Return whether a unit runs, has not completed its start, as Consul before it has joined, or will be retried."""
+    return run("systemctl", "is-active", name, seconds=30).out.strip() in UP
+
+
+def show(*names: str) -> dict[str, Unit]:
+    """Return the units by name, in systemd's order; empty if systemd does not answer."""
+    output = run("systemctl", "show", *(f"--property={name}" for name in PROPERTIES), *names).out
+    units = {}
+    for block in output.split("\n\n"):
+        values = dict(line.partition("=")[::2] for line in block.splitlines())
+        if "Id" in values:
+            units[values["Id"]] = Unit(
+                name=values["Id"],
+                load=values.get("LoadState", ""),
+                active=values.get("ActiveState", ""),
+                sub=values.get("SubState", ""),
+                since=_number(values.get("ActiveEnterTimestampMonotonic", "")),
+                changed=_number(values.get("StateChangeTimestampMonotonic", "")),
+                invocation=values.get("InvocationID", ""),
+                restarts=_number(values.get("NRestarts", "")),
+            )
+    return units
+
+
+def _number(text: str) -> int:
+    return int(text) if text.isdigit() else 0

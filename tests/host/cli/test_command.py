@@ -1,0 +1,404 @@
+"""The command and the scripts behind it: what they print, how they end, what they start."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+import hcl2
+import pytest
+import yaml
+
+from consul_docker_host.package.scripts import with_shared
+from host_program.cli.commands import COMMANDS
+from tests.host.conftest import COMMAND, REPOSITORY, SCRIPTS, FakeHost, needs_root, render, sourced
+from tests.host.inplace import calls_of, run_consul, run_in_place
+
+SOURCES = REPOSITORY / "packaging" / "scripts"
+RESTARTED = ("consul", "dnsmasq", "consul-docker-host-registrator")
+# One screen of a terminal, with a line for the next prompt.
+SCREEN_COLUMNS, SCREEN_LINES = 80, 23
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ["frobnicate"],
+        ["apply", "--now"],
+        ["apply", "--late"],
+        ["apply", "--render", "x"],
+        ["check", "--yaml"],
+        ["docker-dns"],
+        ["docker-dns", "maybe"],
+        ["docker-dns", "on", "off"],
+        ["env", "x"],
+        ["env", "--docker", "--compose"],
+        ["status", "--json"],
+        ["config", "x"],
+        ["plan", "--json", "--brief"],
+    ],
+)
+def test_an_unknown_argument_is_one_line_and_exit_3(host: FakeHost, arguments: list[str]) -> None:
+    done = host.call(COMMAND, *arguments, code=3)
+    assert done.stdout == ""
+    assert len(done.stderr.splitlines()) == 1
+
+
+def assert_one_screen(output: str) -> None:
+    lines = output.splitlines()
+    assert max(map(len, lines)) <= SCREEN_COLUMNS
+    assert len(lines) <= SCREEN_LINES
+
+
+@pytest.mark.parametrize("arguments", [[], ["help"], ["-h"], ["--help"]])
+def test_help_names_every_command(host: FakeHost, arguments: list[str]) -> None:
+    output = host.call(COMMAND, *arguments).stdout
+    assert all(f"\n  {name} " in output for name in COMMANDS)
+    assert "Show this host, its units, its cluster and its services\n" in output
+    assert_one_screen(output)
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.parametrize("option", ["-h", "--help"])
+def test_each_command_has_a_help_of_its_own(host: FakeHost, name: str, option: str) -> None:
+    output = host.call(COMMAND, name, option).stdout
+    assert output.startswith(f"Usage: consul-docker-host {name}")
+    assert all(f"\n  {word.name} " in output for word in COMMANDS[name].words)
+    assert_one_screen(output)
+
+
+@pytest.mark.slow
+@needs_root
+def test_any_user_gets_help_while_nothing_runs(host: FakeHost) -> None:
+    host.root.parent.chmod(0o755)
+    host.fakes.chmod(0o755)
+    commands = ["consul-docker-host", *(f"consul-docker-host {name} --help" for name in COMMANDS)]
+    calls = " && ".join(f"setpriv --reuid 65534 --regid 65534 --clear-groups {command}" for command in commands)
+    output = run_in_place(host, calls).stdout
+    assert output.count("Usage: consul-docker-host ") == len(commands)
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"), [("stats", "status"), ("chek", "check"), ("aply", "apply"), ("docker_dns", "docker-dns")]
+)
+def test_a_typo_names_the_nearest_command(host: FakeHost, typed: str, meant: str) -> None:
+    output = host.call(COMMAND, typed, code=3).stderr
+    assert output == f'consul-docker-host: unknown command "{typed}"; did you mean "{meant}"?\n'
+
+
+def test_what_nobody_reads_any_more_is_no_fault(host: FakeHost) -> None:
+    environment = {"PATH": "/usr/bin:/bin", "CONSUL_DOCKER_HOST_ROOT": str(host.root)}
+    argv = ["sh", "-c", f"{{ sleep 0.5; {host.root / COMMAND} --help; }} | :"]
+    assert subprocess.run(argv, env=environment, check=False, capture_output=True, text=True).stderr == ""
+
+
+@pytest.mark.parametrize("name", ["defaults", "defaults.json", "python.sh", "host_program/system/output.py"])
+def test_an_incomplete_installation_is_one_line(host: FakeHost, name: str) -> None:
+    (host.root / SCRIPTS / name).unlink()
+    output = host.call(COMMAND, "docker-dns", "status", code=3).stderr
+    assert len(output.splitlines()) == 1
+    assert "installation is incomplete" in output
+
+
+def test_wrong_settings_are_printed_for_scripts(host: FakeHost) -> None:
+    assert host.call(COMMAND, "problems").stderr == ""
+    host.configure("ROLE=sever\nX\n")
+    output = host.call(COMMAND, "problems", code=1).stderr.splitlines()
+    assert [line.rpartition("consul-docker-host:")[2].partition(" ")[0] for line in output] == ["1:", "2:"]
+
+
+def test_env_can_be_evaluated(host: FakeHost) -> None:
+    output = host.call(COMMAND, "env").stdout
+    done = subprocess.run(
+        ["sh", "-c", f'{output} echo "$CONSUL_HTTP_ADDR"'.replace("\n", ";")], check=True, capture_output=True
+    )
+    assert done.stdout == b"169.254.1.1:8500\n"
+
+
+def test_env_gives_the_options_of_docker_run(host: FakeHost) -> None:
+    output = host.call(COMMAND, "env", "--docker").stdout
+    assert output == "--dns 169.254.1.1 --env-file /etc/consul-docker-host/container.env\n"
+    assert (host.root / output.split()[-1].lstrip("/")).is_file()
+
+
+def test_env_gives_the_lines_of_a_compose_file(host: FakeHost) -> None:
+    output = yaml.safe_load(host.call(COMMAND, "env", "--compose").stdout)
+    assert output == {"dns": ["169.254.1.1"], "env_file": ["/etc/consul-docker-host/container.env"]}
+
+
+@pytest.mark.slow
+def test_env_gives_the_dns_block_of_a_job_of_nomad(host: FakeHost) -> None:
+    output = host.call(COMMAND, "env", "--nomad").stdout
+    values = hcl2.SerializationOptions(explicit_blocks=False, strip_string_quotes=True)
+    job = f'network {{\n  mode = "bridge"\n{output}}}\n'
+    (network,) = hcl2.loads(job, serialization_options=values)["network"]
+    assert network["dns"] == [{"servers": ["169.254.1.1"]}]
+
+
+def test_apply_render_writes_below_run_alone(host: FakeHost) -> None:
+    before = {path for path in host.root.rglob("*") if host.root / "run" not in path.parents}
+    host.call(COMMAND, "apply", "--render")
+    assert {path for path in host.root.rglob("*") if host.root / "run" not in path.parents} - {
+        host.root / "run"
+    } == before
+    assert (host.root / "run/consul-docker-host/base.d/host.json").exists()
+
+
+def test_apply_does_what_it_can_and_ends_as_a_failure_where_a_setting_is_wrong(host: FakeHost) -> None:
+    """Else cloud-init, a deploy or a script would go on as if the host were what it was told to be."""
+    host.write("etc/default/consul-docker-host", "ROLE=sever\nDATACENTER=here\n")
+    output = host.call(COMMAND, "apply", code=1).stderr
+    assert output.startswith("/etc/default/consul-docker-host:1: ROLE: ")
+    assert len(output.splitlines()) == 1
+    assert '"datacenter":"here"' in host.read("run/consul-docker-host/consul.d/host.json").replace(" ", "")
+
+
+@pytest.mark.needs("iproute2", "dnsmasq-base")
+def test_check_says_for_each_broken_link_what_mends_it(host: FakeHost, tmp_path: Path) -> None:
+    for name in ("curl", "pidof", "docker", "getent", "bash"):
+        host.replace(name, "exit 1")
+    host.write("run/consul-docker-host/running", "")
+    textfile = tmp_path / "consul.prom"
+
+    report = json.loads(host.call(COMMAND, "check", "--json", "--prometheus", str(textfile), code=2).stdout)
+
+    assert report["ok"] is False
+    states = {link["name"]: link["state"] for link in report["links"]}
+    assert states["settings"] == "ok"
+    assert states["link"] == states["dnsmasq"] == "broken"
+    assert all(link["remedy"] for link in report["links"] if link["state"] != "ok")
+    assert 'consul_docker_host_link{link="dnsmasq"} 0\n' in textfile.read_text()
+
+
+@pytest.mark.needs("iproute2", "dnsmasq-base")
+@pytest.mark.slow
+def test_check_names_two_keys_that_exclude_each_other(host: FakeHost) -> None:
+    host.write("etc/dnsmasq.d/lan.conf", "bind-interfaces\n")
+    host.write("etc/dnsmasq.d/old.conf.rpmsave", "bind-dynamic\n")
+    assert "bind-interfaces" not in host.call(COMMAND, "check", code=2).stdout
+
+    host.write("etc/dnsmasq.d/old.conf", "  bind-dynamic # as it was\n")
+    output = host.call(COMMAND, "check", code=2).stdout
+    assert "bind-interfaces in /etc/dnsmasq.d/lan.conf and bind-dynamic in /etc/dnsmasq.d/old.conf" in output
+
+
+def test_registrator_waits_for_its_image_instead_of_failing_again_and_again(host: FakeHost) -> None:
+    host.fake("systemctl")
+    # Whoever looks every minute whether Registrator still works ends here at once.
+    host.replace("sleep", '[ "$1" != 60 ]')
+    calls = host.fake(
+        "docker",
+        'count=$(grep -c "^pull" "$0.calls")\n'
+        'case $1 in image) [ "$count" -ge 2 ] ;; pull) [ "$count" -ge 2 ] ;; *) exit 0 ;; esac',
+    )
+    host.configure("REGISTRATOR_ENGINE=image\nHOST_IP=10.1.2.3\n")
+
+    host.script("registrator", "run")
+
+    asked = [line.split()[0] for line in calls.read_text().splitlines()]
+    assert [word for word in asked if word in {"pull", "run"}] == ["pull", "pull", "run"]
+
+
+def test_a_cache_size_of_the_administrator_is_not_given_twice(host: FakeHost) -> None:
+    host.write("usr/lib/systemd/system/dnsmasq.service", "[Service]\nExecStart=/usr/sbin/dnsmasq -k -c 500\n")
+    host.script("dnsmasq")
+    assert "--cache-size" not in host.read("run/consul-docker-host/dnsmasq.env")
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "is_given"),
+    [
+        ("etc/dnsmasq.conf", "interface=eth1\n", True),
+        ("etc/dnsmasq.conf", "interface=eth1\n#bind-interfaces\n", True),
+        ("etc/dnsmasq.conf", "interface=eth1\nbind-interfaces\n", False),
+        ("etc/dnsmasq.d/lan.conf", " bind-interfaces # own\n", False),
+        ("etc/dnsmasq.d/lan.conf.rpmsave", "bind-interfaces\n", False),
+    ],
+)
+def test_bind_dynamic_gives_way_to_bind_interfaces(host: FakeHost, file: str, text: str, is_given: bool) -> None:
+    """Enterprise Linux 9 ships the other key, and dnsmasq ends at its start where both are given."""
+    host.write(file, text)
+    host.script("dnsmasq")
+    assert ("--bind-dynamic" in host.read("run/consul-docker-host/dnsmasq.env")) is is_given
+
+
+@pytest.mark.needs("iproute2", "dnsmasq-base")
+def test_dnsmasq_takes_our_fragment_beside_one_that_sets_the_same_keys(tmp_path: Path) -> None:
+    tree = render(tmp_path / "tree", '[dns]\nreverse_zones = ["10.1.0.0/16"]\n[consul]\nalt_domain = "site"\n')
+    (tree / "etc/dnsmasq.d/own.conf").write_text("cache-size=5\nedns-packet-max=4096\ndns-forward-max=7\n")
+    argv = [
+        "dnsmasq",
+        "--test",
+        "-C",
+        "/dev/null",
+        "-7",
+        str(tree / "etc/dnsmasq.d"),
+        "--cache-size=10",
+        "--dns-forward-max=10000",
+        "--edns-packet-max=65535",
+        "--proxy-dnssec",
+    ]
+    subprocess.run(argv, check=True, capture_output=True)
+
+
+def restarts(record: Path, unit: str) -> int:
+    return len([call for call in calls_of(record, "try-restart") if call.endswith(f" {unit}")])
+
+
+@pytest.mark.slow
+@needs_root
+def test_an_apply_right_behind_another_restarts_nothing_again(host: FakeHost) -> None:
+    """A restart that is only asked for has not rendered anew yet; a server needs 10 s to come back from it."""
+    # Programs as they are just after the first apply's request: still the old ones.
+    record = host.fake("systemctl", "case $1 in is-active) echo active ;; esac")
+    run_consul(host)
+    run_in_place(host, "consul-docker-host apply & consul-docker-host apply; wait; consul-docker-host apply")
+    assert [restarts(record, f"{name}.service") for name in RESTARTED] == [1, 1, 1]
+
+
+@pytest.mark.slow
+@needs_root
+def test_a_change_between_two_applies_is_taken_up(host: FakeHost) -> None:
+    record = host.fake("systemctl", "case $1 in is-active) echo active ;; esac")
+    run_consul(host)
+    change = "echo NODE_NAME=other >>/etc/default/consul-docker-host"
+    run_in_place(host, f"consul-docker-host apply; {change}; consul-docker-host apply")
+    assert [restarts(record, f"{name}.service") for name in RESTARTED] == [2, 1, 1]
+
+
+@pytest.mark.slow
+@needs_root
+def test_a_restart_that_could_not_be_asked_for_is_asked_for_again(host: FakeHost) -> None:
+    record = host.fake("systemctl", 'case "$*" in is-active*) echo active ;; *try-restart*consul*) exit 1 ;; esac')
+    run_consul(host)
+    run_in_place(host, "consul-docker-host apply; consul-docker-host apply")
+    assert restarts(record, "consul.service") == 2
+
+
+@needs_root
+def test_an_ordinary_user_is_told_that_only_root_sees_the_guard(host: FakeHost) -> None:
+    host.root.parent.chmod(0o755)
+    host.fakes.chmod(0o755)
+    script = "setpriv --reuid 65534 --regid 65534 --clear-groups consul-docker-host check"
+    output = run_in_place(host, f"/usr/lib/consul-docker-host/guard up; {script} || :").stdout.splitlines()
+    (line,) = [number for number, text in enumerate(output) if " guard " in text]
+    assert output[line].split(maxsplit=2) == ["warn", "guard", "only root can check this"]
+    assert output[line + 1].split() == ["->", "sudo", "consul-docker-host", "check"]
+
+
+def watch(host: FakeHost, *, seconds: int) -> subprocess.CompletedProcess[str]:
+    """Let the watch run for so long."""
+    environment = {"PATH": f"{host.fakes}:/usr/sbin:/usr/bin", "CONSUL_DOCKER_HOST_ROOT": str(host.root)}
+    argv = ["timeout", str(seconds), str(host.root / SCRIPTS / "watch")]
+    return subprocess.run(argv, env=environment, check=False, capture_output=True, text=True)
+
+
+@pytest.mark.slow
+def test_the_watch_tells_once_what_it_could_not_mend(host: FakeHost) -> None:
+    host.fake(
+        "ip", 'case "$*" in monitor*) exec sleep 15 ;; "link add"*bridge) echo "ip: not permitted" >&2 ;; esac; exit 1'
+    )
+    host.fake("nft", 'case $1 in monitor) exec sleep 15 ;; esac; echo "nft: not permitted" >&2; exit 1')
+    done = watch(host, seconds=14)  # it looks after 5 s, and a busy machine takes some more
+    assert done.stdout == ""
+    assert done.stderr.count("ip: not permitted") == done.stderr.count("nft: not permitted") == 1
+
+
+def test_the_watch_has_the_address_reported_again_when_an_interface_goes(host: FakeHost) -> None:
+    """A dnsmasq whose look at the addresses met a vanishing interface answers nobody until one changes."""
+    there = "2: dummy0    inet 169.254.1.1/32 scope global dummy0"
+    gone = "Deleted 9: veth7@if8: <BROADCAST,MULTICAST> mtu 1500 qdisc noop state DOWN group default"
+    record = host.fake(
+        "ip",
+        f"""case "$*" in
+            monitor*)
+                sleep 0.5
+                [ -e "$0.seen" ] || echo '{gone}'
+                echo '{there}'
+                exec sleep 3
+                ;;
+            *"address show dev dummy0"*) echo '{there}' ;;
+            *replace*) : >"$0.seen" ;;
+        esac""",
+    )
+    host.replace("nft", "case $1 in monitor) exec sleep 4 ;; esac")
+    watch(host, seconds=3)
+    assert calls_of(record, "replace") == ["address replace 169.254.1.1/32 dev dummy0"]
+    # The report of the address itself is nothing to look after.
+    assert len(calls_of(record, "up")) <= 2
+
+
+# What the kernel reports, and whether the watch looks after the address: only the first can take it away.
+EVENTS = {
+    "Deleted 9: veth7@if8: <BROADCAST,MULTICAST> mtu 1500 qdisc noop": True,
+    "Deleted 10.7.0.0/16 via 10.0.0.1 dev eth0 proto bird": False,
+    "Deleted 10.8.0.0/16 dev eth1 proto kernel scope link src 10.8.0.1": False,
+}
+
+
+@pytest.mark.parametrize("event", EVENTS)
+def test_the_watch_sleeps_through_what_a_routing_daemon_does(host: FakeHost, event: str) -> None:
+    there = "2: dummy0    inet 169.254.1.1/32 scope global dummy0"
+    record = host.fake(
+        "ip",
+        f"""case "$*" in
+            monitor*) sleep 0.5; echo '{event}'; exec sleep 3 ;;
+            *"address show dev dummy0"*) echo '{there}' ;;
+        esac""",
+    )
+    host.replace("nft", "case $1 in monitor) exec sleep 4 ;; esac")
+    watch(host, seconds=3)
+    assert bool(calls_of(record, "show")) == EVENTS[event]
+
+
+def test_a_login_shell_finds_consul_only_while_the_package_is_there(host: FakeHost) -> None:
+    path = host.root / "etc/profile.d/consul-docker-host.sh"
+    # The script has no prefix of its own.
+    path.write_text(path.read_text().replace("/usr/lib/", f"{host.root}/usr/lib/"))
+    argv = ["env", "-i", "sh", "-euc", f'. {path}; echo "${{CONSUL_HTTP_ADDR-}} ${{CONSUL_RPC_ADDR-}}"']
+    output = [subprocess.run(argv, check=True, capture_output=True, text=True).stdout]
+    shutil.rmtree(host.root / SCRIPTS)
+    output.append(subprocess.run(argv, check=True, capture_output=True, text=True).stdout)
+    assert output == ["169.254.1.1:8500 169.254.1.1:8400\n", " \n"]
+
+
+@needs_root
+@pytest.mark.parametrize("is_running", [True, False])
+@pytest.mark.parametrize("step", ["deb/postrm remove", "rpm/postun 0"])
+def test_networkmanager_learns_of_the_removal_where_it_runs(
+    host: FakeHost, tmp_path: Path, step: str, *, is_running: bool
+) -> None:
+    answer = 0 if is_running else 3
+    record = host.fake("systemctl", f'case "$*" in *is-active*) exit {answer} ;; esac')
+    host.fake("deb-systemd-helper")
+    name, argument = step.split()
+    complete = with_shared({"script": SOURCES / name}, tmp_path, sources=[SOURCES], values={})["script"]
+    run_in_place(host, f"sh {complete} {argument}")
+    reloads = calls_of(record, "reload")
+    assert reloads == ["--no-block reload NetworkManager.service"] * is_running
+
+
+def test_a_consul_has_one_fingerprint_whichever_script_takes_it(host: FakeHost) -> None:
+    """Without `set -e`, as at the start of Consul, a missing file ended nothing; with it, as in apply, it did."""
+    host.write("etc/consul.d/consul.hcl", 'data_dir = "/opt/consul"\n')
+    host.write("run/consul-docker-host/base.d/host.json", "{}\n")
+    begin = sourced(host)
+
+    recorded = host.run(f"{begin}; started consul 2>/dev/null || :; ! is_stale consul && echo fresh").stdout
+
+    assert recorded == "fresh\n"
+    now = host.run(f"{begin}; now=$(fingerprint consul); echo $now").stdout
+    assert now == host.read("run/consul-docker-host/consul.started")
+
+
+def test_a_consul_that_never_started_with_our_files_is_not_reloaded(host: FakeHost) -> None:
+    """The administrator's own Consul, which is left alone, reads no token of ours."""
+    host.replace("systemctl", ":")
+    host.write("run/consul-docker-host/consul.d/token-agent.json", "{}\n")
+    begin = f"{sourced(host)}; load_config; is_active() {{ :; }}"
+    ask = "reload_consul && echo reloaded || echo left"
+    assert host.run(f"{begin}; {ask}").stdout == "left\n"
+    token = f"{host.root}/run/consul-docker-host/consul.d/token-agent.json"
+    assert host.run(f"{begin}; started consul; {ask}; echo '{{ }}' >{token}; {ask}").stdout == "left\nreloaded\n"
