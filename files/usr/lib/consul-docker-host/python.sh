@@ -9,6 +9,23 @@ program() {
         python3 -ISB "${CONSUL_DOCKER_HOST_ROOT:-}/usr/lib/consul-docker-host" "$@"
 }
 
+# attempt ARGUMENT...: run it, and set $result to 0, or to 1 after a failure that it has reported
+# (REPORTED in system/changes.py). If Python is broken, print why and return 1: the caller falls
+# back.
+# shellcheck disable=SC2034
+attempt() {
+    result=0
+    program "$@" || result=$?
+    case $result in
+        0) return 0 ;;
+        10) result=1 && return 0 ;;
+        124 | 137) reason="python3 timed out after ${limit:-30} s" ;;
+        *) reason=$(python_fault) || reason="the program exited with $result" ;;
+    esac
+    printf 'consul-docker-host: %s\n' "$reason" >&2
+    return 1
+}
+
 # python_fault: print why Python does not run, and the remedy; exit with 1 if it runs
 python_fault() (
     install='dnf install'
