@@ -232,7 +232,7 @@ FAULTS = {
         state="broken",
         text="0.0.0.0:8600 is held by nsd",
         remedy="systemctl disable --now nsd.service",
-        answers=(*LOOPING, ("listen", held(8600, "nsd", EVERYWHERE)), ("owner", "nsd.service\n")),
+        answers=(*LOOPING, ("listen", held(8600, "nsd", EVERYWHERE).rstrip() + " cgroup:/system.slice/nsd.service\n")),
         also_not_ok=AFTER_CONSUL,
     ),
     "the API does not answer": Fault(

@@ -59,7 +59,6 @@ FAKES = {
         "--json list ruleset") cat "$D/ruleset" ;;
     esac""",
     "ss": 'cat "$D/listen"',
-    "ps": 'cat "$D/owner"',
     "dnsmasq": 'cat "$D/dnsmasq" >&2; [ ! -s "$D/dnsmasq" ]',
     "consul": 'cat "$D/consul" >&2; [ ! -s "$D/consul" ]',
     "pidof": "exit 0",
@@ -107,7 +106,6 @@ DATA = {
     "listen": 'tcp LISTEN 0 128 169.254.1.1:8500 0.0.0.0:* users:(("consul",pid=7,fd=3))\n'
     'udp UNCONN 0 0 169.254.1.1:53 0.0.0.0:* users:(("dnsmasq",pid=8,fd=3))\n'
     'udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=9,fd=3))\n',
-    "owner": "",
     "unit": "[Unit]\nConditionFileNotEmpty=/etc/consul.d/site.hcl\n",
     "agent.self": '{"Config": {"Server": true, "NodeName": "host-a", "Datacenter": "dc1", "Version": "1.22.7"},'
     ' "Member": {"Addr": "10.0.0.5"}}',

@@ -25,7 +25,7 @@ UNITS = (
     "docker",
     "consul-docker-host-registrator",
 )
-LISTENERS = "( sport = :53 or sport = :8500 or sport = :8600 )"
+LISTENERS = "sport = :53 or sport = :8500 or sport = :8600"
 
 QUESTIONS: dict[str, tuple[str, ...]] = {
     "chown": ("consul:consul */var/lib/consul-docker-host/consul",),
@@ -107,7 +107,6 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "monitor",
     ),
     "pidof": ("consul",),
-    "ps": ("-o unit= -p *",),
     "resolvectl": (
         "default-route dummy0 no",
         "dns",
@@ -127,8 +126,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
     ),
     "sleep": tuple(str(2**power) for power in range(7)),
     "ss": (
-        "-Hlntup ( sport = :53 )",
-        f"-Hlntup {LISTENERS}",
+        f"-Hlntup --cgroup {LISTENERS}",
         "-Hlntup --cgroup sport = :53",
         "-Hlntup sport = :53",
         "-Hlun",

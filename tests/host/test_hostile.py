@@ -14,9 +14,9 @@ import pytest
 from consul_docker_host.testbed.speed import scaled
 from host_program.consul.config import agent_config
 from host_program.health.checks import reasons
-from host_program.health.probes import journal, ports, processes
+from host_program.health.probes import journal, ports
 from host_program.settings import load_host
-from host_program.system import shared_directory
+from host_program.system import process_table, shared_directory, sockets
 from host_program.system.output import Failure
 from host_program.system.process import Done
 from host_program.system.systemd import Unit
@@ -93,11 +93,19 @@ def test_a_program_cannot_lend_its_name_to_another_process() -> None:
     """A program chooses its name, of 15 bytes at most; a remedy names its process."""
     for forged in ('x",pid=1,fd=3)', '"),("b",pid=1', 'systemd",pid=1', "x)),((", '",pid=1,fd=3)'):
         line = f'tcp LISTEN 0 5 {ADDRESS}:8500 0.0.0.0:* users:(("{forged}",pid=77,fd=4))'
-        found = ports._parse(line, ADDRESS)
+        found = sockets._holder(line)
         assert found is not None, forged
-        assert list(found[2].values()) == [77], forged
+        assert [number for _, number in found.processes] == [77], forged
     both = f'tcp LISTEN 0 5 {ADDRESS}:53 0.0.0.0:* users:(("dnsmasq",pid=8,fd=5),("systemd",pid=1,fd=9))'
-    assert ports._parse(both, ADDRESS) == (ADDRESS, 53, {"dnsmasq": 8, "systemd": 1})
+    assert sockets._holder(f"{both} cgroup:/a.slice/b.service")[1:] == (
+        ADDRESS,
+        "",
+        53,
+        (("dnsmasq", 8), ("systemd", 1)),
+        "/a.slice/b.service",
+    )
+    forged = f'tcp LISTEN 0 5 {ADDRESS}:53 0.0.0.0:* users:((" cgroup:/a.scope",pid=8,fd=5)) cgroup:/b.service'
+    assert sockets._holder(forged).unit == "b.service"
 
 
 @pytest.mark.parametrize(
@@ -116,7 +124,7 @@ def test_the_program_of_a_person_is_no_agent_of_this_host(
     files = {"comm": "consul\n", "cmdline": "consul\0agent\0", "status": f"Uid:\t{user}\t{user}\t{user}\t{user}\n"}
     for name, text in {**files, "cgroup": f"0::/{group}\n"}.items():
         healthy.host.write(f"proc/77/{name}", text)
-    agents = processes.agents(load_host(str(healthy.host.root)))
+    agents = process_table.agents(load_host(str(healthy.host.root)))
     assert [each.number for each in agents] == ([77] if counts else [])
 
 
@@ -129,25 +137,25 @@ def test_a_host_that_is_a_container_itself_knows_its_own_agents(healthy: Healthy
         files = {"comm": "consul\n", "cmdline": "consul\0agent\0", "cgroup": f"0::{host}/system.slice/{group}\n"}
         for name, text in files.items():
             healthy.host.write(f"proc/{number}/{name}", text)
-    agents = processes.agents(load_host(str(healthy.host.root)))
+    agents = process_table.agents(load_host(str(healthy.host.root)))
     assert [each.shown for each in agents] == ["supervisor.service", "container bbbbbbbbbbbb"]
 
 
 @pytest.mark.parametrize("name", ["x; reboot", "$(reboot)", "`id`", "a\x1b[2J", "-rf /", "n\u202e", "x\r", "&", "\xa0"])
-@pytest.mark.parametrize("unit", ["", "user@1000.service", "session-3.scope"])
+@pytest.mark.parametrize("unit", ["", "user@1000.service/app.slice/own.service", "session-3.scope"])
 def test_the_name_of_a_program_is_part_of_no_remedy(
     healthy: HealthyHost, monkeypatch: pytest.MonkeyPatch, name: str, unit: str
 ) -> None:
     lines = [f'tcp LISTEN 0 5 {ADDRESS}:{port} 0.0.0.0:* users:(("{name}",pid=77,fd=5))' for port in (53, 8500)]
-    answers = {"ss": "\n".join(lines), "ps": unit}
-    monkeypatch.setattr(ports, "run", lambda *argv: Done(0, answers[argv[0]], ""))
+    healthy.host.write("proc/77/cgroup", f"0::/user.slice/{unit}\n")
+    monkeypatch.setattr(sockets, "run", lambda *_, **__: Done(0, "\n".join(lines), ""))
 
     holders = ports.look(load_host(str(healthy.host.root)))
 
     texts = [str(reasons.held(holders[8500], 8500, "consul")), str(reasons.held_dns(holders[53], "192.0.2.1"))]
     assert len(holders) == 2
     assert not [text for text in texts if name in text]
-    assert not [text for text in texts if "user@" in text]
+    assert not [text for text in texts if "user@" in text or "own.service" in text]
     assert "kill 77" in texts[0]
 
 

@@ -17,8 +17,8 @@ from urllib.parse import unquote
 import pytest
 
 from consul_docker_host.testbed.speed import is_within
-from host_program.health.probes.processes import other_registrars
 from host_program.settings import load_host
+from host_program.system.process_table import other_registrars
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, needs_root, sourced
 from tests.host.inplace import calls_of, run_in_place
 

@@ -387,7 +387,7 @@ def test_a_port_that_systemd_holds_for_a_socket_unit_is_not_freed_by_killing_it(
     healthy: HealthyHost, check: Check
 ) -> None:
     healthy.set_answer("listen", f'udp UNCONN 0 0 {ADDRESS}:53 0.0.0.0:* users:(("systemd",pid=1,fd=4))\n')
-    healthy.set_answer("owner", "init.scope\n")
+    healthy.host.write("proc/1/cgroup", "0::/init.scope\n")
     healthy.set_answer("dns-53-name", UNKNOWN)
     (line,) = [link for link in check("broken")["links"] if link["name"] == "dnsmasq"]
     assert (line["text"], "kill" in line["remedy"]) == (f"{ADDRESS}:53 is held by systemd (process 1)", False)

@@ -60,10 +60,11 @@ def test_what_is_there_already_is_not_written(tmp_path: Path) -> None:
 
 
 def test_a_new_file_is_readable_by_all_and_a_leftover_is_no_obstacle(tmp_path: Path) -> None:
-    (tmp_path / f"file.consul-docker-host-{os.getpid()}").write_text("of a process that was killed")
+    leftover = tmp_path / f"file.consul-docker-host-{os.getpid()}"
+    leftover.write_text("of a process that was killed")
     assert files.replace_file(str(tmp_path / "file"), b"new")
     assert (tmp_path / "file").stat().st_mode & 0o777 == 0o644
-    assert left_over(tmp_path) == []
+    assert left_over(tmp_path) == [leftover.name]
 
 
 def test_a_leftover_that_is_a_link_is_not_followed(tmp_path: Path) -> None:

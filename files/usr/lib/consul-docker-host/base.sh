@@ -30,6 +30,8 @@ LINK=$INTERFACE
 say() { printf '%s\n' "$*"; }
 warn() { printf '%s\n' "$*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
+is_systemd() { [ -z "$ROOT" ] && [ -d /run/systemd/system ] && have systemctl; }
+is_active() { is_systemd && systemctl --quiet is-active "$1" 2>/dev/null; }
 
 # texts FILE...: print the files. Other programs and users write some of the directories that are
 # read, and a pipe or a device would never end; no file of settings is larger than 16 MB.

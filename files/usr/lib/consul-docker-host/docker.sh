@@ -1,4 +1,4 @@
-# Functions for Docker: whether it may be asked, and waiting for it and its images. Needs units.sh.
+# Functions for Docker: whether it may be asked, and waiting for it and its images.
 # shellcheck shell=sh
 
 # Asking a stopped Docker through its socket would start it against its administrator's will. A

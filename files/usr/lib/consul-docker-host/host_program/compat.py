@@ -42,6 +42,7 @@ MOVED = {
     "facts.drops": "firewall.trace.drops",
     "facts.firewall": "firewall.trace.result",
     "facts.namespace": "system.netns",
+    "facts.processes": "system.process_table",
     "files": "system.files",
     "finding": "health.finding",
     "forget": "containers.forget",

@@ -16,15 +16,16 @@ from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
 from host_program.health.checks.address import conflict
-from host_program.health.probes import names, network, processes
+from host_program.health.probes import names, network, ports
 from host_program.health.probes.network import Network
-from host_program.health.probes.processes import Listener, Process
+from host_program.health.probes.ports import Listener
 from host_program.settings import APPLY, ELSEWHERE, FILE, LIBRARY, OTHER_AGENT, OTHER_REGISTRAR, Host
-from host_program.system import dns_client, output
+from host_program.system import dns_client, output, process_table
 from host_program.system import systemd as units
 from host_program.system.files import read_text
 from host_program.system.output import shorten
 from host_program.system.process import have, run
+from host_program.system.process_table import Process
 from host_program.system.systemd import DNSMASQ, DOCKER, REGISTRATOR, SNAP_DOCKER, Unit
 from host_program.system.threads import Future
 
@@ -128,7 +129,7 @@ def look(host: Host) -> Facts:
     later_effective = Future(lambda: effective.read(host))
     later_units = Future(lambda: units.show(host.built_in.consul_unit, DNSMASQ, REGISTRATOR, *FIREWALLS, *ENGINES))
     later_agent = Future(lambda: _ask_agent(host, later_effective.get()))
-    later_listeners = Future(lambda: processes.on_port_53(host))
+    later_listeners = Future(ports.on_port_53)
     later_network = Future(lambda: network.look(host))
     later_resolver = Future(lambda: run(f"{host.path(LIBRARY)}/resolver", "path", seconds=SECONDS).out)
     later_upstreams = Future(lambda: _ask_dnsmasq(host, later_network.get()))
@@ -141,7 +142,7 @@ def look(host: Host) -> Facts:
         units=later_units.get(),
         agent=agent,
         leader=leader,
-        processes=processes.agents(host),
+        processes=process_table.agents(host),
         listeners=later_listeners.get(),
         network=later_network.get(),
         resolver=later_resolver.get().strip(),

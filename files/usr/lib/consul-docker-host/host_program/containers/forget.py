@@ -10,9 +10,9 @@ from urllib.parse import quote
 from host_program.consul import discovery
 from host_program.consul.api import Place, ask, read_token
 from host_program.containers.registrar.contract import CONTAINER
-from host_program.health.probes.processes import other_registrars
 from host_program.settings import OTHER_REGISTRAR, Host
 from host_program.system.output import Failure
+from host_program.system.process_table import other_registrars
 from host_program.system.threads import for_each
 
 # Without a leader each answer takes until its timeout, although the agent has removed the service by then.

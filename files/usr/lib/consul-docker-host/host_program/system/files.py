@@ -9,7 +9,7 @@ import io
 import os
 import stat
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import BinaryIO, Protocol
 
 from host_program.system.output import Failure
@@ -119,21 +119,49 @@ def write_private(
     """
     if read_bytes(path) == content and os.stat(path).st_mode & 0o7777 == mode:
         return False
-    beside = os.path.join(folder or os.path.dirname(path), f"{os.path.basename(path)}{SUFFIX}{os.getpid()}")
-    try:
-        with open(beside, "wb", opener=_open_private) as file:
-            file.write(content)
-            if is_synced:
-                file.flush()
-                os.fsync(file.fileno())
+
+    def prepare(handle: int, beside: str) -> None:
         give_to_group(beside, group)
-        os.chmod(beside, mode)
-        os.replace(beside, path)
-    except OSError:
-        with contextlib.suppress(OSError):
-            os.unlink(beside)
-        raise
+        os.fchmod(handle, mode)
+
+    write_atomically(path, content, prepare, folder=folder, is_synced=is_synced)
     return True
+
+
+def write_atomically(
+    path: str,
+    content: bytes,
+    prepare: Callable[[int, str], None],
+    *,
+    folder: str = "",
+    dir_fd: int | None = None,
+    is_synced: bool = True,
+) -> None:
+    """Write a private temporary file and rename it to ``path``; on failure raise OSError and leave nothing behind.
+
+    ``prepare`` gets its descriptor and its path, and gives it owner and mode. It is made in ``folder``, or else beside
+    ``path``, with a name that no other user can predict. With ``dir_fd`` both paths are relative to that directory.
+    """
+    beside = os.path.join(folder or os.path.dirname(path), f"{os.path.basename(path)}{SUFFIX}{os.urandom(8).hex()}")
+    handle = os.open(beside, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=dir_fd)
+    try:
+        with open(handle, "wb") as file:
+            prepare(handle, beside)
+            file.write(content)
+            file.flush()
+            if is_synced:
+                os.fsync(handle)
+        os.replace(beside, path, src_dir_fd=dir_fd, dst_dir_fd=dir_fd)
+    except BaseException:
+        with contextlib.suppress(OSError):
+            os.unlink(beside, dir_fd=dir_fd)
+        raise
+
+
+def relabel(path: str) -> None:
+    """Give a file the SELinux label that the policy has for its path."""
+    if have("restorecon"):
+        run("restorecon", path)
 
 
 def give_to_group(path: str, group: int) -> None:
@@ -143,42 +171,28 @@ def give_to_group(path: str, group: int) -> None:
             os.chown(path, -1, group, follow_symlinks=False)
 
 
-def _open_private(path: str, flags: int) -> int:
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(path)
-    return os.open(path, flags | os.O_EXCL | os.O_CREAT, 0o600)
-
-
 def _replace(target: str, content: bytes, mode: int | None) -> None:
-    beside = f"{target}{SUFFIX}{os.getpid()}"
+    def prepare(_handle: int, beside: str) -> None:
+        _copy_attributes(target, beside, mode)
+        relabel(beside)
+
     try:
-        with open(beside, "wb", opener=_open_private) as file:
-            _copy_attributes(target, beside, mode)
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        if have("restorecon"):
-            run("restorecon", beside)
-        try:
-            os.replace(beside, target)
-        except OSError as error:
-            # A file that is a mount point, as in containers, cannot be replaced, only written.
-            if error.errno != errno.EBUSY or not _is_mount(target):
-                raise
-            _write_in_place(target, content)
-    finally:
-        with contextlib.suppress(OSError):
-            os.unlink(beside)
+        write_atomically(target, content, prepare)
+    except OSError as error:
+        # A file that is a mount point, as in containers, cannot be replaced, only written.
+        if error.errno != errno.EBUSY or not _is_mount(target):
+            raise
+        _write_in_place(target, content)
 
 
 def _copy_attributes(source: str, target: str, mode: int | None) -> None:
-    import shutil  # noqa: PLC0415 - a start of Consul that changes nothing does not need it
-
     try:
         kept = os.stat(source)
     except FileNotFoundError:
         os.chmod(target, 0o644 if mode is None else mode)
         return
+    import shutil  # noqa: PLC0415 - a boot writes only new files, and this import takes long
+
     os.chown(target, kept.st_uid, kept.st_gid)
     shutil.copystat(source, target)
     if mode is not None:

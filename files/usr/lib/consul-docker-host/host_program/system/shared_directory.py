@@ -14,9 +14,8 @@ import stat
 from collections.abc import Callable
 from typing import BinaryIO
 
-from host_program.system.files import SUFFIX
+from host_program.system.files import relabel, write_atomically
 from host_program.system.output import Failure
-from host_program.system.process import have, run
 
 # The kernel's own limit: https://man7.org/linux/man-pages/man7/path_resolution.7.html
 LINK_LIMIT = 40
@@ -177,23 +176,14 @@ def _replace(folder: int, name: str, directory: str, content: bytes) -> bool:
     kept = _stat_file(folder, name)
     if kept is not None and _read(folder, name, len(content)) == content:
         return False
-    beside = f"{name}{SUFFIX}{os.urandom(8).hex()}"
-    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
-    handle = os.open(beside, flags, 0o600, dir_fd=folder)
-    try:
-        with os.fdopen(handle, "wb") as file:
-            file.write(content)
-            file.flush()
-            if kept is not None:
-                os.fchown(handle, kept.st_uid, kept.st_gid)
-            os.fchmod(handle, kept.st_mode & 0o777 if kept is not None else 0o644)
-            os.fsync(handle)
-        if have("restorecon"):
-            run("restorecon", f"{directory}/{beside}")
-        os.replace(beside, name, src_dir_fd=folder, dst_dir_fd=folder)
-    finally:
-        with contextlib.suppress(OSError):
-            os.unlink(beside, dir_fd=folder)
+
+    def prepare(handle: int, beside: str) -> None:
+        if kept is not None:
+            os.fchown(handle, kept.st_uid, kept.st_gid)
+        os.fchmod(handle, kept.st_mode & 0o777 if kept is not None else 0o644)
+        relabel(f"{directory}/{beside}")
+
+    write_atomically(name, content, prepare, dir_fd=folder)
     return True
 
 

@@ -11,8 +11,8 @@ from host_program.health.checks import reasons
 from host_program.health.finding import OK, WARN, Finding, broken, ok, starting, stopping, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.consul import PACKAGED_UNIT
-from host_program.health.probes.processes import Process
 from host_program.settings import APPLY, FILE
+from host_program.system.process_table import Process
 
 INSTALL = "install consul from HashiCorp's repository"
 FIX = "fix that file"

@@ -15,16 +15,16 @@ from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
 from host_program.consul.layers import DNSMASQ_PORT
 from host_program.consul.validation import validate
-from host_program.health.probes import join, processes
+from host_program.health.probes import join
 from host_program.health.probes.join import JoinError
-from host_program.health.probes.processes import Process
 from host_program.settings import RUN, WAITING_RESTART, Host
 from host_program.system import dns_client as dns
-from host_program.system import docker, json_files
+from host_program.system import docker, json_files, process_table
 from host_program.system.dns_client import Reply
 from host_program.system.files import read_text
 from host_program.system.output import shorten
 from host_program.system.process import TIMED_OUT, have, run
+from host_program.system.process_table import Process
 from host_program.system.systemd import Unit
 
 # HashiCorp's unit; an agent in a container has our own unit.
@@ -242,7 +242,7 @@ def look(
     is_waiting = is_silent and not is_packaged and unit.is_running
     endpoint = endpoints.dns(host, effective_config)
     # Our own agent in a container has a unit of another name than its process.
-    foreign = tuple(each for each in processes.agents(host) if each.unit != unit.name) if is_packaged else ()
+    foreign = tuple(each for each in process_table.agents(host) if each.unit != unit.name) if is_packaged else ()
     return Consul(
         agent=agent,
         has_command=has_command,

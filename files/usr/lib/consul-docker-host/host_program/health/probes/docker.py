@@ -7,13 +7,12 @@ from typing import Any, NamedTuple
 
 from host_program.consul import api
 from host_program.containers import docker_dns
-from host_program.health.probes import processes
 from host_program.health.probes.names import ask
-from host_program.health.probes.processes import Process
 from host_program.settings import Host
-from host_program.system import docker, json_files, netns
+from host_program.system import docker, json_files, netns, process_table
 from host_program.system.files import read_text
 from host_program.system.process import Done, have, run
+from host_program.system.process_table import Process
 from host_program.system.systemd import Unit
 from host_program.system.threads import Future
 
@@ -128,10 +127,10 @@ def look(host: Host, unit: Unit) -> Docker:
     bridges = networks.get()
     return engine._replace(
         containers=containers,
-        other_registrars=tuple(processes.other_registrars(host)) if host.built_in.registrator else (),
+        other_registrars=tuple(process_table.other_registrars(host)) if host.built_in.registrator else (),
         has_registrator_image=is_registrator or docker.has_image(image, seconds=SECONDS) is not False,
         askable=_choose(containers, bridges or set()),
-        is_beside_podman=not engine.engine.is_podman and processes.has_podman_containers(host),
+        is_beside_podman=not engine.engine.is_podman and process_table.has_podman_containers(host),
         has_stopped=bridges is None,
     )
 

@@ -1,4 +1,4 @@
-"""Find the processes of Consul's agent, what registers containers in it, and the programs on port 53."""
+"""Find the processes of Consul's agent, and of what registers containers in it."""
 
 from __future__ import annotations
 
@@ -7,10 +7,9 @@ import os
 import re
 from typing import NamedTuple
 
-from host_program.health.probes.ports import USER
-from host_program.settings import LIBRARY, Host
-from host_program.system.files import read_text
-from host_program.system.process import run
+from host_program.system import scripts
+from host_program.system.files import Prefixed, read_text
+from host_program.system.sockets import UNIT
 
 # A process of a container is in a scope or a group with the container's ID.
 CONTAINER = re.compile(
@@ -38,16 +37,7 @@ class Process(NamedTuple):
         return self.unit or f"process {self.number}"
 
 
-class Listener(NamedTuple):
-    """A program that listens on a port: the address, its name, its process and its unit, as far as they are known."""
-
-    address: str
-    program: str
-    process: int
-    unit: str
-
-
-def agents(host: Host) -> list[Process]:
+def agents(host: Prefixed) -> list[Process]:
     """Return the processes that run `consul agent` in the host's network; anybody may give a program this name."""
     return [
         process
@@ -58,14 +48,14 @@ def agents(host: Host) -> list[Process]:
     ]
 
 
-def _is_persons(host: Host, number: int) -> bool:
+def _is_persons(host: Prefixed, number: int) -> bool:
     """Return whether a person has started a process."""
     status, groups = (read_text(host.path(f"/proc/{number}/{name}")) for name in ("status", "cgroup"))
     user = re.search(r"^Uid:\t\d+\t(\d+)", status, re.MULTILINE)
     return user is not None and int(user[1]) >= FIRST_PERSON and PERSONS.search(groups) is not None
 
 
-def other_registrars(host: Host) -> list[Process]:
+def other_registrars(host: Prefixed) -> list[Process]:
     """Return the processes that register containers in Consul, without ours.
 
     The script decides, because the package's installation has to know it before this program is there.
@@ -73,11 +63,11 @@ def other_registrars(host: Host) -> list[Process]:
     processes = _named(host, "registrator", "nomad")
     if not processes:
         return []
-    numbers = run(host.path(f"{LIBRARY}/registrator"), "others", *(str(each.number) for each in processes)).out.split()
+    numbers = scripts.ask(host, "registrator", "others", *(str(each.number) for each in processes)).out.split()
     return [each for each in processes if str(each.number) in numbers]
 
 
-def has_podman_containers(host: Host) -> bool:
+def has_podman_containers(host: Prefixed) -> bool:
     """Return whether root's Podman runs a container: each has a process that calls Podman at its end."""
     return any(
         any(word.endswith("/podman") for word in process.command) and _is_roots(host, process)
@@ -85,14 +75,14 @@ def has_podman_containers(host: Host) -> bool:
     )
 
 
-def _is_roots(host: Host, process: Process) -> bool:
+def _is_roots(host: Prefixed, process: Process) -> bool:
     try:
         return os.stat(host.path(f"/proc/{process.number}")).st_uid == 0
     except OSError:
         return False
 
 
-def _named(host: Host, *names: str) -> list[Process]:
+def _named(host: Prefixed, *names: str) -> list[Process]:
     """Return the processes of some programs, by their numbers."""
     processes = []
     # This host may be a container itself, which then is in the groups of all its processes.
@@ -108,7 +98,7 @@ def _named(host: Host, *names: str) -> list[Process]:
     return sorted(processes)
 
 
-def _is_in_network(host: Host, folder: str, *, is_container: bool) -> bool:
+def _is_in_network(host: Prefixed, folder: str, *, is_container: bool) -> bool:
     """Return whether a process is in the host's own network; a container with another one has no part in this."""
     try:
         return os.readlink(f"{folder}/ns/net") == os.readlink(host.path("/proc/self/ns/net"))
@@ -117,34 +107,8 @@ def _is_in_network(host: Host, folder: str, *, is_container: bool) -> bool:
         return bool(host.root) or not is_container
 
 
-def on_port_53(host: Host) -> list[Listener]:
-    """Return the programs that listen on port 53, each with its address once.
-
-    The control group is known even where this user, or root in a container, may not see the process.
-    """
-    listeners: dict[tuple[str, str], Listener] = {}
-    shown = run("ss", "-Hlntup", "--cgroup", "sport = :53", seconds=1.0)
-    if not shown.is_ok:
-        # iproute2 before 5.8 has no such option.
-        shown = run("ss", "-Hlntup", "sport = :53", seconds=1.0)
-    for line in shown.out.split("\n"):
-        fields = line.split(None, 6)
-        if len(fields) < 5:
-            continue
-        address = fields[4].rpartition(":")[0].strip("[]").partition("%")[0]
-        rest = fields[6] if len(fields) > 6 else ""
-        users = USER.findall(re.sub(r"\)\) .*", "))", rest))
-        process = int(users[0][1]) if users else 0
-        group = re.search(r"cgroup:(\S+)", rest)
-        groups = group[1] if group else read_text(host.path(f"/proc/{process}/cgroup")) if process else ""
-        unit = _owner(groups)[0]
-        name = users[0][0] if users else unit.rpartition(".")[0]
-        listeners.setdefault((address, name), Listener(address, name, process, unit))
-    return list(listeners.values())
-
-
 def _owner(groups: str) -> tuple[str, str]:
     """Return the unit and the container's ID that a process's control groups name."""
     containers = [first or second for first, second in CONTAINER.findall(groups)]
-    units = re.findall(r"([^/\n]+\.(?:service|scope))(?=/|$)", groups, re.MULTILINE)
+    units = UNIT.findall(groups)
     return (units[-1] if units else ""), (containers[-1] if containers else "")
