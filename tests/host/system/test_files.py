@@ -132,7 +132,7 @@ def test_what_cannot_be_replaced_and_is_no_mount_is_not_written_into(
     path = tmp_path / "file"
     path.write_bytes(BEFORE)
 
-    def refuse(source: str, target: str) -> None:
+    def refuse(source: str, target: str, **_options: object) -> None:
         raise OSError(16, "Device or resource busy", source, None, target)
 
     monkeypatch.setattr("os.replace", refuse)

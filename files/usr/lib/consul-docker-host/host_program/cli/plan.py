@@ -129,7 +129,7 @@ def look(host: Host) -> Facts:
     later_effective = Future(lambda: effective.read(host))
     later_units = Future(lambda: units.show(host.built_in.consul_unit, DNSMASQ, REGISTRATOR, *FIREWALLS, *ENGINES))
     later_agent = Future(lambda: _ask_agent(host, later_effective.get()))
-    later_listeners = Future(ports.on_port_53)
+    later_listeners = Future(lambda: ports.on_port_53(host))
     later_network = Future(lambda: network.look(host))
     later_resolver = Future(lambda: run(f"{host.path(LIBRARY)}/resolver", "path", seconds=SECONDS).out)
     later_upstreams = Future(lambda: _ask_dnsmasq(host, later_network.get()))

@@ -111,7 +111,7 @@ def acceptor(link: socket.socket, place: tuple[Any, ...], seconds: float) -> int
         time.sleep(PAUSE)
 
 
-def holders(*ports: int, seconds: float = 5.0) -> list[Holder]:
+def holders(*ports: int, seconds: float = 5.0, root: str = "") -> list[Holder]:
     """Return the TCP and UDP sockets at these ports with their programs, which the kernel's tables do not name.
 
     The control group is known even where this user, or root in a container, may not see the process.
@@ -121,11 +121,11 @@ def holders(*ports: int, seconds: float = 5.0) -> list[Holder]:
     if not shown.is_ok:
         # iproute2 before 5.8 has no such option.
         shown = run("ss", "-Hlntup", wanted, seconds=seconds)
-    found = (_holder(line) for line in shown.out.split("\n"))
+    found = (_holder(line, root) for line in shown.out.split("\n"))
     return [each for each in found if each and each.port in ports]
 
 
-def _holder(line: str) -> Holder | None:
+def _holder(line: str, root: str = "") -> Holder | None:
     """Parse a line of ss: protocol, state, two queues, both addresses, then the processes and the control group."""
     fields = line.split(None, 6)
     address, _, port = fields[4].rpartition(":") if len(fields) > 4 else ("", "", "")
@@ -134,7 +134,7 @@ def _holder(line: str) -> Holder | None:
     rest = fields[6] if len(fields) > 6 else ""
     processes = tuple((name, int(number)) for name, number in PROCESS.findall(rest))
     group = GROUP.search(rest)
-    groups = group[1] if group else read_text(f"/proc/{processes[0][1]}/cgroup") if processes else ""
+    groups = group[1] if group else read_text(f"{root}/proc/{processes[0][1]}/cgroup") if processes else ""
     address, _, device = address.replace("[", "").replace("]", "").partition("%")
     return Holder(fields[0], address, device, int(port), processes, groups)
 

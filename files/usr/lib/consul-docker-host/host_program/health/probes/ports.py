@@ -37,7 +37,7 @@ def look(host: Host) -> dict[int, Holder]:
     """Return the programs that hold a port of Consul or dnsmasq instead of them."""
     programs = {host.built_in.http_port: "consul", host.built_in.dns_port: "consul", 53: "dnsmasq"}
     holders: dict[int, Holder] = {}
-    for each in sockets.holders(*programs):
+    for each in sockets.holders(*programs, root=host.root):
         users = dict(each.processes)
         # dnsmasq leaves port 53 of 127.0.0.1 to another program.
         if each.address not in {host.built_in.address, *EVERYWHERE} or (each.address, each.port) == ("127.0.0.1", 53):
@@ -55,10 +55,10 @@ def look(host: Host) -> dict[int, Holder]:
     return holders
 
 
-def on_port_53() -> list[Listener]:
+def on_port_53(host: Host) -> list[Listener]:
     """Return the programs that listen on port 53, each with its address once."""
     listeners: dict[tuple[str, str], Listener] = {}
-    for each in sockets.holders(53, seconds=1.0):
+    for each in sockets.holders(53, seconds=1.0, root=host.root):
         name, process = each.processes[0] if each.processes else (each.unit.rpartition(".")[0], 0)
         listeners.setdefault((each.address, name), Listener(each.address, name, process, each.unit))
     return list(listeners.values())
