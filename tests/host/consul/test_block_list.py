@@ -6,6 +6,7 @@ import json
 
 import pytest
 
+from host_program import state
 from host_program.consul import access, block_list
 from host_program.consul import layers as consul_layers
 from host_program.consul.api import Answer
@@ -22,7 +23,7 @@ ALL, BOOTSTRAP = list(access.BLOCKED), ["/v1/acl/bootstrap"]
 BUILT_IN, EXTRA = f"{SCRIPTS}/consul.d/agent.json", f"{SCRIPTS}/consul.d/extra.json"
 SITE, LATER, LINES = "etc/consul.d/site.hcl", "etc/consul.d/zz.json", FILE[1:]
 UNIT = "etc/systemd/system/consul.service"
-EXISTING = consul_layers.LIVING[1:]
+EXISTING = state.EXISTING_CONSUL[1:]
 DENY_JSON = '{"acl": {"enabled": true, "default_policy": "deny"}}'
 DENY_HCL = 'acl {\n  enabled = true\n  default_policy = "deny"\n}\n'
 OWN_LIST = 'http_config { block_endpoints = ["/v1/agent/monitor"] }\n'

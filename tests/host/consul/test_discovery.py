@@ -19,6 +19,10 @@ from tests.host.healthy import ADDRESS
 
 pytestmark = pytest.mark.slow
 
+DECIDE = f"""import sys; sys.path.insert(0, "{LIBRARY}")
+from host_program import settings
+from host_program.consul import restart_checks
+print(restart_checks.decide(settings.load_host("")).text)"""
 DEPLOY = REPOSITORY / "pyinfra_deploy/scripts/agent.py"
 SETTINGS = "/etc/default/consul-docker-host"
 COMMON = f"""
@@ -125,7 +129,7 @@ def test_the_api_is_found_and_stays_as_private_as_it_was(existing, name):
     control = existing.open_to_users()
     assert bool(control) is not layout.is_private
     assert existing.run("cat /var/lib/consul-docker-host/living-consul") == f"{UPLINK}\n", "the installer has asked it"
-    decision = existing.run(f"python3 -IS {LIBRARY} restart-consul --decide", check=False)
+    decision = existing.run(f"python3 -IS -c {shlex.quote(DECIDE)}")
     assert ("already listens" if EVERYWHERE in layout.text else "consul is restarted") in decision
 
     existing.restart(layout.flags)

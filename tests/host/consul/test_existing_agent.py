@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from host_program.consul import layers
+from host_program import state
 from tests.host.conftest import FakeHost, needs_root, render
 from tests.host.judge import Judge, start_judge
 from tests.host.layouts import UNIT, VENDOR, unit
@@ -63,7 +63,7 @@ def start(host: FakeHost, text: str) -> Judge:
     """Render for a living Consul with this file, and start an agent with all three directories."""
     host.replace("ip", f"echo '2: uplink    inet {THEIRS}/24 brd 10.0.0.255 scope global uplink'")
     host.write("etc/consul.d/site.hcl", text)
-    host.write(layers.LIVING.lstrip("/"), f"{THEIRS}\n")
+    host.write(state.EXISTING_CONSUL.lstrip("/"), f"{THEIRS}\n")
     host.script("render", "consul", "--render")
     run, data = host.root / "run/consul-docker-host", host.root / "opt/consul"
     data.mkdir(parents=True)

@@ -12,7 +12,8 @@ from typing import Any
 
 import pytest
 
-from host_program.consul import layers
+from host_program import state
+from host_program.consul import advertise
 from tests.host.conftest import SCRIPTS, FakeHost, needs_root, render
 from tests.host.inplace import run_in_place
 from tests.host.judge import Judge, start_judge
@@ -130,7 +131,7 @@ def start(host: FakeHost, name: str, *, is_living: bool) -> Judge:
     if "L" in name:
         host.configure(LINES)
     if is_living:
-        host.write(layers.LIVING.lstrip("/"), "10.0.0.5\n")
+        host.write(state.EXISTING_CONSUL.lstrip("/"), "10.0.0.5\n")
     host.script("render", "consul", "--render")
     run, data = host.root / "run/consul-docker-host", host.root / "opt/consul"
     data.mkdir(parents=True)
@@ -186,4 +187,4 @@ def test_consul_looks_for_the_default_route_only_if_there_is_one(host: FakeHost)
     route = "ip route add default via 10.9.8.1"
     before, after = run_in_place(host, f"{network}; {show}; {route}; {show}").stdout.splitlines()
     assert json.loads(before) == {"bind_addr": "10.9.8.7"}
-    assert json.loads(after) == {"bind_addr": layers.DEFAULT_ROUTE}
+    assert json.loads(after) == {"bind_addr": advertise.DEFAULT_ROUTE}

@@ -9,7 +9,7 @@ import dns.flags
 import dns.rcode
 import pytest
 
-from host_program.consul import layers
+from host_program import state
 from tests.host.dns_cluster import (
     NEXT_SITE,
     OURS,
@@ -61,7 +61,7 @@ RECURSORS = {
     "DNS for the network, which would be an open resolver": ({HCL: 'client_addr = "0.0.0.0"\n'}, None),
     "only the API for the network": ({HCL: 'client_addr = "0.0.0.0"\naddresses { dns = "127.0.0.1" }\n'}, [OURS]),
     "Consul at port 53": ({HCL: "ports { dns = 53 }\n"}, None),
-    "a pre-existing Consul": ({layers.LIVING[1:]: "10.0.0.5\n"}, None),
+    "a pre-existing Consul": ({state.EXISTING_CONSUL[1:]: "10.0.0.5\n"}, None),
 }
 JOINS = 'retry_join = ["10.0.0.1"]\n'
 CACHES = {
@@ -71,7 +71,7 @@ CACHES = {
     "containers that get only DNS": ({HCL: JOINS, SETTINGS: "CONSUL_ACCESS=dns\n"}, False),
     "consistent reads": ({HCL: JOINS + "dns_config { allow_stale = false }\n"}, False),
     "no streaming": ({HCL: JOINS + "use_streaming_backend = false\n"}, False),
-    "a pre-existing Consul": ({HCL: JOINS, layers.LIVING[1:]: "10.0.0.5\n"}, False),
+    "a pre-existing Consul": ({HCL: JOINS, state.EXISTING_CONSUL[1:]: "10.0.0.5\n"}, False),
 }
 
 

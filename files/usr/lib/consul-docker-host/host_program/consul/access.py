@@ -7,27 +7,23 @@ lists what each level allows, and what none of them can close.
 
 from __future__ import annotations
 
-import contextlib
-import os
 from collections.abc import Mapping
 from typing import Any
 
+from host_program import state
 from host_program.consul import api
 from host_program.consul.api import Answer
-from host_program.consul.config import agent_config, endpoints
+from host_program.consul.config import endpoints
+from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.config.effective import Effective
-from host_program.settings import STATE, Host
+from host_program.settings import Host
 
 FULL, OPEN, READ, NAMES_ONLY = "full", "open", "read", "dns"
 # The levels at which a container may change things.
 WRITING = (FULL, OPEN)
 LIST = "http_config.block_endpoints"
 # The keys that decide whether ACLs deny by default.
-ACL_KEYS = ENABLED, POLICY = "acl.enabled", "acl.default_policy"
-# The mark of a host whose Consul ran before the package and listened where no container could reach it. Our address
-# would be a new way to all that it answers, so the guard lets containers ask for names only. The script "guard" reads
-# it as well.
-CLOSED_BEFORE = f"{STATE}/closed-before"
+ENABLED, POLICY = "acl.enabled", "acl.default_policy"
 # Prefixes of paths: each one either gives away a key, a token or the data of the whole cluster, or controls the agent
 # or other hosts. https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#http_config
 BLOCKED = (
@@ -64,20 +60,26 @@ WORST = {
 
 
 def level(host: Host) -> str:
-    """Return the level in effect; the settings file outranks the mark of a Consul that containers could not reach."""
-    is_closed = "CONSUL_ACCESS" not in host.lines and os.path.exists(host.path(CLOSED_BEFORE))
-    return NAMES_ONLY if is_closed else host.values["CONSUL_ACCESS"]
+    """Return the level in effect."""
+    return level_for(host, is_closed=state.CLOSED_BEFORE.exists(host))
 
 
-def note_closed(host: Host, effective_config: Effective) -> None:
-    """Leave the mark if the configuration of a Consul that ran before the package lets no container reach its API.
+def level_for(host: Host, *, is_closed: bool) -> str:
+    """Return the level; without a line, a pre-existing Consul that no container could reach stays closed to them."""
+    return NAMES_ONLY if is_closed and "CONSUL_ACCESS" not in host.lines else host.values["CONSUL_ACCESS"]
 
-    The package's installation finds it by the usual ports, if Consul runs at that moment.
+
+def is_found_closed(host: Host, theirs: AgentConfig) -> bool:
+    """Return whether the configuration of a pre-existing Consul lets no container reach its API.
+
+    Only the first rendering decides: later changes of the administrator's files do not say what containers were used
+    to. The package's installation finds the same by the usual ports, if Consul runs at that moment.
     """
-    served = [each for each in endpoints.apis(host, effective_config) if each.places]
-    if served and all(each.is_local for each in served) and not os.path.exists(host.path(CLOSED_BEFORE)):
-        with contextlib.suppress(OSError), open(host.path(CLOSED_BEFORE), "w", encoding="ascii"):
-            pass
+    is_unknown = theirs.command is None or theirs.faults or state.OTHER_AGENT.exists(host)
+    if is_unknown or state.CONSUL_SAVED.exists(host):
+        return False
+    served = [each for each in endpoints.apis(host, Effective(theirs, theirs, has_ours=False)) if each.places]
+    return bool(served) and all(each.is_local for each in served)
 
 
 def given_away(itself: Answer) -> list[str]:
@@ -121,44 +123,21 @@ def choice(host: Host, effective_config: Effective) -> str:
     return ""
 
 
-def settings(host: Host, *, has_own_list: bool, is_denying: bool = False) -> dict[str, Any]:
-    """Return Consul's settings for the level of this host, without the list of endpoints if there is another one."""
+def document(host: Host, theirs: AgentConfig, merged: Mapping[str, Any], chosen: str) -> dict[str, Any]:
+    """Return Consul's settings for the ``chosen`` level; ``merged`` are the administrator's values over ours."""
     http: dict[str, Any] = {}
-    if not has_own_list and level(host) != FULL:
-        http["block_endpoints"] = list(BLOCKED_UNDER_ACLS if is_denying else BLOCKED)
-    if level(host) == READ:
+    # A list of their own replaces ours, because Consul would join the two.
+    has_own_list = "CONSUL_ACCESS" not in host.lines and LIST in theirs.values
+    if not has_own_list and chosen != FULL:
+        http["block_endpoints"] = list(BLOCKED_UNDER_ACLS if denies_by_default(host, theirs, merged) else BLOCKED)
+    if chosen == READ:
         http["allow_write_http_from"] = ["127.0.0.0/8", "::1/128", f"{host.built_in.address}/32"]
     return {"http_config": http} if http else {}
 
 
-def document(host: Host, given: Mapping[str, Any], below: Mapping[str, Any]) -> dict[str, Any]:
-    """Return Consul's settings for this host, given the administrator's keys and the package's lower layer."""
-    # A list of their own replaces ours, because Consul would join the two.
-    has_own_list = "CONSUL_ACCESS" not in host.lines and LIST in given
-    return settings(host, has_own_list=has_own_list, is_denying=denies_by_default(host, given, below))
-
-
-def denies_by_default(host: Host, given: Mapping[str, Any], below: Mapping[str, Any]) -> bool:
-    """Return whether Consul starts with ACLs that deny by default; each source overrides those before it."""
-    values: dict[str, Any] = {}
-    # Consul reads the files of a directory in the order of their names.
-    for name in sorted(below):
-        values.update(_acl_values(below[name]))
-    theirs = {key: given[key] for key in ACL_KEYS if key in given}
-    values.update(theirs)
-    if "ACL" in host.lines:
-        values.update({ENABLED: host.values["ACL"] != "off", POLICY: host.values["ACL"]})
-        if any(values[key] != theirs[key] for key in theirs):
-            # The flag -hcl overrides every file, and with them this line.
-            config = agent_config.read(host)
-            values.update({key: theirs[key] for key in theirs if config.source(key).startswith("-hcl")})
+def denies_by_default(host: Host, theirs: AgentConfig, merged: Mapping[str, Any]) -> bool:
+    """Return whether Consul starts with ACLs that deny by default."""
+    line = {ENABLED: host.values["ACL"] != "off", POLICY: host.values["ACL"]} if "ACL" in host.lines else {}
+    # The flag -hcl overrides every file, and with them this line.
+    values = {**merged, **{key: value for key, value in line.items() if not theirs.source(key).startswith("-hcl")}}
     return values.get(ENABLED) is True and values.get(POLICY) == "deny"
-
-
-def _acl_values(built_in: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the ACL settings of one of the package's documents by their dotted keys."""
-    values = {POLICY: built_in["acl_default_policy"]} if "acl_default_policy" in built_in else {}
-    acl = built_in.get("acl")
-    if isinstance(acl, dict):
-        values.update({f"acl.{name.lower()}": value for name, value in acl.items()})
-    return values

@@ -21,10 +21,24 @@ class Account(NamedTuple):
 
 def of_consul(host: Host) -> Account | None:
     """Return the account of Consul's unit; None if root starts it, or if there is no such user or group."""
-    unit = unit_files.load(host, host.built_in.consul_unit)
+    return of_unit(unit_files.load(host, host.built_in.consul_unit))
+
+
+def of_unit(unit: unit_files.UnitFile | None) -> Account | None:
+    """Return the same for a unit that is loaded already."""
     user, group = (unit.last("User"), unit.last("Group")) if unit else ("", "")
     # The group of a unit without a user does not matter, because root reads everything.
     return None if user in {"", "root", "0"} else find(user, group)
+
+
+def reading_group(unit: unit_files.UnitFile | None) -> int:
+    """Return the group that reads the rendering: that of the unit's user, or the usual one; -1 if there is none."""
+    import grp  # noqa: PLC0415 - few commands need it
+
+    user = of_unit(unit)
+    with contextlib.suppress(KeyError):
+        return user.group if user else grp.getgrnam(CONSUL).gr_gid
+    return -1
 
 
 def find(user: str, group: str = "") -> Account | None:
@@ -42,10 +56,14 @@ def find(user: str, group: str = "") -> Account | None:
 
 def trusted(host: Host) -> frozenset[int]:
     """Return the users whose programs may receive a token: root, this program's own, and Consul's."""
+    return trusted_with(unit_files.load(host, host.built_in.consul_unit))
+
+
+def trusted_with(unit: unit_files.UnitFile | None) -> frozenset[int]:
+    """Return the same for a unit that is loaded already."""
     import pwd  # noqa: PLC0415 - only a host with tokens needs it
 
     users = {0, os.geteuid()}
-    unit = unit_files.load(host, host.built_in.consul_unit)
     for name in (CONSUL, unit.last("User") if unit else ""):
         with contextlib.suppress(KeyError):
             users.add(int(name) if name.isdigit() else pwd.getpwnam(name).pw_uid)

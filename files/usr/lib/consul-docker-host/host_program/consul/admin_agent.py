@@ -18,9 +18,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from typing import Any
 
+from host_program import state
 from host_program.consul import access, account, discovery, private_api, quorum, subcommands, version
 from host_program.consul import api as agent_api
-from host_program.consul.advertise import is_living
 from host_program.consul.api import Place
 from host_program.consul.config import agent_config, effective
 from host_program.consul.config.agent_config import EVERYWHERE, PACKAGED_UNIT, put
@@ -71,7 +71,7 @@ def main(host: Host, arguments: list[str]) -> int:
     found = discovery.find(host)
     place = found or (host.built_in.address, host.built_in.http_port)
     # A pre-existing Consul may run as any user.
-    if not (name and is_living(host)):
+    if not (name and state.EXISTING_CONSUL.exists(host)):
         # The search does not find another user's program, because the agent's token is not sent there.
         refuse_stranger(host, found or agent_api.endpoint(host))
     api = quorum.Api(host, place, subcommands.token(arguments))
@@ -119,7 +119,7 @@ def refuse_stranger(host: Host, place: Place) -> None:
     shown, user = f"{host.built_in.address}:{host.built_in.http_port}", account.stranger(host)
     target = agent_api.target_of(place)
     owner = sockets.owner(target, host.root) if isinstance(target, tuple) else None
-    if not user and owner is not None and owner not in account.trusted(host) and not is_living(host):
+    if not user and owner is not None and owner not in account.trusted(host) and not state.EXISTING_CONSUL.exists(host):
         shown, user = f"{place[0]}:{place[1]}", f"user {owner}"
     if user:
         held = f"{shown} is held by a program of {user}, which would receive your token"
@@ -301,7 +301,7 @@ def configuration(host: Host, effective_config: Effective, directory: str, join:
         document["encrypt"] = key
     address, first = place_of(host, effective_config)
     document.update(isolated(directory, free_port(address)))
-    if version.knows(host, version.GRPC_TLS):
+    if version.is_at_least(version.observe(host), version.GRPC_TLS):
         document["ports"]["grpc_tls"] = -1
     document.update(
         {
@@ -361,7 +361,7 @@ def place_of(host: Host, effective_config: Effective) -> tuple[str, str]:
     """
     port = effective_config.config.number("ports.serf_lan", 8301)
     # One that ran before the package may have any user.
-    users = None if is_living(host) else account.trusted(host)
+    users = None if state.EXISTING_CONSUL.exists(host) else account.trusted(host)
     is_consul = users is None or sockets.owner(agent_api.endpoint(host), host.root) in users
     member: Any = agent_api.ask(host, "agent/self").pick("Member") if is_consul else None
     advertised = member.get("Addr") if isinstance(member, dict) else None

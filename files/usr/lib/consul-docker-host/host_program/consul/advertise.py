@@ -2,128 +2,133 @@
 
 from __future__ import annotations
 
-import contextlib
-import os
 import re
 from collections.abc import Iterable, Mapping
-from typing import Any
+from functools import cached_property
+from typing import Any, NamedTuple
 
-from host_program.consul.config.agent_config import PACKAGED_UNIT
-from host_program.settings import STATE, Host, is_address
-from host_program.system.files import read_text, replace_file
-from host_program.system.output import Failure
+from host_program import state
+from host_program.consul import api
+from host_program.consul.config.unit import PACKAGED_UNIT
+from host_program.settings import Host, is_address
+from host_program.system.files import read_text
 from host_program.system.process import run
 
-# The mark of a Consul that ran before the package was installed, written before the package's files are unpacked. It
-# holds the address that the agent advertised then, once that is known.
-LIVING = f"{STATE}/living-consul"
-# The address with which the agent last started; empty if the administrator has set one.
-LAST = f"{STATE}/consul.address"
-LISTED = re.compile(r" inet6? ([^/ ]+)")
 # A Consul that is bound to every IPv4 address still looks for the one at which other hosts reach it.
 ANY_IPV4 = "0.0.0.0"  # noqa: S104 - nothing is bound
 DEFAULT_ROUTE = '{{ GetDefaultInterfaces | include "type" "IPv4" | limit 1 | attr "address" }}'
-# Consul counts these networks as private, and link-local addresses too, so with ours it finds more than one and exits.
-PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16")
+# Consul counts 10/8, 172.16/12, 192.168/16, 100.64/10 and 169.254/16 as private, so with ours it finds two and exits.
+PRIVATE = re.compile(r"(?:10|172\.(?:1[6-9]|2\d|3[01])|192\.168|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7])|169\.254)\.")
 # Interfaces of container engines and virtual machines: no other host reaches their addresses.
 INNER = re.compile(r"(?:docker|br-[0-9a-f]{12}|veth|podman|cni|flannel|cali|virbr|lxc|lxd|incus|nomad|dummy|lo$)")
 
 
-def is_living(host: Host) -> bool:
-    """Return whether Consul ran on this host before the package was installed."""
-    return os.path.exists(host.path(LIVING))
+class Address(NamedTuple):
+    """Consul's setting for the address, if the package gives one, and the state files that are to remember it."""
+
+    document: dict[str, Any]
+    notes: dict[str, str]
 
 
-def note_address(host: Host) -> None:
-    """Note the address of a running agent that this release of the package has not started."""
-    notes = [LIVING] if is_living(host) and not read_text(host.path(LIVING), limit=64).strip() else []
-    if not host.root and not os.path.exists(LAST):
-        notes.append(LAST)
-    if not notes:
-        return
-    from host_program.consul import api  # noqa: PLC0415 - only the first rendering needs it
+class Network:
+    """The addresses and the default route of this host, each looked up once, and only if needed."""
 
-    address = api.ask(host, "agent/self").text("Member", "Addr")
-    for note in notes if address else ():
-        _write(host.path(note), address)
+    def __init__(self, host: Host) -> None:
+        self.host = host
+
+    @cached_property
+    def ipv4(self) -> list[tuple[str, str]]:
+        """The interfaces that are up, with their IPv4 addresses."""
+        return _listed("-4")
+
+    @cached_property
+    def default_interface(self) -> str:
+        """The interface of the default route for IPv4; empty if there is none."""
+        routes = [line.split("\t") for line in read_text("/proc/net/route").splitlines()[1:]]
+        # The second field is the network, and the eighth its mask.
+        return next((fields[0] for fields in routes if fields[1] == fields[7] == "00000000"), "")
+
+    @property
+    def default_address(self) -> str:
+        """What the template DEFAULT_ROUTE yields now; empty if nothing."""
+        name = self.default_interface
+        return next((address for interface, address in self.ipv4 if interface == name), "") if name else ""
+
+    def has(self, address: str) -> bool:
+        """Return whether an interface that is up has the address; a bind would also succeed with ip_nonlocal_bind."""
+        return bool(address) and any(address == each for _, each in (_listed("-6") if ":" in address else self.ipv4))
+
+    def foreign(self, *, has_inner: bool) -> list[str]:
+        """Return the IPv4 addresses without ours and those of the loopback interface."""
+        built_in = self.host.built_in
+        others = ((name, each) for name, each in self.ipv4 if name not in {"lo", built_in.interface})
+        return [each for name, each in others if each != built_in.address and (has_inner or not INNER.match(name))]
 
 
-def remember(host: Host, document: Mapping[str, Any], *, is_start: bool) -> None:
-    """Note the address that own_address has chosen for a start; forget it when the administrator sets one."""
-    if host.root or host.built_in.consul_unit != PACKAGED_UNIT or (document and not is_start):
-        return
-    address = next(iter(document.values()), "")
-    _write(LAST, _default_address() if address == DEFAULT_ROUTE else address)
+def _listed(family: str) -> list[tuple[str, str]]:
+    # Not by an ioctl: the sandbox of our units allows no IPv4 socket.
+    rows = (line.split() for line in run("ip", family, "-o", "address", "show", "up").out.splitlines())
+    return [(fields[1], fields[3].partition("/")[0]) for fields in rows if len(fields) > 3]
 
 
-def _write(path: str, address: str) -> None:
-    with contextlib.suppress(Failure):
-        replace_file(path, f"{address}\n".encode())
+def observe(host: Host, given: Mapping[str, Any], *, is_cautious: bool, mode: str) -> Address:
+    """Find the address at which other hosts reach this one, unless a line or the administrator sets it.
 
-
-def own_address(host: Host, given: Mapping[str, Any], *, is_cautious: bool) -> dict[str, Any]:
-    """Return the address at which other hosts reach this one, unless a line or the administrator sets it.
-
-    Without one, Consul takes the only private address, and exits because ours counts as another one.
+    Without one, Consul takes the only private address, and exits because ours counts as another one. A cautious choice
+    changes nothing for the agent. ``mode`` is that of the rendering.
     """
+    notes = _of_running_agent(host) if mode == "now" else {}
     # The script of an agent in a container passes the address.
     if host.built_in.consul_unit != PACKAGED_UNIT:
-        return {}
+        return Address({}, notes)
     bound = str(given.get("bind_addr") or "").strip()
     is_theirs = given.get("advertise_addr") or bound not in {"", ANY_IPV4}
-    if is_theirs or ("HOST_IP" in host.lines and host.values["HOST_IP"]):
-        return {}
-    # Theirs outranks a bind_addr of this layer, and leaves open which address is advertised.
-    key = "advertise_addr" if bound else "bind_addr"
-    built_in = host.built_in.keys["HOST_IP"].value
-    last = "" if host.root else read_text(LAST, limit=64).strip()
-    if is_cautious:
-        former = last if _has_address(last) else _former_address(host)
-        # Consul goes on listening on every address, as it did.
-        return {"advertise_addr": former} if former else {}
-    address = built_in if built_in and "HOST_IP" not in host.lines else _choose(host, last)
-    return {key: address} if address else {}
+    network, address = Network(host), ""
+    if not is_theirs and not ("HOST_IP" in host.lines and host.values["HOST_IP"]):
+        last = "" if host.root else notes.get(state.CONSUL_ADDRESS) or state.CONSUL_ADDRESS.read(host).strip()
+        if is_cautious:
+            before = notes.get(state.EXISTING_CONSUL) or state.EXISTING_CONSUL.read(host).strip()
+            address = last if network.has(last) else _former(network, before)
+        else:
+            built_in = "" if "HOST_IP" in host.lines else host.built_in.keys["HOST_IP"].value
+            address = built_in or _choose(host, network, last)
+    # A start notes its address; the note is emptied as soon as the administrator sets one.
+    if not host.root and (mode == "start" or (mode == "now" and not address)):
+        notes[state.CONSUL_ADDRESS] = network.default_address if address == DEFAULT_ROUTE else address
+    # With advertise_addr, Consul goes on listening where it did.
+    key = "advertise_addr" if bound or is_cautious else "bind_addr"
+    return Address({key: address} if address else {}, notes)
 
 
-def _choose(host: Host, last: str) -> str:
+def _of_running_agent(host: Host) -> dict[str, str]:
+    """Return the notes for the address of a running agent that this release of the package has not started."""
+    files = []
+    if state.EXISTING_CONSUL.exists(host) and not state.EXISTING_CONSUL.read(host).strip():
+        files.append(state.EXISTING_CONSUL)
+    if not host.root and not state.CONSUL_ADDRESS.exists(host):
+        files.append(state.CONSUL_ADDRESS)
+    address = api.ask(host, "agent/self").text("Member", "Addr") if files else ""
+    return dict.fromkeys(files, address) if address else {}
+
+
+def _choose(host: Host, network: Network, last: str) -> str:
     # The template follows a changed address even where Python is broken, so it is preferred if it gives the same.
-    if last and last != _default_address() and _has_address(last):
+    if last and last != network.default_address and network.has(last):
         return last
-    if host.root or _default_interface():
+    if host.root or network.default_interface:
         return DEFAULT_ROUTE
-    return _address_to(join_addresses(host.values["RETRY_JOIN"])) or _only_address(host) or _source("-6")
+    servers = join_addresses(host.values["RETRY_JOIN"])
+    return _address_to(servers) or _only(network.foreign(has_inner=False)) or _source("-6")
 
 
-def _former_address(host: Host) -> str:
-    """Return the address that a living Consul advertised, or the one that it would have found without ours."""
-    noted = read_text(host.path(LIVING), limit=64).strip()
-    addresses = _addresses(host)
-    if noted and noted in addresses:
-        return noted
-    from host_program.firewall.trace.packet import is_within  # noqa: PLC0415 - only a Consul that ran before the package needs it
-
-    private = [each for each in addresses if any(is_within(each, network) for network in PRIVATE)]
-    return private[0] if len(private) == 1 else ""
+def _former(network: Network, before: str) -> str:
+    """Return the address that a pre-existing Consul advertised, or the one that it would have found without ours."""
+    addresses = network.foreign(has_inner=True)
+    return before if before in addresses else _only([each for each in addresses if PRIVATE.match(each)])
 
 
-def _default_interface() -> str:
-    """Return the interface of the default route for IPv4; empty if there is none."""
-    routes = [line.split("\t") for line in read_text("/proc/net/route").splitlines()[1:]]
-    # The second field is the network, and the eighth its mask.
-    return next((fields[0] for fields in routes if fields[1] == fields[7] == "00000000"), "")
-
-
-def _default_address() -> str:
-    """Return what the template DEFAULT_ROUTE yields now; empty if nothing."""
-    # Not by an ioctl: the sandbox of our units allows no IPv4 socket.
-    interface = _default_interface()
-    listed = run("ip", "-4", "-o", "address", "show", "dev", interface).out if interface else ""
-    return next(iter(LISTED.findall(listed)), "")
-
-
-def _has_address(address: str) -> bool:
-    """Return whether an interface that is up has the address; a bind would also succeed with ip_nonlocal_bind."""
-    return bool(address) and address in LISTED.findall(run("ip", "-o", "address", "show", "up").out)
+def _only(addresses: list[str]) -> str:
+    return addresses[0] if len(addresses) == 1 else ""
 
 
 def _address_to(servers: Iterable[str]) -> str:
@@ -143,24 +148,6 @@ def _address_to(servers: Iterable[str]) -> str:
 def _source(family: str, target: str = "2001:db8::1") -> str:
     match = re.search(r" src (\S+)", run("ip", family, "-o", "route", "get", target).out)
     return match[1] if match and not match[1].startswith("fe80:") else ""
-
-
-def _only_address(host: Host) -> str:
-    addresses = _addresses(host, has_inner=False)
-    return addresses[0] if len(addresses) == 1 else ""
-
-
-def _addresses(host: Host, *, has_inner: bool = True) -> list[str]:
-    """Return this host's IPv4 addresses, without ours and those of the loopback interface."""
-    addresses = []
-    for line in run("ip", "-4", "-o", "address", "show", "up").out.splitlines():
-        fields = line.split()
-        if len(fields) < 4 or fields[1] in {"lo", host.built_in.interface}:
-            continue
-        address = fields[3].partition("/")[0]
-        if address != host.built_in.address and (has_inner or not INNER.match(fields[1])):
-            addresses.append(address)
-    return addresses
 
 
 def join_addresses(text: str) -> list[str]:

@@ -17,16 +17,15 @@ import re
 import time
 from typing import Any
 
-from host_program.consul.advertise import is_living, join_addresses
-from host_program.consul.config.agent_config import PACKAGED_UNIT, without_secrets
-from host_program.settings import LIBRARY, RUN, Host, is_address
+from host_program import state
+from host_program.consul.advertise import join_addresses
+from host_program.consul.config.redact import without_secrets
+from host_program.consul.config.unit import PACKAGED_UNIT
+from host_program.settings import Host, is_address
 from host_program.system.files import read_text, write_private
-from host_program.system.process import background, have, patience, run
+from host_program.system.process import background, have, patience
 
 PROVIDER = "provider="
-# It exists while the Consul that runs joins without the cloud's service, which the script "guard" then closes. A line
-# that has changed since its start does not matter, because root asks again before the next one.
-FOUND = f"{RUN}/cloud-servers"
 SECONDS = 15.0
 # Consul ends after so many attempts, one each 30 s, and systemd starts it again: the cloud may have other servers then.
 # The servers of a new cluster need minutes for their first boot.
@@ -38,9 +37,13 @@ WITHOUT = re.compile("will retry|No servers to join|Join cluster failed")
 
 
 def find(host: Host) -> bool:
-    """Find the servers and note them; return whether Consul may need the cloud's service otherwise than before."""
+    """Find the servers and note them; return whether Consul may need the cloud's service otherwise than before.
+
+    The note exists while Consul joins without the cloud's service, which the guard then closes. A line that has changed
+    since its start does not matter, because root asks again before the next one.
+    """
     asked = [each for each in join_addresses(host.values["RETRY_JOIN"]) if PROVIDER in each]
-    path = host.path(FOUND)
+    path = host.path(state.CLOUD_SERVERS)
     former = read_text(path)
     is_possible = _is_possible(host)
     # Whatever fails here, such as a full disk, must not keep Consul from starting.
@@ -53,16 +56,10 @@ def find(host: Host) -> bool:
     return bool(asked) and read_text(path) != former
 
 
-def heal_guard(host: Host) -> None:
-    """Let the guard open or close the service; it reads the files that were rendered for Consul."""
-    if host.built_in.guard:
-        run(f"{host.path(LIBRARY)}/guard", "heal", seconds=SECONDS)
-
-
 def replace(host: Host, document: dict[str, Any]) -> dict[str, Any]:
     """Return the settings for joining with the servers that were found in place of the question to the cloud."""
     try:
-        answer = json.loads(read_text(host.path(FOUND)))
+        answer = json.loads(state.CLOUD_SERVERS.read(host))
     except ValueError:
         answer = {"asked": []}
     asked = [each for each in document["retry_join"] if PROVIDER in each]
@@ -74,7 +71,7 @@ def replace(host: Host, document: dict[str, Any]) -> dict[str, Any]:
 
 def _is_possible(host: Host) -> bool:
     """Return whether root can ask in Consul's place: not for an agent in a container, or one that ran before."""
-    return host.built_in.consul_unit == PACKAGED_UNIT and have("consul") and not is_living(host)
+    return host.built_in.consul_unit == PACKAGED_UNIT and have("consul") and not state.EXISTING_CONSUL.exists(host)
 
 
 def _without_credentials(document: dict[str, Any]) -> dict[str, Any]:
@@ -92,7 +89,7 @@ def _ask_cloud(host: Host, asked: list[str]) -> list[str]:
     """Return the addresses that an agent finds, which cannot join them from the loopback address."""
     import shutil  # noqa: PLC0415 - most starts of Consul ask no cloud
 
-    directory = host.path(f"{RUN}/cloud-join")
+    directory = host.path(state.CLOUD_JOIN)
     shutil.rmtree(directory, ignore_errors=True)
     try:
         os.mkdir(directory, 0o700)

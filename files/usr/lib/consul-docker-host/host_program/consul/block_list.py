@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from host_program.consul import access, private_api
-from host_program.consul import layers as consul_layers
+from host_program.consul import access, layers, private_api
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config
 from host_program.settings import APPLY, Host
@@ -70,8 +69,8 @@ def _of_package(host: Host, theirs: agent_config.AgentConfig) -> dict[str, list[
     """Return the list of each document that the package gives Consul."""
     if theirs.command is not None and theirs.command.limit:
         return {}
-    layers = consul_layers.decide(host, theirs)
-    return {name: _list_in(document) for name, document in {**layers.below, **layers.above}.items()}
+    below, above = layers.decide(host, theirs)
+    return {name: _list_in(document) for name, document in {**below, **above}.items()}
 
 
 def _list_in(document: dict[str, Any]) -> list[str]:

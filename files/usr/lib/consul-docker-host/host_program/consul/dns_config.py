@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from host_program.consul import access, recursors
-from host_program.consul.config.agent_config import AgentConfig
 from host_program.dns import dnsmasq_conf
 from host_program.settings import Host
 
@@ -21,28 +20,19 @@ CACHE = {"use_cache": True, "cache_max_age": "10ms"}
 CACHE_NEEDS = ("dns_config.allow_stale", "use_streaming_backend", "rpc.enable_streaming")
 
 
-def for_existing_agent(built_in: Mapping[str, Any]) -> dict[str, Any]:  # noqa: ARG001
-    """Return the part of the package's agent.json that a pre-existing Consul gets: it keeps its own DNS behaviour."""
-    return {}
-
-
-def for_new_agent(host: Host, theirs: AgentConfig, below: Mapping[str, Any], *, is_server: bool) -> dict[str, Any]:
-    """Return the settings that depend on the host; ``below`` are the package's other documents."""
-    # A file that cannot be read may have any of the keys that rule these settings out.
-    if theirs.faults:
-        return {}
-    given = {**_flat(below["agent"]), **_flat(below.get("extra", {}))}
-    given.update((key, value.value) for key, value in theirs.values.items())
-    document: dict[str, Any] = {}
-    # A server has the catalogue itself.
-    if not is_server and _may_cache(host, given):
-        document["dns_config"] = CACHE
+def find_recursors(host: Host, merged: Mapping[str, Any]) -> list[str]:
+    """Return the recursors for a new agent; ``merged`` are the administrator's values over the package's."""
     # Consul appends lists, so ours would come before the administrator's.
-    if "recursors" not in given and _is_private(host, given):
-        servers = recursors.choose(host, given, dnsmasq_conf.read(host))
-        if servers:
-            document["recursors"] = servers
-    return document
+    if "recursors" in merged or not _is_private(host, merged):
+        return []
+    return recursors.choose(host, merged, dnsmasq_conf.read(host))
+
+
+def document(host: Host, merged: Mapping[str, Any], servers: list[str], *, is_server: bool) -> dict[str, Any]:
+    """Return the settings of a new agent whose recursors are ``servers``."""
+    # A server has the catalogue itself.
+    cache = {"dns_config": CACHE} if not is_server and _may_cache(host, merged) else {}
+    return {**cache, "recursors": servers} if servers else cache
 
 
 def _may_cache(host: Host, given: Mapping[str, Any]) -> bool:
@@ -59,11 +49,3 @@ def _is_private(host: Host, given: Mapping[str, Any]) -> bool:
     is_local = all(address.startswith("127.") or address in {host.built_in.address, "::1"} for address in addresses)
     # At port 53 dnsmasq may ask Consul for all names.
     return is_local and given.get("ports.dns") != 53
-
-
-def _flat(document: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
-    """Return the values of a document by their dotted keys."""
-    values: dict[str, Any] = {}
-    for key, value in document.items():
-        values.update(_flat(value, f"{prefix}{key}.") if isinstance(value, dict) else {f"{prefix}{key}": value})
-    return values

@@ -1,25 +1,23 @@
-"""Find out for which domains Consul's DNS answers, and write for dnsmasq what differs from the package's own file.
+"""Find out for which domains Consul's DNS answers, and what differs from the package's own file for dnsmasq.
 
-The administrator's files may set another domain or port. The resolver script gives these lines to dnsmasq.
+The administrator's files may set another domain or port.
 """
 
 from __future__ import annotations
 
-import os
 import re
+from collections.abc import Mapping
 
-from host_program.consul import account, advertise, api, layers, upstream_fallback
+from host_program import state
+from host_program.consul import account, api, layers
 from host_program.consul.config import effective, endpoints
 from host_program.consul.config.agent_config import LOOPBACK, AgentConfig
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
-from host_program.settings import OTHER_AGENT, RUN, STATE, Host, is_address
+from host_program.settings import Host, is_address
 from host_program.system import sockets
 from host_program.system.files import read_text
 
-SERVERS = f"{RUN}/consul.servers"
-# The script "dnsmasq" copies this one to the other if that is missing.
-KEPT_SERVERS = f"{STATE}/consul.servers"
 RECURSOR = "# nameserver "
 CONSULS_OWN = "consul"
 # The keys that decide for which names, and where, Consul's DNS answers.
@@ -30,26 +28,15 @@ DOMAIN = re.compile(r"[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)*", re.ASCII)
 def domain(host: Host, effective_config: Effective) -> str:
     """Return the domain of Consul's names, as its configuration sets it."""
     # A Consul that ran before the package gets none of its built-in values.
-    fallback = CONSULS_OWN if advertise.is_living(host) else host.built_in.domain
+    fallback = CONSULS_OWN if state.EXISTING_CONSUL.exists(host) else host.built_in.domain
     return _domain(effective_config, "domain") or fallback
 
 
-def write_servers(host: Host, theirs: AgentConfig) -> None:
-    """Write the lines for dnsmasq; on failure raise OSError."""
-    upstream_fallback.end(host)
-    has_reason = advertise.is_living(host) or any(theirs.has(key) for key in KEYS)
-    lines = server_lines(host, effective.read(host)) if has_reason else []
-    lines += recursor_lines(theirs)
-    text = "".join(f"{line}\n" for line in lines)
-    if text != read_text(host.path(KEPT_SERVERS)):
-        # Nothing is rendered at a boot where another unit than ours starts Consul.
-        os.makedirs(host.path(STATE), exist_ok=True)
-        with open(host.path(KEPT_SERVERS), "w", encoding="ascii") as file:
-            file.write(text)
-    if text != read_text(host.path(SERVERS)):
-        # systemd reports a change only if the file itself is written, and not if another replaces it.
-        with open(host.path(SERVERS), "w", encoding="ascii") as file:
-            file.write(text)
+def servers_text(host: Host, theirs: AgentConfig, planned: Mapping[str, bytes]) -> str:
+    """Return the lines for dnsmasq, for a Consul that starts with the ``planned`` files."""
+    has_reason = state.EXISTING_CONSUL.exists(host) or any(theirs.has(key) for key in KEYS)
+    lines = server_lines(host, effective.extend(host, theirs, planned)) if has_reason else []
+    return "".join(f"{line}\n" for line in (*lines, *recursor_lines(theirs)))
 
 
 def server_lines(host: Host, effective_config: Effective) -> list[str]:
@@ -72,7 +59,7 @@ def server_lines(host: Host, effective_config: Effective) -> list[str]:
 def recursor_lines(theirs: AgentConfig) -> list[str]:
     """Return the servers that Consul asks for outside names, as comments for dnsmasq.
 
-    The script "resolver" uses them where a firewall leads all questions to Consul, because the host has no others then.
+    They are used where a firewall leads all queries to Consul, because the host has no others then.
     """
     addresses = [re.sub(r"^\[?([^\[\]]+?)\]?:53$", r"\1", each) for each in theirs.texts("recursors")]
     return [f"{RECURSOR}{address}" for address in addresses if is_address(address)]
@@ -84,15 +71,15 @@ def _server(host: Host, effective_config: Effective) -> str:
     is_unknown = (
         effective_config.theirs.command is None
         or bool(effective_config.theirs.faults)
-        or os.path.exists(host.path(OTHER_AGENT))
+        or state.OTHER_AGENT.exists(host)
     )
     elsewhere = api.place_of(host, host.built_in.dns_port) if is_unknown else ""
     if elsewhere:
         return f"{elsewhere}#{host.built_in.dns_port}"
     if endpoint.port == layers.DNSMASQ_PORT and not endpoint.serves(address, endpoint.port):
         # dnsmasq itself answers there at our address, even if nobody knows what a template yields.
-        place = "" if endpoint.is_certain else _templated(host)
-        return f"{place or _first(endpoint, LOOPBACK)}#{endpoint.port}"
+        found = "" if endpoint.is_certain else _templated(host, effective_config.theirs)
+        return f"{found or _first(endpoint, LOOPBACK)}#{endpoint.port}"
     if is_unknown or not endpoint.port or endpoint.serves(address, endpoint.port) or not endpoint.is_certain:
         return f"{address}#{endpoint.port or host.built_in.dns_port}"
     return f"{_first(endpoint, address)}#{endpoint.port}"
@@ -103,14 +90,16 @@ def _first(endpoint: Endpoint, default: str) -> str:
     return next(filter(is_address, endpoint.connectable), default)
 
 
-def _templated(host: Host) -> str:
+def _templated(host: Host, theirs: AgentConfig) -> str:
     """Return the address of Consul's DNS beside dnsmasq's; while Consul is stopped, the one that was written last."""
     # dnsmasq and systemd-resolved open their ports as root and as a user of their own.
-    users = account.trusted(host) - {0}
+    users = account.trusted_with(theirs.unit.file) - {0}
     for each in sockets.read(host.root):
         if each.port == layers.DNSMASQ_PORT and each.user in users:
             return each.address
-    former = re.search(rf"^server=/[^/]+/(.+)#{layers.DNSMASQ_PORT}$", read_text(host.path(KEPT_SERVERS)), re.MULTILINE)
+    former = re.search(
+        rf"^server=/[^/]+/(.+)#{layers.DNSMASQ_PORT}$", state.CONSUL_SERVERS_SAVED.read(host), re.MULTILINE
+    )
     return former[1] if former else ""
 
 

@@ -1,29 +1,28 @@
 """Decide which settings of Consul come from this package, and in which of its two layers they are.
 
-``BELOW`` is given to Consul before the administrator's own files: the values that the package was built with, which any
-file of the administrator outranks. ``ABOVE`` is given after them: what a line of /etc/default/consul-docker-host sets,
+``below`` is given to Consul before the administrator's own files: the values that the package was built with, which any
+file of the administrator overrides. ``above`` is given after them: what a line of /etc/default/consul-docker-host sets,
 and the addresses that must hold both theirs and ours. Consul takes the last value of a key, and appends lists:
 https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
 
-A Consul that ran before this package was installed keeps its identity: from ``BELOW`` it gets only our address.
+A pre-existing Consul keeps its identity: from ``below`` it gets only our address.
 """
 
 from __future__ import annotations
 
 import json
-import os
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from host_program.consul import access, dns_config, private_api
-from host_program.consul.advertise import DEFAULT_ROUTE, LIVING, is_living, join_addresses, note_address, own_address  # noqa: F401 - earlier releases had these names here
+from host_program import state
+from host_program.consul import access, advertise, dns_config, private_api
+from host_program.consul.advertise import join_addresses
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import EVERYWHERE, LOOPBACK, AgentConfig
 from host_program.settings import LIBRARY, Host
 from host_program.system.files import read_text
 
-BELOW, ABOVE = LAYERS = tuple(os.path.basename(layer) for layer in agent_config.LAYERS)
 Document = dict[str, Any]
 
 # Where dnsmasq answers at our address.
@@ -41,38 +40,69 @@ class Layers(NamedTuple):
     above: dict[str, Document]
 
 
+class Facts(NamedTuple):
+    """What the layers depend on, besides the settings.
+
+    ``is_closed``: no container reached the pre-existing Consul. ``shipped`` are the package's files for this agent, and
+    ``merged`` the administrator's values over theirs.
+    """
+
+    theirs: AgentConfig
+    is_existing: bool
+    is_closed: bool
+    shipped: dict[str, Document]
+    merged: dict[str, Any]
+    address: advertise.Address
+    recursors: list[str]
+
+
+def observe(host: Host, theirs: AgentConfig, *, mode: str = "render") -> Facts:
+    """Gather the facts for a rendering in this mode."""
+    is_existing = state.EXISTING_CONSUL.exists(host)
+    is_closed = state.CLOSED_BEFORE.exists(host) or (is_existing and access.is_found_closed(host, theirs))
+    shipped = {name: _shipped(host, name) for name in (("client",) if is_existing else ("agent", "client", "extra"))}
+    merged = {
+        key: value
+        for name in ("agent", "extra")
+        for key, value in agent_config.values_of(shipped.get(name, {})).items()
+    }
+    merged.update(theirs.given)
+    # A file that cannot be read may contradict an address, and an agent with a wrong one leaves its cluster.
+    is_cautious = is_existing or bool(theirs.faults)
+    address = advertise.observe(host, theirs.given, is_cautious=is_cautious, mode=mode)
+    recursors = [] if is_cautious else dns_config.find_recursors(host, merged)
+    return Facts(theirs, is_existing, is_closed, shipped, merged, address, recursors)
+
+
 def decide(host: Host, theirs: AgentConfig) -> Layers:
-    """Return the documents without secrets of both layers."""
-    given = {key: value.value for key, value in theirs.values.items()}
-    below = _built_in_documents(host)
-    if is_living(host):
-        below["agent"] = dns_config.for_existing_agent(below["agent"])
-        below.pop("extra", None)
-    else:
-        # Also beside a file that cannot be read: it outranks these values, and may be gone when Consul reads them.
+    """Observe the host and return its layers."""
+    return documents(host, observe(host, theirs))
+
+
+def documents(host: Host, facts: Facts) -> Layers:
+    """Return the documents without secrets of both layers; this reads nothing."""
+    given, level = facts.theirs.given, access.level_for(host, is_closed=facts.is_closed)
+    below, above = {**facts.shipped, "address": facts.address.document}, _above(host, given)
+    if "CONSUL_ACCESS" in host.lines or not facts.is_existing:
+        layer = above if "CONSUL_ACCESS" in host.lines else below
+        layer["access"] = access.document(host, facts.theirs, facts.merged, level)
+    if not facts.is_existing:
+        is_server = _is_server(host, given)
+        # Also beside a file that cannot be read: it overrides these values, and may be gone when Consul reads them.
         below["host"] = _host_below(host, given)
-        below["dns"] = dns_config.for_new_agent(host, theirs, below, is_server=_is_server(host, given))
-        if "CONSUL_ACCESS" not in host.lines:
-            below["access"] = access.document(host, given, below)
+        # But such a file may have any of the keys that rule these out.
+        if not facts.theirs.faults:
+            below["dns"] = dns_config.document(host, facts.merged, facts.recursors, is_server=is_server)
         # Whoever asks a server's gRPC port is given private keys, if ACLs are off. No other host reaches it, because
         # it follows client_addr, which has only our address beside this one. An agent that is not a server has no
         # such port unless a file names it.
-        if access.level(host) != access.FULL:
-            below["grpc"] = {"addresses": {"grpc": LOOPBACK}}
-            if "ports.grpc_tls" in given or _is_server(host, given):
-                below["grpc"]["addresses"]["grpc_tls"] = LOOPBACK
+        if level != access.FULL:
+            names = ("grpc", "grpc_tls") if is_server or "ports.grpc_tls" in given else ("grpc",)
+            below["grpc"] = {"addresses": dict.fromkeys(names, LOOPBACK)}
         servers = join_addresses(host.built_in.keys["RETRY_JOIN"].value)
         if servers and "RETRY_JOIN" not in host.lines and not given.get("retry_join"):
             below["join"] = {"retry_join": servers}
-    # An address could contradict what cannot be read: an agent with a wrong one leaves its cluster.
-    is_cautious = is_living(host) or bool(theirs.faults)
-    address = own_address(host, given, is_cautious=is_cautious)
-    if address:
-        below["address"] = address
-    above = _above(host, given)
-    if "CONSUL_ACCESS" in host.lines:
-        above["access"] = access.document(host, given, below)
-    return Layers(below, above)
+    return Layers({name: document for name, document in below.items() if document}, above)
 
 
 def _is_server(host: Host, given: Mapping[str, Any]) -> bool:
@@ -81,14 +111,9 @@ def _is_server(host: Host, given: Mapping[str, Any]) -> bool:
     return bool(given.get("server"))
 
 
-def _built_in_documents(host: Host) -> dict[str, Document]:
-    """Return the files that the package ships for this layer."""
-    documents = {}
-    for name in ("agent", "client", "extra"):
-        text = read_text(host.path(f"{LIBRARY}/consul.d/{name}.json"))
-        if text or name != "extra":
-            documents[name] = json.loads(text) if text else {}
-    return documents
+def _shipped(host: Host, name: str) -> Document:
+    document: Document = json.loads(read_text(host.path(f"{LIBRARY}/consul.d/{name}.json")) or "{}")
+    return document
 
 
 def _host_below(host: Host, given: Mapping[str, Any]) -> Document:

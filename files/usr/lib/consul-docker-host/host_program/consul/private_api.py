@@ -6,18 +6,14 @@ agent with a socket gets one only by a CONSUL_ACCESS line that allows the API, a
 
 from __future__ import annotations
 
-import contextlib
-import os
 from collections.abc import Mapping
 from typing import Any
 
+from host_program import state
 from host_program.consul import api
-from host_program.consul.advertise import is_living
-from host_program.consul.api import MOVED
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import AgentConfig
-from host_program.settings import FILE, OTHER_AGENT, Host
-from host_program.system.files import write_private
+from host_program.settings import FILE, Host
 
 
 def is_private(given: Mapping[str, Any]) -> bool:
@@ -42,13 +38,13 @@ def is_opened(host: Host, given: Mapping[str, Any]) -> bool:
 
 def is_kept(host: Host, theirs: AgentConfig) -> bool:
     """Return whether the API is private, and still is with our files."""
-    given = _given(theirs)
+    given = theirs.given
     return is_private(given) and (not is_opened(host, given) or bool(_hindrance(theirs)))
 
 
 def explain(host: Host, theirs: AgentConfig) -> str:
     """Return the key that keeps the API private, and what adds our address to a socket."""
-    key = "ports.http" if is_off(_given(theirs)) else "addresses.http"
+    key = "ports.http" if is_off(theirs.given) else "addresses.http"
     reason = f"no plain HTTP at {host.built_in.address}, because of {effective.assignment(key, theirs.values[key])}"
     if key == "ports.http":
         return reason
@@ -59,38 +55,26 @@ def explain(host: Host, theirs: AgentConfig) -> str:
 
 def unblocking(host: Host, theirs: AgentConfig) -> str:
     """Return the setting that lifts the package's list of blocked endpoints, and leaves a socket private."""
-    if not is_kept(host, theirs) or is_off(_given(theirs)):
+    if not is_kept(host, theirs) or is_off(theirs.given):
         return f"set CONSUL_ACCESS=full in {FILE}"
     own_list = "set http_config.block_endpoints = [] in Consul's configuration"
     return f"remove CONSUL_ACCESS= from {FILE} and {own_list}" if "CONSUL_ACCESS" in host.lines else own_list
 
 
-def note(host: Host, theirs: AgentConfig) -> None:
-    """Write or remove the marker file that says why the API is not at the usual port."""
-    reason = _why_moved(host, theirs)
-    with contextlib.suppress(OSError):
-        if reason:
-            write_private(host.path(MOVED), f"{reason}\n".encode(), group=-1, mode=0o644)
-        else:
-            os.unlink(host.path(MOVED))
-
-
-def _why_moved(host: Host, theirs: AgentConfig) -> str:
-    if theirs.command is None or theirs.faults or os.path.exists(host.path(OTHER_AGENT)):
+def why_moved(host: Host, theirs: AgentConfig) -> str:
+    """Return why the API has no plain HTTP at the usual port; empty if it has."""
+    is_existing = state.EXISTING_CONSUL.exists(host)
+    if theirs.command is None or theirs.faults or state.OTHER_AGENT.exists(host):
         # Its configuration is not known, but it may run.
-        return "Consul serves no plain HTTP" if is_living(host) and api.answers_privately(host) else ""
-    given = _given(theirs)
+        return "Consul serves no plain HTTP" if is_existing and api.answers_privately(host) else ""
+    given = theirs.given
     if is_kept(host, theirs):
         if not is_off(given):
             return "Consul serves its API at a Unix socket"
         has_tls = theirs.number("ports.https", 0) > 0
         return "Consul serves its API only with TLS" if has_tls else "Consul's API is switched off"
-    port = given.get("ports.http", effective.DEFAULTS["ports.http"] if is_living(host) else host.built_in.http_port)
+    port = given.get("ports.http", effective.DEFAULTS["ports.http"] if is_existing else host.built_in.http_port)
     return "" if port == host.built_in.http_port else f"Consul serves its API at port {port}"
-
-
-def _given(theirs: AgentConfig) -> dict[str, Any]:
-    return {key: value.value for key, value in theirs.values.items()}
 
 
 def _hindrance(theirs: AgentConfig) -> str:

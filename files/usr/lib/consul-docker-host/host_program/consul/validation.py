@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from host_program.consul import account
 from host_program.consul.account import Account
 from host_program.consul.config.agent_config import put
-from host_program.consul.config.flags import DEVELOPMENT, FALSE, Flag
+from host_program.consul.config.flags import DEVELOPMENT, Flag, is_development
 from host_program.settings import RUN, Host
 from host_program.system.files import read_text
 from host_program.system.process import Done, run
@@ -88,7 +88,7 @@ def _write(folder: str, contents: dict[str, str], reader: Account | None) -> lis
 def _contents(flags: Sequence[Flag]) -> dict[str, str]:
     """Return the content of each file by its name, in Consul's order: fragments of HCL outrank the other flags."""
     document: dict[str, object] = {}
-    if any(flag.name == "dev" and flag.value not in FALSE for flag in flags):
+    if is_development(flags):
         # Such an agent needs no data, but the validation does not know that it is one.
         put(document, "data_dir", "/")
         for key, value in DEVELOPMENT.items():

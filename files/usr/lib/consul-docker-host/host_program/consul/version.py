@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import re
 
-from host_program.settings import STATE, Host
-from host_program.system.files import read_text, write_private
+from host_program import state
+from host_program.settings import Host
 from host_program.system.output import shorten
 from host_program.system.process import path_of, run
 
-# To start the program takes a tenth of a second, which each boot would wait for, so its answer is kept until the file
-# changes.
-KEPT = f"{STATE}/consul.version"
 # https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#grpc_tls_port
 GRPC_TLS = (1, 14)
 # The series with which all tests of this package have passed.
@@ -28,19 +24,22 @@ def untested(version: str) -> str:
     return f"version {shorten(version)}, and this package was tested with {' and '.join(TESTED)}"
 
 
-def knows(host: Host, version: tuple[int, int]) -> bool:
-    """Return whether Consul's program is of this version or a later one, or of an unknown one."""
+def observe(host: Host) -> str:
+    """Return a line with the identity and the version of Consul's program; empty if there is no such program.
+
+    Starting the program takes a tenth of a second, which each boot would wait for, so the rendering saves this line.
+    """
     path = path_of("consul")
     if not path:
-        return True
-    state = os.stat(path)
+        return ""
+    status = os.stat(path)
     # An archive may give another version the same time and size.
-    mark = f"{path} {state.st_ino} {state.st_ctime_ns} {state.st_mtime_ns} {state.st_size} "
-    kept = read_text(host.path(KEPT), limit=4096)
-    if not kept.startswith(mark):
-        kept = mark + run(path, "version").out.partition("\n")[0]
-        with contextlib.suppress(OSError):
-            os.makedirs(host.path(STATE), exist_ok=True)
-            write_private(host.path(KEPT), kept.encode(errors="replace"), group=-1, mode=0o644)
-    match = re.search(r"\bv(\d+)\.(\d+)", kept[len(mark) :])
+    identity = f"{path} {status.st_ino} {status.st_ctime_ns} {status.st_mtime_ns} {status.st_size} "
+    saved = state.CONSUL_VERSION.read(host)
+    return saved if saved.startswith(identity) else identity + run(path, "version").out.partition("\n")[0]
+
+
+def is_at_least(line: str, version: tuple[int, int]) -> bool:
+    """Return whether an observed program is of this version or a later one, or of an unknown one."""
+    match = re.search(r" v(\d+)\.(\d+)", line)
     return match is None or (int(match[1]), int(match[2])) >= version

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from host_program.consul.config import agent_config
@@ -79,13 +80,16 @@ class Effective(NamedTuple):
 
 def read(host: Host) -> Effective:
     """Read the files and arguments with which Consul starts next."""
-    command = agent_config.command_line(host, with_ours=True)
-    whole = agent_config.read_command(host, command)
-    theirs = agent_config.read(host)
-    values = {key: value._replace(sources=_sources(host, theirs, key, value)) for key, value in whole.values.items()}
-    faults = tuple(fault for fault in whole.faults if not agent_config.is_ours(fault.place))
-    config = AgentConfig(theirs.command, theirs.files, values, faults)
-    return Effective(config, theirs, command is not None and reads_ours(command))
+    return extend(host, agent_config.read(host))
+
+
+def extend(host: Host, theirs: AgentConfig, planned: Mapping[str, bytes] | None = None) -> Effective:
+    """Add the package's layers to the administrator's configuration: the files that exist, or the ``planned`` ones."""
+    command = theirs.unit.extended
+    full = agent_config.read_command(host, command, theirs.parsed, planned)
+    values = {key: value._replace(sources=_sources(host, theirs, key, value)) for key, value in full.values.items()}
+    faults = tuple(fault for fault in full.faults if not agent_config.is_ours(fault.place))
+    return Effective(theirs._replace(values=values, faults=faults), theirs, command is not None and reads_ours(command))
 
 
 def reads_ours(command: CommandLine) -> bool:

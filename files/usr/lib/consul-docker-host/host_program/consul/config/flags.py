@@ -125,6 +125,11 @@ def parse(arguments: Sequence[str]) -> list[Flag]:
     return flags
 
 
+def is_development(flags: Sequence[Flag]) -> bool:
+    """Return whether the flags have -dev, with which the agent keeps all data in memory."""
+    return any(flag.name == "dev" and flag.value not in FALSE for flag in flags)
+
+
 def shown(arguments: Sequence[str]) -> str:
     """Return the arguments for people, without the values that may be secrets."""
     words = []

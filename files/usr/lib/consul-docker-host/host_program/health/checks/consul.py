@@ -132,10 +132,10 @@ def _away(facts: Facts) -> Finding | None:
     if not unit.is_live and not unit.is_failing:
         return None
     # Only a silent agent needs this.
-    from host_program.consul import restart  # noqa: PLC0415
+    from host_program.consul import restart_checks  # noqa: PLC0415
     from host_program.consul.config import effective  # noqa: PLC0415
 
-    absence = restart.find_absence(facts.host, effective.read(facts.host).config)
+    absence = restart_checks.find_absence(facts.host, effective.read(facts.host).config)
     return broken(f"refuses to start: {absence}", f"{AWAY}; it then starts by itself") if absence else None
 
 

@@ -1,0 +1,95 @@
+"""Commands for the units and scripts that start and restart Consul."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+
+from host_program import restarts, state
+from host_program.consul import autojoin, credentials, secret_files, storage
+from host_program.consul.render import plan
+from host_program.settings import APPLY, LIBRARY, Host, load_host
+from host_program.system import systemd
+from host_program.system.changes import REPORTED, execute
+from host_program.system.files import locked, read_text
+from host_program.system.output import report, warn
+from host_program.system.process import run
+
+# https://docs.kernel.org/networking/ip-sysctl.html
+LOCAL_PORTS = "/proc/sys/net/ipv4/ip_local_port_range"
+RESERVED_PORTS = "/proc/sys/net/ipv4/ip_local_reserved_ports"
+
+
+def render(host: Host, arguments: list[str]) -> int:
+    """Render before a start, or --now for a running Consul, or --render without saving; print the changed files."""
+    mode = arguments[0].removeprefix("--") if arguments else "start"
+    # A start that has read older settings must not overwrite the result of a later apply.
+    with locked(host.path(state.CONSUL_LOCK)):
+        host = load_host(host.root)
+        for problem in filter(None, (*host.problems, secret_files.line_problem(host))):
+            report(str(problem))
+        has_asked_cloud = mode == "start" and autojoin.find(host)
+        planned = plan(host, mode=mode)
+        for line in planned.problems:
+            report(line)
+        is_written = execute(
+            change._replace(done=os.path.basename(change.path))
+            if os.path.dirname(change.path) in storage.DIRECTORIES
+            else change
+            for change in planned.changes
+        )
+        if mode != "start":
+            return 0 if planned.is_ok and is_written else REPORTED
+        if has_asked_cloud and host.built_in.guard:
+            _update_guard(host)
+        # Consul may start with its former settings, but with a part of the new ones it could do harm.
+        if not state.CONSUL_COMPLETE.exists(host):
+            warn(f"Consul is not started until that is fixed; then: {APPLY}")
+            return REPORTED
+        restarts.record(host, restarts.consul(host))
+    # From this start on Consul answers at our address, so the package is applied again a moment later.
+    if state.API_ELSEWHERE.exists(host) and systemd.is_booted(host):
+        run("systemctl", "--no-block", "start", "consul-docker-host-reapply.service")
+    if not host.root:
+        _reserve_ports(host)
+    return 0
+
+
+def _update_guard(host: Host) -> None:
+    """Let the guard open or close the cloud's metadata service; it reads the files that were rendered for Consul."""
+    run(f"{host.path(LIBRARY)}/guard", "heal", seconds=15)
+
+
+def _reserve_ports(host: Host) -> None:
+    """Keep the kernel from giving a port of Consul to another program's connection, after which Consul does not start.
+
+    That happens only where the administrator has widened the range. Ports that are reserved already stay so.
+    """
+    built_in = host.built_in
+    with contextlib.suppress(OSError, ValueError, IndexError):
+        lowest = int(read_text(LOCAL_PORTS, 64).split()[0])
+        ours = (*map(int, built_in.cluster_ports.split()), built_in.http_port, built_in.dns_port)
+        if ports := [str(port) for port in ours if port >= lowest]:
+            # The kernel allocates as much as a read asks for.
+            with open(RESERVED_PORTS, "rb", buffering=0) as file:
+                reserved = file.read(65536).decode().split()
+            with open(RESERVED_PORTS, "w", encoding="ascii") as target:
+                target.write(",".join((*reserved, *ports)))
+
+
+def restart(host: Host, arguments: list[str]) -> int:
+    """Restart Consul when its cluster allows it: --rolling after an upgrade, or --give-back before a removal."""
+    from host_program.consul import rolling_restart  # noqa: PLC0415 - a start of Consul does not need it
+
+    (rolling_restart.before_removal if arguments == ["--give-back"] else rolling_restart.after_upgrade)(host)
+    return 0
+
+
+def registrator_token(host: Host, arguments: list[str]) -> int:
+    """Write Registrator's token for its container; if its file is wrong, report it and keep the former token."""
+    del arguments
+    found = credentials.read(host, [credentials.REGISTRATOR], "the former token is kept")
+    for line in found.problems:
+        report(line)
+    execute(credentials.registrator_token(host, found))
+    return 0
