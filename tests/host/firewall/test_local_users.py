@@ -262,7 +262,10 @@ def test_consuls_files_are_validated_where_a_unit_cannot_become_its_user(host: F
     # No other user enters the directory of this test's fakes.
     (host.fakes / "consul").unlink()
     host.write("usr/bin/consul", "#!/bin/sh\nid -u >&2\nexit 1\n").chmod(0o755)
-    validate = "python3 -ISB /usr/lib/consul-docker-host restart-consul --validate"
+    validate = """python3 -ISB -c 'import sys; sys.path.insert(0, "/usr/lib/consul-docker-host")
+from host_program.consul.restart_checks import agent_config, require_safe
+from host_program.settings import load_host
+host = load_host(""); require_safe(host, agent_config.read(host))'"""
     for prefix, user in (("", 65534), ("setpriv --bounding-set -setuid,-setgid --", 0)):
         done = run_in_place(host, f"{prefix} {validate} 2>&1", code=1)
         assert f"it could not start: {user}\n" in done.stdout

@@ -10,8 +10,8 @@ program() {
 }
 
 # attempt ARGUMENT...: run it, and set $result to 0, or to 1 after a failure that it has reported
-# (REPORTED in system/changes.py). If Python is broken, print why and return 1: the caller falls
-# back.
+# (REPORTED in system/changes.py). If Python is broken, print why, with $consequence if that is
+# set, and return 1: the caller falls back.
 # shellcheck disable=SC2034
 attempt() {
     result=0
@@ -22,7 +22,7 @@ attempt() {
         124 | 137) reason="python3 timed out after ${limit:-30} s" ;;
         *) reason=$(python_fault) || reason="the program exited with $result" ;;
     esac
-    printf 'consul-docker-host: %s\n' "$reason" >&2
+    printf 'consul-docker-host: %s\n' "$reason${consequence:+; $consequence}" >&2
     return 1
 }
 

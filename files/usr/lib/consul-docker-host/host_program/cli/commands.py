@@ -152,9 +152,9 @@ INTERNAL = {
     "watch": Command("cli.firewall:watch"),
     "docker-bridges": Command("system.docker:print_bridges"),
     "problems": Command("cli.internal:report_problems"),
-    "restart-consul": Command("consul.restart:main", hidden=("--decide", "--give-back", "--take-turn", "--validate")),
+    "restart-consul": Command("cli.consul:restart", hidden=("--give-back", "--rolling"), is_word_needed=True),
     "registrar": Command("containers.registrar.main:main"),
     "registrator-missed": Command("containers.registrar.image:decide"),
-    "registrator-token": Command("cli.internal:hand_over_registrator_token"),
-    "render-consul": Command("consul.render:main", hidden=("--now", "--render")),
+    "registrator-token": Command("cli.consul:registrator_token"),
+    "render-consul": Command("cli.consul:render", hidden=("--now", "--render")),
 }

@@ -49,7 +49,7 @@ def render(host: Host, arguments: list[str]) -> int:
         restarts.record(host, restarts.consul(host))
     # From this start on Consul answers at our address, so the package is applied again a moment later.
     if state.API_ELSEWHERE.exists(host) and systemd.is_booted(host):
-        run("systemctl", "--no-block", "start", "consul-docker-host-reapply.service")
+        run("systemctl", "--no-block", "start", "consul-docker-host-late.service")
     if not host.root:
         _reserve_ports(host)
     return 0

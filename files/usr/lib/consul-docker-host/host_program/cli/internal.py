@@ -26,12 +26,3 @@ def report_problems(host: Host, arguments: list[str]) -> int:
     for problem in host.problems:
         report(str(problem))
     return 1 if host.problems else 0
-
-
-def hand_over_registrator_token(host: Host, arguments: list[str]) -> int:
-    """Write Registrator's token for its container; if its file is wrong, report it and keep the former token."""
-    del arguments
-    from host_program.consul.render import put_registrator_token  # noqa: PLC0415
-
-    put_registrator_token(host, "the former token is kept")
-    return 0

@@ -27,5 +27,5 @@ def is_over(host: Host) -> bool:
 
 def _has_joined(host: Host) -> bool:
     answer = api.ask(host, "status/leader")
-    # An agent may have no API without TLS, and the sandbox of consul-docker-host-reapply.service reaches none.
+    # An agent may have no API without TLS, and the sandbox of consul-docker-host-late.service reaches none.
     return bool(answer.value) or (not answer.status and state.JOINED.exists(host))
