@@ -2,13 +2,26 @@
 
 from __future__ import annotations
 
+import json
+
 from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.host import Host
-from tests.support.packages import NAME, READY_SECONDS, Installer, wait_for_consul
+from tests.support.packages import ADDRESS, DIG, NAME, READY_SECONDS, Installer, wait_for_consul
 from tests.support.releases import released_package
 from tests.support.rpm.tools import provide_tools
 
 FORMER_REGISTRAR, REGISTRAR = "registrator.service", f"{NAME}-registrator.service"
+SETTINGS, KEY, DAEMON = f"/etc/default/{NAME}", f"/etc/{NAME}/gossip.key", "/etc/docker/daemon.json"
+OWN_DAEMON = '{"log-level": "warn"}\n'
+CONFIGURE = f"""set -e
+consul keygen | install -m 0640 -g consul /dev/stdin {KEY}
+printf '%s\\n' DATACENTER=eu-1 NODE_NAME=kept GOSSIP_KEY_FILE={KEY} >>{SETTINGS}
+echo host-record=own.example,192.0.2.7 >>/etc/dnsmasq.d/consul.conf
+echo '{{"service": {{"name": "web", "port": 80}}}}' >/etc/consul.d/web.json
+mkdir -p /etc/docker
+printf %s '{OWN_DAEMON}' >{DAEMON}
+{NAME} docker-dns on
+"""
 
 
 def install_release(host: Host, commit: str, family: Family) -> None:
@@ -23,3 +36,19 @@ def wait_for_upgrade(host: Host) -> None:
     idle = f'[ -z "$(systemctl list-jobs --no-legend)" ] && ! systemctl --quiet is-active {NAME}-restart.service'
     host.wait_until(idle, 2 * READY_SECONDS, what="no restart is pending")
     wait_for_consul(host)
+
+
+def state_of(host: Host) -> dict[str, object]:
+    """Return what an upgrade must keep."""
+    agent = json.loads(host.output(f"curl --silent --fail http://{ADDRESS}:8500/v1/agent/self"))
+    files = f"{SETTINGS} {KEY} {DAEMON} /etc/dnsmasq.d/consul.conf"
+    return {
+        "files": host.output(f"sha256sum {files} && stat -c '%n %a %U:%G' {files}").splitlines(),
+        **{key: agent["Config"][key] for key in ("Datacenter", "NodeName", "NodeID", "Server")},
+        "encrypted": agent["Stats"]["serf_lan"]["encrypted"],
+        "is given the key": host.run(f"grep -rqFf {KEY} /run/{NAME}/*.d", check=False).returncode == 0,
+        "kv": host.output("consul kv get site/motto"),
+        "service": host.output(f"{DIG} web.service.eu-1.consul"),
+        "own name": host.output(f"{DIG} own.example"),
+        "docker-dns": host.output(f"{NAME} docker-dns status"),
+    }

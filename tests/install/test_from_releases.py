@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass
 
 import pytest
@@ -11,23 +10,23 @@ from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.bed import reboot
 from consul_docker_host.testbed.host import Host
 from tests.install.deb_kit import Deb
-from tests.install.release_kit import FORMER_REGISTRAR, REGISTRAR, install_release, wait_for_upgrade
+from tests.install.fallback_kit import assert_check_passes
+from tests.install.release_kit import (
+    CONFIGURE,
+    DAEMON,
+    FORMER_REGISTRAR,
+    OWN_DAEMON,
+    REGISTRAR,
+    SETTINGS,
+    install_release,
+    state_of,
+    wait_for_upgrade,
+)
 from tests.install.rpm_kit import Rpm
-from tests.support.packages import ADDRESS, DIG, NAME, NEXT
+from tests.support.packages import DIG, NAME, NEXT
 from tests.support.releases import FIRST, RELEASES
 
 pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
-SETTINGS, KEY, DAEMON = f"/etc/default/{NAME}", f"/etc/{NAME}/gossip.key", "/etc/docker/daemon.json"
-OWN_DAEMON = '{"log-level": "warn"}\n'
-CONFIGURE = f"""set -e
-consul keygen | install -m 0640 -g consul /dev/stdin {KEY}
-printf '%s\\n' DATACENTER=eu-1 NODE_NAME=kept GOSSIP_KEY_FILE={KEY} >>{SETTINGS}
-echo host-record=own.example,192.0.2.7 >>/etc/dnsmasq.d/consul.conf
-echo '{{"service": {{"name": "web", "port": 80}}}}' >/etc/consul.d/web.json
-mkdir -p /etc/docker
-printf %s '{OWN_DAEMON}' >{DAEMON}
-{NAME} docker-dns on
-"""
 
 
 @dataclass(frozen=True)
@@ -36,22 +35,6 @@ class Upgrade:
 
     host: Host
     before: dict[str, object]
-
-
-def state_of(host):
-    """Return what an upgrade must keep."""
-    agent = json.loads(host.output(f"curl --silent --fail http://{ADDRESS}:8500/v1/agent/self"))
-    files = f"{SETTINGS} {KEY} {DAEMON} /etc/dnsmasq.d/consul.conf"
-    return {
-        "files": host.output(f"sha256sum {files} && stat -c '%n %a %U:%G' {files}").splitlines(),
-        **{key: agent["Config"][key] for key in ("Datacenter", "NodeName", "NodeID", "Server")},
-        "encrypted": agent["Stats"]["serf_lan"]["encrypted"],
-        "is given the key": host.run(f"grep -rqFf {KEY} /run/{NAME}/*.d", check=False).returncode == 0,
-        "kv": host.output("consul kv get site/motto"),
-        "service": host.output(f"{DIG} web.service.eu-1.consul"),
-        "own name": host.output(f"{DIG} own.example"),
-        "docker-dns": host.output(f"{NAME} docker-dns status"),
-    }
 
 
 @pytest.fixture(scope="module", params=RELEASES)
@@ -84,10 +67,7 @@ def test_settings_key_data_and_mask_are_kept_and_the_check_passes(upgrade, momen
         reboot(host)
         wait_for_upgrade(host)
     assert state_of(host) == upgrade.before
-    report = json.loads(host.run([NAME, "check", "--json"], check=False).stdout)
-    not_ok = [(item["state"], item["text"]) for item in report["links"] if item["state"] != "ok"]
-    assert not_ok == [("warn", "there is no docker command")]
-    assert host.failed_units() == ""
+    assert_check_passes(host)
     assert host.output(f"systemctl show --value --property=LoadState {REGISTRAR}") == "masked"
 
 

@@ -12,9 +12,9 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, built_once, cache_folder
 from consul_docker_host.prove.distributions import Family
 
-FIRST = "7ecead3"
+FIRST, SECOND = "7ecead3", "b12270f"
 # The version that each released commit gives its packages.
-RELEASES = {FIRST: "0.1.0", "b12270f": "0.1.0"}
+RELEASES = {FIRST: "0.1.0", SECOND: "0.1.0"}
 TASK_SECONDS = 300.0
 
 

@@ -1,4 +1,4 @@
-"""A network namespace on a bridge named docker0, which stands in for a container where no Docker engine runs."""
+"""Network namespaces that stand in for a container on docker0 where no engine runs, and for a neighbouring machine."""
 
 from __future__ import annotations
 
@@ -21,3 +21,15 @@ echo 'nameserver {ADDRESS}' > /etc/netns/app/resolv.conf
 """
 IN_IT = "env -i PATH=$PATH $(grep -v '^#' /etc/consul-docker-host/container.env) ip netns exec app"
 GONE = "ip netns del app; ip link del docker0; rm -r /etc/netns"
+# What any machine of the same network can do: it routes the address to the host.
+NEIGHBOUR = f"""
+ip netns add neighbour
+ip link add lan0 type veth peer name eth0 netns neighbour
+ip address add 198.51.100.1/24 dev lan0
+ip link set lan0 up
+ip -n neighbour link set lo up
+ip -n neighbour address add 198.51.100.2/24 dev eth0
+ip -n neighbour link set eth0 up
+ip -n neighbour route add default via 198.51.100.1
+ip -n neighbour route add {ADDRESS} via 198.51.100.1
+"""

@@ -1,0 +1,136 @@
+"""A host of the release b12270f is upgraded while it runs, without losing DNS, the guard or any state."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.speed import is_within
+from tests.install.deb_kit import Deb
+from tests.install.fallback_kit import (
+    GUARD_TABLE,
+    assert_address_guard_and_dns_work,
+    assert_check_passes,
+    connect,
+    rebooted_with_broken_python,
+    wait_for_name,
+)
+from tests.install.release_kit import CONFIGURE, install_release, state_of, wait_for_upgrade
+from tests.support.containers.upstream import NAME as OUTSIDE
+from tests.support.packages import ADDRESS, NAME
+from tests.support.programs import dns_prober
+from tests.support.releases import SECOND
+
+pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+SERVICE = "web.service.eu-1.consul"
+PROBER = f"python3 /var/tmp/dns_prober.py {ADDRESS}"
+# These run during the upgrade; each writes to a file of its name.
+OBSERVERS = {
+    "host": f"{PROBER} 53 {OUTSIDE} 20",
+    "container": f"ip netns exec app {PROBER} 53 {OUTSIDE} 20",
+    "neighbour": f"ip netns exec neighbour {PROBER} 8600 {SERVICE} 20",
+    "rules": "nft monitor",
+}
+STORED = f"find /var/lib/{NAME} -mindepth 1 -maxdepth 1"
+RENAMED = {"away.service": "dns-failfast.service", "held.service": "port-wait.service", "late.path": "reapply.path"}
+
+
+@dataclass(frozen=True)
+class Upgrade:
+    """An upgraded host, what it had under the release, and what the observers have printed."""
+
+    host: Host
+    state: dict[str, object]
+    starts: int
+    stored: set[str]
+    observed: dict[str, str]
+
+
+def starts_of_consul(host):
+    return int(host.output("journalctl --sync; journalctl --output=cat --unit=consul.service | grep -c ^Started"))
+
+
+@pytest.fixture(scope="module")
+def upgrade(bed, ready, upstream, distribution, installer):
+    with bed.host(ready, name="running-upgrade", resolv_conf=upstream.resolv_conf) as host:
+        install_release(host, SECOND, distribution.family)
+        host.run(CONFIGURE)
+        connect(host)
+        installer.become_server(host)
+        host.run("consul kv put site/motto kept")
+        wait_for_name(host, SERVICE, host.address())
+        before = state_of(host), starts_of_consul(host), set(host.output(STORED).split())
+        host.put("/var/tmp/dns_prober.py", Path(dns_prober.__file__).read_bytes())
+        for name, command in OBSERVERS.items():
+            host.run(f"systemd-run --unit=observer-{name} -p StandardOutput=file:/run/{name}.out {command}")
+        installer.install(host)
+        wait_for_upgrade(host)
+        host.run("systemctl stop 'observer-*'")
+        yield Upgrade(host, *before, {name: host.file(f"/run/{name}.out").text for name in OBSERVERS})
+
+
+def test_consul_is_restarted_once(upgrade):
+    """Its configuration differs from the release's, for example in `recursors`."""
+    assert starts_of_consul(upgrade.host) == upgrade.starts + 1
+
+
+@pytest.mark.parametrize("client", ["host", "container"])
+def test_dns_keeps_answering(upgrade, client):
+    """dnsmasq is restarted once with its new arguments, in less than the 5 s for which a resolver waits."""
+    figures = json.loads(upgrade.observed[client])
+    assert figures["asked"] > 50
+    assert is_within(figures["wrong"] / 1000, 3), figures
+
+
+def test_the_guard_is_never_absent(upgrade):
+    figures = json.loads(upgrade.observed["neighbour"])
+    assert figures["asked"] > 50
+    assert figures["slowest"] == 0, "the neighbour got an answer"
+    for transaction in upgrade.observed["rules"].split("# new generation"):
+        verbs = re.findall(rf"^(\w+) table {GUARD_TABLE}\b", transaction, re.MULTILINE)
+        assert verbs[-1:] != ["delete"]
+
+
+def test_settings_data_and_stored_files_are_kept_and_the_check_passes(upgrade):
+    host = upgrade.host
+    assert upgrade.stored - set(host.output(STORED).split()) == set()
+    assert state_of(host) == upgrade.state
+    assert_check_passes(host)
+
+
+def test_renamed_units_replace_the_former_ones(upgrade):
+    host = upgrade.host
+    former = " ".join(f"'{NAME}-{name.partition('.')[0]}.*'" for name in RENAMED)
+    assert host.output(f"systemctl list-units --plain --no-legend {former}") == ""
+    for name in RENAMED.values():
+        assert host.output(f"systemctl show --value --property=LoadState {NAME}-{name}") == "loaded"
+    for name in ("reapply.path", "watch.service"):
+        assert host.service(f"{NAME}-{name}").is_active
+
+
+def test_nothing_is_left_to_apply(upgrade):
+    assert json.loads(upgrade.host.output([NAME, "plan", "--json"]))["changes"] == []
+
+
+def test_the_upgrade_has_saved_what_a_boot_without_python_needs(upgrade):
+    host = upgrade.host
+    with rebooted_with_broken_python(host, "is missing"):
+        assert_address_guard_and_dns_work(host)
+        wait_for_name(host, SERVICE, host.address())
+    assert state_of(host) == upgrade.state
+    host.run([NAME, "apply"], seconds=120)
+    wait_for_upgrade(host)
+    assert_check_passes(host)
+
+
+def test_consul_keeps_its_process_if_an_upgrade_leaves_its_configuration_alone(upgrade, installer):
+    deb = Deb(upgrade.host)
+    before = deb.main_process("consul.service")
+    deb.apt("install", "--reinstall", installer.target)
+    wait_for_upgrade(upgrade.host)
+    assert deb.main_process("consul.service") == before
