@@ -47,6 +47,11 @@ def bench_install(*, rounds: str = "5") -> None:
     _figures("install", "install", "install/bench_install.py", rounds=rounds)
 
 
+def bench_footprint(*, rounds: str = "3") -> None:
+    """Benchmark the CPU time and memory that the package takes on a host, against the release b12270f."""
+    _figures("footprint", "install", "install/bench_footprint.py", rounds=rounds, options=("--distro=debian-13",))
+
+
 def bench_own(*, rounds: str = "3") -> None:
     """Benchmark cdh test on one distribution with a warm cache."""
     _figures("own", "install", "install/bench_own.py", rounds=rounds)
