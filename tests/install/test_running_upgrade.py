@@ -81,7 +81,7 @@ def test_consul_is_restarted_once(upgrade):
 
 @pytest.mark.parametrize("client", ["host", "container"])
 def test_dns_keeps_answering(upgrade, client):
-    """dnsmasq is restarted once with its new arguments, in less than the 5 s for which a resolver waits."""
+    """The restart of dnsmasq with its new arguments takes less than the 5 s for which a resolver waits."""
     figures = json.loads(upgrade.observed[client])
     assert figures["asked"] > 50
     assert is_within(figures["wrong"] / 1000, 3), figures
