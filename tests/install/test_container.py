@@ -14,21 +14,8 @@ import pytest
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 from tests.support.containers import upstream
-from tests.support.containers.namespace import CONTAINER
+from tests.support.containers.namespace import CONTAINER, NEIGHBOUR
 from tests.support.packages import ADDRESS, DIG
-
-# What any machine of the same network can do: it routes the address to the host.
-NEIGHBOUR = f"""
-ip netns add neighbour
-ip link add lan0 type veth peer name eth0 netns neighbour
-ip address add 198.51.100.1/24 dev lan0
-ip link set lan0 up
-ip -n neighbour link set lo up
-ip -n neighbour address add 198.51.100.2/24 dev eth0
-ip -n neighbour link set eth0 up
-ip -n neighbour route add default via 198.51.100.1
-ip -n neighbour route add {ADDRESS} via 198.51.100.1
-"""
 
 
 @pytest.fixture(scope="module")

@@ -112,6 +112,7 @@ GROUPS = {
     "bench.check": "test",
     "bench.deploy": "test",
     "bench.dns": "test",
+    "bench.footprint": "test",
     "bench.guard": "test",
     "bench.host": "test",
     "bench.image": "image",

@@ -47,6 +47,7 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "bench.check": bench.bench_check,
     "bench.deploy": bench.bench_deploy,
     "bench.dns": bench.bench_dns,
+    "bench.footprint": bench.bench_footprint,
     "bench.guard": bench.bench_guard,
     "bench.host": bench.bench_host,
     "bench.image": bench.bench_image,
