@@ -64,7 +64,7 @@ def main(host: Host, arguments: list[str]) -> int:
     """Print the settings."""
     effective_config = effective.read(host)
     settings = collect(host, effective_config, api.ask(host, "agent/self").pick("DebugConfig"))
-    faults = [str(fault) for fault in effective_config.config.faults]
+    faults = [str(fault) for fault in (*host.problems, *effective_config.config.faults)]
     if arguments:
         shown = [setting._asdict() for setting in settings]
         output.say_json({"version": 1, "consul": _command(effective_config), "settings": shown, "faults": faults})

@@ -4,21 +4,18 @@ from __future__ import annotations
 
 import grp
 import os
-import re
 import stat
 
-from host_program.consul.config.agent_config import without_secrets
-from host_program.settings import FILE, WRONG, Host, Problem
+from host_program.settings import FILE, WRONG, Host, Problem, secrets
 from host_program.system import shared_directory
 from host_program.system.process import have, run
 from host_program.system.shared_directory import ForeignLinkError
 
-# The longest valid file is a bundle of authorities; a longer file is neither a key nor a certificate.
-LENGTH_LIMIT = 8 * 1024 * 1024
-GOSSIP_KEY = re.compile(rb"[A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{32}|[A-Za-z0-9+/]{43}=")
-TOKEN = re.compile(rb"[!-~]+")
 TLS_KEYS = ("CA_FILE", "CERT_FILE", "KEY_FILE")
-PRIVATE_KEY = re.compile(rb"-BEGIN .*PRIVATE KEY-")
+
+
+class ContentError(OSError):
+    """A file does not contain what its key expects."""
 
 
 def file_fault(host: Host, name: str) -> str:
@@ -29,14 +26,15 @@ def file_fault(host: Host, name: str) -> str:
     if place == WRONG:
         return "the line has a mistake"
     try:
-        content = read_secret(host, name)
+        read_secret(host, name)
     except OSError as error:
         return f"{place} {_reading_fault(error)}"
-    reason = "is empty" if not content.strip() else _content_fault(host.built_in.keys[name].kind, content)
-    return f"{place} {reason}" if reason else ""
+    return ""
 
 
 def _reading_fault(error: OSError) -> str:
+    if isinstance(error, ContentError):
+        return str(error.strerror)
     if isinstance(error, ForeignLinkError):
         return f"is a link of {error.user}, who may not read the file to which it leads: name that file"
     reasons = {FileNotFoundError: "does not exist", IsADirectoryError: "is not a file"}
@@ -44,14 +42,27 @@ def _reading_fault(error: OSError) -> str:
 
 
 def read_secret(host: Host, name: str) -> bytes:
-    """Return the content of the file that the key names; raise IsADirectoryError unless it is a regular file."""
-    with shared_directory.open_file(host.path(host.values[name])) as file:
-        return file.read(LENGTH_LIMIT)
+    """Return the normalised content of the file that the key names; raise OSError if it cannot be used."""
+    kind, path = host.built_in.keys[name].kind, host.path(host.values[name])
+    with shared_directory.open_file(path) as file:
+        content = file.read(secrets.size_limit(kind) + 1)
+    try:
+        return secrets.normalise(kind, content)
+    except ValueError as error:
+        raise ContentError(0, str(error), path) from None
 
 
 def read_word(host: Host, name: str) -> str:
-    """Return the only word of the file that the key names, without blanks and line ends, also those of Windows."""
-    return b"".join(read_secret(host, name).split()).decode("ascii")
+    """Return the token or gossip key in the file that the key names; raise OSError if it cannot be used."""
+    return read_secret(host, name).decode("ascii")
+
+
+def read_token(host: Host, key: str) -> str:
+    """Return the token in the file that the key names; empty if none is named or usable, which `check` reports."""
+    try:
+        return "" if host.values[key] in {"", WRONG} else read_word(host, key)
+    except OSError:
+        return ""
 
 
 def file_warning(host: Host, name: str) -> str:
@@ -70,6 +81,8 @@ def file_warning(host: Host, name: str) -> str:
 
 def line_problem(host: Host) -> Problem | None:
     """Return the problem with its remedy if others can read a password or key in the settings file; else None."""
+    from host_program.consul.config.agent_config import without_secrets  # noqa: PLC0415 - reading a token does not need it
+
     servers = host.values["RETRY_JOIN"]
     if "RETRY_JOIN" not in host.lines or without_secrets("retry_join", servers) == servers:
         return None
@@ -89,8 +102,10 @@ def tls_problem(host: Host) -> Problem | None:
         return host.problem(named[0], "CA_FILE, CERT_FILE and KEY_FILE go together")
     if not named or not have("openssl") or any(file_fault(host, key) for key in named):
         return None
-    certificate = run("openssl", "x509", "-noout", "-pubkey", "-in", host.path(host.values["CERT_FILE"]))
-    key = run("openssl", "pkey", "-pubout", "-in", host.path(host.values["KEY_FILE"]))
+    certificate = run(
+        "openssl", "x509", "-noout", "-pubkey", text=read_secret(host, "CERT_FILE").decode(errors="replace")
+    )
+    key = run("openssl", "pkey", "-pubout", text=read_secret(host, "KEY_FILE").decode(errors="replace"))
     if certificate.is_ok and key.is_ok and certificate.out == key.out:
         return None
     return host.problem("KEY_FILE", f"{host.values['KEY_FILE']} is not the key of {host.values['CERT_FILE']}")
@@ -105,17 +120,3 @@ def _is_open(status: os.stat_result) -> bool:
         return grp.getgrgid(status.st_gid).gr_name not in {"root", "consul"}
     except KeyError:
         return True
-
-
-def _content_fault(key_kind: str, content: bytes) -> str:
-    if key_kind == "certificate-file":
-        return "" if b"-BEGIN CERTIFICATE-" in content else "contains no certificate (PEM)"
-    if key_kind == "private-key-file":
-        return "" if PRIVATE_KEY.search(content) else "contains no private key (PEM)"
-    words = content.split()
-    if key_kind == "gossip-key-file":
-        is_key = GOSSIP_KEY.fullmatch(b"".join(words))
-        return "" if is_key else 'is not the base64 of 16, 24 or 32 bytes, as "consul keygen" prints it'
-    if len(words) > 1:
-        return "contains more than one token"
-    return "" if TOKEN.fullmatch(words[0]) else "contains a character that no token has"

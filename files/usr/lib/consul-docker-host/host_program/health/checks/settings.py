@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from host_program.consul.config.effective import KEYS, assignment
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
-from host_program.settings import APPLY, FILE
+from host_program.settings import APPLY, FILE, SET, UNSET, Problem
 from host_program.system.output import shorten
 
 # The generator's drop-in, which has our directories; it has no effect on a drop-in with a later name.
@@ -20,15 +20,35 @@ def check(facts: Facts) -> Iterator[Finding]:
     """Check the lines; a wrong one is a warning, unless Consul would lack a protection without it."""
     if not facts.settings_file.is_readable:
         yield warn(f"only root can read {FILE}", "sudo consul-docker-host check")
-    elif not facts.settings_file.problems:
-        without_effect = _without_effect(facts)
+        return
+    if not facts.settings_file.problems:
+        without_effect = _without_effect(facts) or _without_role(facts)
         yield from [without_effect] if without_effect else list(_outranked(facts)) or [ok(f"{FILE} is valid")]
     unprotected = {problem: key for key, problem in facts.settings_file.unprotected}
     for problem in facts.settings_file.problems:
         key = unprotected.get(problem)
-        hint = f" (write it as {key}=VALUE)" if key and key != problem.key else _hint(facts, problem.reason)
-        text, remedy = shorten(str(problem)), f"fix the line or the file{hint}, then: {APPLY}"
+        text, remedy = shorten(str(problem)), _remedy(facts, problem, key or "")
         yield broken(f"{text}; {UNPROTECTED}", remedy) if key else warn(text, remedy)
+
+
+def _remedy(facts: Facts, problem: Problem, intended: str) -> str:
+    if problem not in facts.host.problems or problem.place == FILE:
+        return f"fix the line or the file, then: {APPLY}"
+    if problem.key:
+        return f"{SET} {problem.key}=VALUE"
+    hint = f" (write it as {intended}=VALUE)" if intended else _hint(facts, problem.reason)
+    return f"fix the line{hint}, then: {APPLY}"
+
+
+def _without_role(facts: Facts) -> Finding | None:
+    """Return the finding that a number of servers is set on a host that nothing makes a server, or None."""
+    host = facts.host
+    if "BOOTSTRAP_EXPECT" not in host.lines or "ROLE" in host.lines or facts.consul.effective.config.get("server"):
+        return None
+    if not int(host.values["BOOTSTRAP_EXPECT"] or 0):
+        return None
+    text = f"{host.source('BOOTSTRAP_EXPECT')}: BOOTSTRAP_EXPECT has no effect on a client"
+    return warn(text, f"{SET} ROLE=server; or: {UNSET} BOOTSTRAP_EXPECT")
 
 
 def _hint(facts: Facts, reason: str) -> str:
@@ -52,7 +72,7 @@ def _without_effect(facts: Facts) -> Finding | None:
     if command.limit:
         # What has no line has no effect that could be missed.
         lines = [f"{name}=" for name in facts.host.lines if name in KEYS.values()]
-        remedy = f"set the same in Consul's own configuration, and remove {' '.join(lines)} from {FILE}"
+        remedy = f"set the same in Consul's own configuration, then: {UNSET} {' '.join(lines).replace('=', '')}"
         reason = f"{command.place} {command.limit}"
         verb = "has" if len(lines) == 1 else "have"
         return warn(f"{' '.join(lines)} {verb} no effect on Consul: {reason}", remedy) if lines else None
@@ -76,7 +96,7 @@ def _outranked(facts: Facts) -> Iterator[Finding]:
         yield warn(
             f"{name}= has no effect on Consul: {assignment(key, value)} outranks it",
             f"remove {flag} from the command in {command.place}, then: systemctl daemon-reload && "
-            f"systemctl restart {command.unit}; or remove {name}= from {FILE}",
+            f"systemctl restart {command.unit}; or: {UNSET} {name}",
         )
 
 
