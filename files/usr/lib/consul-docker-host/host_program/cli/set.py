@@ -1,0 +1,131 @@
+"""Set and unset keys in /etc/default/consul-docker-host, then apply the file."""
+
+from __future__ import annotations
+
+import difflib
+import os
+import re
+from collections.abc import Callable
+
+from host_program import settings, state
+from host_program.consul import secret_files
+from host_program.consul.config.agent_config import without_secrets
+from host_program.settings import FILE, LIBRARY, Host
+from host_program.settings.edit import edit
+from host_program.settings.parser import decode, format_line, parse_line, split_lines
+from host_program.settings.values import shown
+from host_program.system.files import locked, read_bytes, replace_file
+from host_program.system.output import PROGRAM, Failure, warn
+
+USAGE = 3
+NO_APPLY = "--no-apply"
+# The new value of each key; None removes the key.
+Changes = dict[str, "str | None"]
+
+
+def set_keys(host: Host, arguments: list[str]) -> int:
+    """Run `set KEY=VALUE...`."""
+    return _run(host, arguments, "set", _assignment)
+
+
+def unset_keys(host: Host, arguments: list[str]) -> int:
+    """Run `unset KEY...`."""
+    return _run(host, arguments, "unset", _removal)
+
+
+def _run(host: Host, arguments: list[str], command: str, parse: Callable[[Host, str], Changes]) -> int:
+    words = [word for word in arguments if word != NO_APPLY]
+    if not words or any(word.startswith("-") for word in words):
+        takes = "KEY=VALUE" if command == "set" else "KEY"
+        raise Failure(f"{command} takes {takes}... and {NO_APPLY}; see {PROGRAM} {command} --help", USAGE)
+    changes: Changes = {}
+    mistakes = []
+    for word in words:
+        try:
+            for key, value in parse(host, word).items():
+                if changes.setdefault(key, value) != value:
+                    mistakes.append(f"{key} is given twice; write a list as {key}=A,B")
+        except ValueError as error:  # noqa: PERF203 - all mistakes are reported
+            mistakes.append(str(error))
+    _refuse(mistakes)
+    if not host.root and os.geteuid():
+        raise Failure(f"{command} needs root")
+    with locked(host.path(state.SETTINGS_LOCK)):
+        try:
+            _write(host, changes, checks_files=NO_APPLY not in arguments)
+        except ValueError as error:
+            raise Failure(f"{FILE} {error}") from None
+    if NO_APPLY not in arguments:
+        program = host.path(f"{LIBRARY}/apply")
+        os.execv(program, [program])  # noqa: S606 - our own script
+    return 0
+
+
+def _assignment(host: Host, word: str) -> Changes:
+    name, equals, value = word.partition("=")
+    if not equals:
+        raise ValueError(f"{shown(word, 'an argument')} is not KEY=VALUE; put a value with spaces in quotes")
+    key = _known_key(host, name)
+    try:
+        # Quotes that no shell has removed, as in a list of arguments in cloud-init.
+        value = host.normalise(key, re.sub(r"""\A(["'])(.*)\1\Z""", r"\2", value))
+    except ValueError as error:
+        raise ValueError(f"{key}: {error}") from None
+    if parse_line(format_line(key, value)).value != value:
+        raise ValueError(f"{key}: the file cannot hold these quotes or backslashes; remove them")
+    return {key: value}
+
+
+def _removal(host: Host, word: str) -> Changes:
+    if "=" in word:
+        raise ValueError("unset takes keys without values")
+    # A misspelt key in the file can be removed as well.
+    is_misspelt = any(
+        problem.reason.upper().startswith(f'"{word.upper()}" ') for problem in host.problems if not problem.key
+    )
+    return {word.upper() if is_misspelt else _known_key(host, word): None}
+
+
+def _known_key(host: Host, name: str) -> str:
+    key = name.strip().upper()
+    if key in host.built_in.keys:
+        return key
+    near = difflib.get_close_matches(key.replace("-", "_"), host.built_in.keys, n=1)
+    hint = f"did you mean {near[0]}?" if near else f"man 5 {PROGRAM} lists the keys"
+    raise ValueError(f"{shown(name, 'the text before =')} is not a known key; {hint}")
+
+
+def _write(host: Host, changes: Changes, *, checks_files: bool) -> None:
+    """Write the changed file; raise ValueError if the present one cannot be read."""
+    path = host.path(FILE)
+    if os.path.exists(path) and not os.path.isfile(path):
+        raise ValueError("is not a regular file; remove it")
+    before = settings.read_file(host) if os.path.lexists(path) else read_bytes(host.path(f"{LIBRARY}/settings")) or b""
+    for number, line in enumerate(split_lines(decode(before)), start=1):
+        if parse_line(line).key in changes and (other := settings.embedded_key(line, host)):
+            raise Failure(f"{FILE}:{number}: this line also has {other}=, which would be lost; split it first")
+    content = edit(before, changes)
+    changed = settings.with_settings(host, decode(content))
+    if checks_files:
+        _refuse(_file_mistakes(changed, changes))
+    servers = changes.get("RETRY_JOIN") or ""
+    has_password = without_secrets("retry_join", servers) != servers
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    if replace_file(path, content, mode=0o600 if has_password else None, name=FILE) and has_password:
+        warn(f"only root can read {FILE} now, because RETRY_JOIN has a password or key")
+
+
+def _file_mistakes(host: Host, changes: Changes) -> list[str]:
+    """Return what is wrong with the files that the changed keys name: Consul would not start with it."""
+    faults = {key: secret_files.file_fault(host, key) for key in changes if key in host.built_in.secrets}
+    mistakes = [f"{key}: {fault}" for key, fault in faults.items() if fault]
+    if any(key in changes for key in secret_files.TLS_KEYS) and (problem := secret_files.tls_problem(host)):
+        mistakes.append(f"{problem.key}: {problem.reason}")
+    return mistakes
+
+
+def _refuse(mistakes: list[str]) -> None:
+    for mistake in mistakes:
+        warn(mistake)
+    if mistakes:
+        raise Failure(f"{FILE} is unchanged", USAGE)
