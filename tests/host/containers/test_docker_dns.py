@@ -6,6 +6,10 @@ import json
 
 import pytest
 
+from host_program.containers import docker_dns
+from host_program.settings import load_host
+from host_program.system import changes
+from host_program.system.output import Failure
 from tests.host.conftest import COMMAND, FakeHost
 
 FILE = "etc/docker/daemon.json"
@@ -94,10 +98,36 @@ def test_servers_on_dockerds_command_line_are_seen(host: FakeHost) -> None:
     assert not (host.root / FILE).exists()
 
 
-def test_a_file_that_is_not_json_is_left_alone(host: FakeHost) -> None:
-    host.write(FILE, "{broken")
-    assert "is not a JSON object" in host.call(COMMAND, "docker-dns", "on", code=1).stderr
-    assert host.read(FILE) == "{broken"
+def test_our_address_in_front_of_other_servers_is_on(host: FakeHost) -> None:
+    host.write(FILE, '{"dns": ["169.254.1.1", "192.0.2.1"]}')
+    assert host.call(COMMAND, "docker-dns", "on").stdout == "docker-dns: already on\n"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_another_encoding_is_read_without_a_loss_and_restored(host: FakeHost, encoding: str) -> None:
+    original = '{\r\n"labels": ["ü\\ud800"]}\r\n'.encode(encoding)
+    file, loaded = host.write(FILE, original), load_host(str(host.root))
+    assert docker_dns.find_fault(loaded) == ""
+    docker_dns.turn_on(loaded)
+    assert json.loads(host.read(FILE)) == {"labels": ["ü\ud800"], "dns": ["169.254.1.1"]}
+    docker_dns.turn_off(loaded)
+    assert file.read_bytes() == original
+
+
+def test_apply_turns_it_on_once_and_only_warns(host: FakeHost, capsys: pytest.CaptureFixture[str]) -> None:
+    plain = load_host(str(host.root))
+    daemon = plain._replace(built_in=plain.built_in._replace(docker_dns="daemon"))
+    assert list(docker_dns.changes(daemon)) == []
+    host.write(FILE, "[]")
+    assert list(docker_dns.changes(plain)) == []
+    assert changes.execute(docker_dns.changes(daemon))
+    assert "is not a JSON object" in capsys.readouterr().err
+    host.write(FILE, "{}")
+    (change,) = docker_dns.changes(daemon)
+    assert (change.path, host.read(FILE)) == (f"/{FILE}", "{}")
+    change.execute()
+    assert json.loads(host.read(FILE)) == {"dns": ["169.254.1.1"]}
+    assert list(docker_dns.changes(daemon)) == []
 
 
 def test_dockerd_judges_the_file_before_it_is_put_in_place(host: FakeHost) -> None:
@@ -121,11 +151,28 @@ def test_a_dockerd_that_refuses_any_file_does_not_judge_ours(host: FakeHost) -> 
     ]
 
 
-@pytest.mark.parametrize("content", ["", "[]", "null", '{"mtu": NaN}', "{} {}", "[" * 100_000])
-def test_whatever_is_not_one_json_object_is_left_alone(host: FakeHost, content: str) -> None:
-    host.write(FILE, content)
-    assert "is not a JSON object; fix it first" in host.call(COMMAND, "docker-dns", "on", code=1).stderr
-    assert host.read(FILE) == content
+WRONG = {
+    ":1: is empty": b"",
+    ":1: is not a JSON object": b"[]",
+    ":1: Expecting property name": b"{broken",
+    ":2: NaN is not a JSON number": b'{\n"mtu": NaN}',
+    ":1: 1e999 is not a JSON number": b'{"mtu": 1e999}',
+    ":1: Extra data": b"{} {}",
+    ":2: JSON has no comma after the last item": b'{\n"mtu": 1,\n}',
+    ":2: JSON has no comments": b"{\n// mtu\n}",
+    ':2: "log-opts" is set twice': b'{"log-opts": {"a": "1"},\n"log-opts": {}}',
+    ":2: is not valid UTF-8": b'{\n"labels": ["\xe9"]}',
+    ": is nested too deeply": b"[" * 100_000,
+    " is larger than 16 MB": b"{}" + b" " * 2**24,
+}
+
+
+@pytest.mark.parametrize("reason", WRONG)
+def test_a_wrong_file_is_named_with_its_line_and_left_alone(host: FakeHost, reason: str) -> None:
+    file = host.write(FILE, WRONG[reason])
+    with pytest.raises(Failure, match=f"^/{FILE}{reason}"):
+        docker_dns.turn_on(load_host(str(host.root)))
+    assert file.read_bytes() == WRONG[reason]
     assert not (host.root / "var/lib/consul-docker-host").exists()
 
 

@@ -11,11 +11,13 @@ import glob
 import json
 import os
 import re
+from collections.abc import Iterator
 from typing import Any
 
-from host_program.health.probes import names
-from host_program.settings import STATE, Host
-from host_program.system import docker
+from host_program import state
+from host_program.settings import Host
+from host_program.system import docker, json_files
+from host_program.system.changes import Change
 from host_program.system.files import read_bytes, read_text, replace_file
 from host_program.system.output import Failure, clean, say, warn
 from host_program.system.process import have, run
@@ -24,10 +26,7 @@ FILE = "/etc/docker/daemon.json"
 # The snap of Docker reads another file, and its command cannot be called by a unit with a sandbox.
 SNAP_FILE = "/var/snap/docker/current/config/daemon.json"
 RESTARTS = {FILE: "systemctl restart docker", SNAP_FILE: "snap restart docker"}
-# The original file; the file that we wrote; the mark of a directory that we created.
-BEFORE = f"{STATE}/daemon.json.before"
-WRITTEN = f"{STATE}/daemon.json.written"
-DIRECTORY_MADE = f"{STATE}/docker-made"
+BEFORE, WRITTEN, DIRECTORY_MADE = state.DAEMON_JSON_BEFORE, state.DAEMON_JSON_WRITTEN, state.DOCKER_DIRECTORY_MADE
 OPTION = re.compile(r"--dns([ =]|$)", re.MULTILINE)
 DOCKERD = ("/usr/bin/dockerd", "/usr/local/bin/dockerd", "/usr/sbin/dockerd")
 COMMAND_LINES = (
@@ -64,6 +63,27 @@ def main(host: Host, arguments: list[str]) -> int:
     return 0
 
 
+def changes(host: Host) -> Iterator[Change]:
+    """Yield the change that turns the key on, if the build has docker.dns = "daemon" and Docker is installed."""
+
+    def execute() -> None:
+        try:
+            say(f"docker-dns: {turn_on(host)}")
+        except (Failure, OSError) as error:
+            # Containers with --dns work without the key.
+            warn(str(error))
+
+    is_wanted = host.built_in.docker_dns == "daemon"
+    if is_wanted and any(os.path.isdir(host.path(os.path.dirname(file))) for file in RESTARTS) and not status(host):
+        file = find_file(host)
+        yield Change("docker", f"set dns to {host.built_in.address} in {file}", execute, file)
+
+
+def find_fault(host: Host) -> str:
+    """Return why Docker cannot read its file, as FILE:LINE: REASON; empty if it can."""
+    return json_files.find_fault(host.root, find_file(host), allows_mark=True)
+
+
 def find_file(host: Host) -> str:
     """Return the path of the file that this host's Docker reads."""
     is_snap = os.path.isdir(host.path(os.path.dirname(SNAP_FILE))) and not (
@@ -73,15 +93,16 @@ def find_file(host: Host) -> str:
 
 
 def status(host: Host) -> bool:
-    """Return whether Docker's file sets our address as the only name server."""
-    return bool(_servers(_load(host, find_file(host))) == [host.built_in.address])
+    """Return whether Docker's file has our address as its first name server; only that one is asked for every name."""
+    servers = _servers(_load(host, find_file(host)))
+    return isinstance(servers, list) and servers[:1] == [host.built_in.address]
 
 
 def require_port(host: Host) -> None:
     """Raise Failure unless dnsmasq answers containers at the port that they ask."""
-    port = names.limits(host).get("port")
+    port = re.search("^port (.+)", state.DNSMASQ_BLOCKERS.read(host), re.MULTILINE)
     if port:
-        raise Failure(f"dnsmasq does not answer containers at port 53: {port}; remove that line first")
+        raise Failure(f"dnsmasq does not answer containers at port 53: {port[1]}; remove that line first")
 
 
 def turn_on(host: Host) -> str:
@@ -90,19 +111,16 @@ def turn_on(host: Host) -> str:
     content = read_bytes(host.path(file))
     settings: dict[str, Any] = {}
     if os.path.lexists(host.path(file)):
-        loaded = _load(host, file)
-        if loaded is None:
-            raise Failure(f"{file} is not a JSON object; fix it first")
-        settings = loaded
+        settings = json_files.read_object(host.root, file)
     address = host.built_in.address
     require_port(host)
     servers = _servers(settings)
-    if servers == [address]:
+    if status(host):
         return "already on"
     if servers is not None:
         value = json.dumps(servers, separators=(",", ":"))
         raise Failure(
-            f"{file}:dns: the administrator has set it to {value}; add {address} there, or remove it and repeat"
+            f"{file}:dns: the administrator has set it to {value}; put {address} first there, or remove it and repeat"
         )
     if _has_option(host):
         raise Failure(
@@ -113,7 +131,7 @@ def turn_on(host: Host) -> str:
     stopped = drops.look(host, is_host_answered=True, are_containers_answered=False, container="").containers
     if stopped.reason:
         warn(f"containers would get no answer: {stopped.reason}; before Docker restarts: {stopped.remedy}")
-    os.makedirs(host.path(STATE), exist_ok=True)
+    os.makedirs(host.path(state.STATE), exist_ok=True)
     try:
         _write(host, file, _dump({**settings, "dns": [address]}), content)
     except BaseException:
@@ -138,9 +156,12 @@ def turn_off(host: Host) -> str:
             os.unlink(host.path(file))
         else:
             replace_file(host.path(file), before, name=file)
-    elif settings and _servers(settings) == _servers(_load(host, WRITTEN)):
-        # Somebody has changed the file since, so only our key is removed.
-        replace_file(host.path(file), _dump({key: settings[key] for key in settings if key != "dns"}), name=file)
+    elif settings is None and os.path.exists(host.path(file)):
+        warn(f"{file} is not valid and is left unchanged; remove {host.built_in.address} from its key dns")
+    elif settings and isinstance(settings.get("dns"), list) and host.built_in.address in settings["dns"]:
+        # Somebody has changed the file since, so only our address is removed.
+        settings["dns"] = [server for server in settings["dns"] if server != host.built_in.address]
+        replace_file(host.path(file), _dump({k: v for k, v in settings.items() if k != "dns" or v}), name=file)
     _forget(host)
     return file
 
@@ -177,14 +198,13 @@ def _write(host: Host, file: str, content: bytes, before: bytes | None) -> None:
     if not os.path.isdir(folder):
         os.mkdir(folder)
         replace_file(host.path(DIRECTORY_MADE), b"", name=DIRECTORY_MADE)
-    replace_file(host.path(f"{STATE}/daemon.json.new"), content, mode=0o600, name=STATE)
+    replace_file(host.path(state.DAEMON_JSON_NEW), content, mode=0o600, name=state.STATE)
     _validate(host)
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(host.path(BEFORE))
+    BEFORE.remove(host)
     if before is not None:
         replace_file(host.path(BEFORE), before, mode=0o600, name=BEFORE)
     replace_file(host.path(file), content, name=file)
-    os.replace(host.path(f"{STATE}/daemon.json.new"), host.path(WRITTEN))
+    os.replace(host.path(state.DAEMON_JSON_NEW), host.path(WRITTEN))
 
 
 def _validate(host: Host) -> None:
@@ -195,11 +215,11 @@ def _validate(host: Host) -> None:
     """
     if not have("dockerd") or "--validate" not in run("dockerd", "--help").out:
         return
-    fault = _fault(host.path(f"{STATE}/daemon.json.new"))
+    fault = _fault(host.path(state.DAEMON_JSON_NEW))
     if not fault:
         return
-    empty = host.path(f"{STATE}/daemon.json.empty")
-    replace_file(empty, b"{}\n", mode=0o600, name=STATE)
+    empty = host.path(state.DAEMON_JSON_EMPTY)
+    replace_file(empty, b"{}\n", mode=0o600, name=state.STATE)
     can_judge = not _fault(empty)
     os.unlink(empty)
     if can_judge:
@@ -216,24 +236,18 @@ def _forget(host: Host) -> None:
     if os.path.exists(host.path(DIRECTORY_MADE)):
         with contextlib.suppress(OSError):
             os.rmdir(host.path(os.path.dirname(FILE)))
-    for path in (*glob.glob(glob.escape(host.path(STATE)) + "/daemon.json.*"), host.path(DIRECTORY_MADE)):
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(path)
+    for file in (BEFORE, WRITTEN, state.DAEMON_JSON_NEW, state.DAEMON_JSON_EMPTY, DIRECTORY_MADE):
+        file.remove(host)
     with contextlib.suppress(OSError):
-        os.rmdir(host.path(STATE))
+        os.rmdir(host.path(state.STATE))
 
 
 def _load(host: Host, place: str) -> dict[str, Any] | None:
     """Return a file's JSON object; None if it does not contain one."""
     try:
-        value = json.loads(read_bytes(host.path(place)) or b"", parse_constant=_refuse)
-    except (ValueError, RecursionError):
+        return json_files.read_object(host.root, place)
+    except Failure:
         return None
-    return value if isinstance(value, dict) else None
-
-
-def _refuse(word: str) -> None:
-    raise ValueError(f"{word} is not JSON")
 
 
 def _servers(settings: dict[str, Any] | None) -> Any:
@@ -244,4 +258,5 @@ def _servers(settings: dict[str, Any] | None) -> Any:
 
 def _dump(settings: dict[str, Any]) -> bytes:
     text = json.dumps(settings, indent=2, ensure_ascii=False)
-    return f"{text}\n".encode("utf-8", "replace")
+    # Half of a surrogate pair is written as its escape sequence again.
+    return f"{text}\n".encode("utf-8", "backslashreplace")
