@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from typing import Any
 
 import pytest
-from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from consul_docker_host.core.run import run
 from host_program.consul.config.hcl import HclError, parse, read_document
 from tests.host.judge import consul_program
+from tests.support.properties import holds
 
 VALUES = {
     "a key with a value": ('datacenter = "eu-1"', {"datacenter": "eu-1"}),
@@ -74,6 +75,7 @@ MISTAKES = [
     ("a = \\", 1, 'expected a value, not "\\"'),
     (r'a = "\q"', 1, r"the escape sequence \q is not valid"),
     (r'a = "\U00110000"', 1, r"the escape sequence \U is not valid"),
+    pytest.param("a = 0x" + "9" * 5000, 1, "the number is too long", id="a long number"),
     ("a = 089", 1, "089 is not an octal number"),
     ("a = <<EOF\nb\n", 1, "the text after <<EOF is not closed"),
     ("a = <<\nb\n", 1, "expected <<NAME"),
@@ -120,30 +122,50 @@ def test_the_first_comma_after_which_nothing_follows_is_known() -> None:
     assert read_document("a = [1,]").comma_line == 0
 
 
-@settings(max_examples=300, deadline=None)
-@given(st.text(alphabet='ab01.-"\\{}[]=<>,:#/*$\n \t', max_size=60))
-def test_any_text_is_parsed_or_refused(text: str) -> None:
-    line = 1
-    try:
-        parse(text)
-    except HclError as error:
-        line = error.line
-    assert 1 <= line <= text.count("\n") + 1
+PIECES = [*'ab019.-"\\{}[]=<>,:#/*$\n\r \té\0', "a = ", "<<E\n", "\nE\n", "${", "0x", "1e", "\\u", "true", "9" * 5000]
+WORDS = st.text("abc_", min_size=1, max_size=3)
+NUMBERS = st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False)
 
 
-JSON = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | st.text(),
-    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(), inner, max_size=3),
-    max_leaves=10,
-)
+def nested(leaves: st.SearchStrategy[Any], keys: st.SearchStrategy[str]) -> st.SearchStrategy[dict[str, Any]]:
+    def containers(inner: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
+        return st.lists(inner, max_size=3) | st.dictionaries(keys, inner, max_size=3)
+
+    return st.dictionaries(keys, st.recursive(leaves, containers, max_leaves=6), max_size=3)
 
 
-@pytest.mark.slow
-@settings(max_examples=200, deadline=None)
-@given(st.dictionaries(st.text(), JSON, max_size=4))
-def test_json_is_read_as_python_reads_it(value: dict[str, object]) -> None:
-    text = json.dumps(value, indent=1)
-    assert parse(text) == json.loads(text)
+def as_hcl(value: Any, end: str) -> str:
+    if isinstance(value, dict):
+        return "{" + "".join(f"{key} = {as_hcl(each, end)}{end}" for key, each in value.items()) + "}"
+    if isinstance(value, list):
+        return "[" + "".join(f"{as_hcl(each, end)},{end}" for each in value) + "]"
+    return json.dumps(value, ensure_ascii=False)
+
+
+def test_any_text_is_parsed_or_refused(request: pytest.FixtureRequest) -> None:
+    @holds(request, st.sampled_from(["", "a = ", '{"a": ', "a {"]), st.lists(st.sampled_from(PIECES), max_size=12))
+    def _(start: str, pieces: list[str]) -> None:
+        text, line = start + "".join(pieces), 1
+        try:
+            json.dumps(parse(text))
+        except HclError as error:
+            line = error.line
+        assert 1 <= line <= text.count("\n") + 1
+
+
+def test_json_is_read_as_python_reads_it(request: pytest.FixtureRequest) -> None:
+    @holds(request, nested(st.none() | NUMBERS | st.text(), st.text()))
+    def _(value: dict[str, Any]) -> None:
+        text = json.dumps(value, indent=1)
+        assert parse(text) == json.loads(text)
+
+
+def test_written_hcl_is_read_back(request: pytest.FixtureRequest) -> None:
+    ends = st.sampled_from(["\n", "\r\n", " ", " # a\n", " // b\n", " /* c */ "])
+
+    @holds(request, nested(NUMBERS | st.text('a"\\\n\x01é#/{}<'), WORDS), ends)
+    def _(value: dict[str, Any], end: str) -> None:
+        assert parse(as_hcl(value, end)[1:-1]) == value
 
 
 # What Consul itself says of a text. Its keys have to exist, so the texts use those of node_meta.
@@ -170,6 +192,8 @@ JUDGED = {
     "JSON in which a comma is too many": '{"node_name": "a", "retry_join": ["b",],}',
     "a mark of the byte order": '\ufeffnode_name = "a"',
     "a brace on the next line": 'node_meta\n{\n a = "b"\n}',
+    "a line that ends with CR alone": '# a\rnode_name = "a"\r',
+    "a zero byte": 'node_name = "a\0"',
     "lines as on Windows": 'node_name = "a"\r\nnode_meta {\r\n a = "b"\r\n}\r\n',
 }
 

@@ -12,6 +12,8 @@ from typing import Any, NamedTuple
 
 # Consul's own files have three levels; a file with many more would exhaust the stack of this program.
 DEPTH_LIMIT = 64
+# Python cannot print an integer of thousands of digits.
+DIGIT_LIMIT = 400
 BLANK = re.compile(r"[ \t\r\n]*")
 COMMENT = re.compile(r"(?://|#)[^\n]*|/\*.*?\*/", re.DOTALL)
 WORD = re.compile(r"[^\W\d][\w.-]*")
@@ -59,6 +61,8 @@ def parse(text: str) -> dict[str, Any]:
 def read_document(text: str, *, is_json: bool | None = None) -> Document:
     """Return the values of a text with their lines; the text decides its language unless ``is_json`` is given."""
     reader = _Reader(text)
+    if "\0" in text:
+        raise reader.fault("has a zero byte, as in UTF-16; save the file as UTF-8", text.index("\0"))
     reader.skip()
     if is_json is None:
         is_json = reader.peek() == "{"
@@ -196,7 +200,7 @@ class _Json:
             return self._list()
         number = reader.match(JSON_NUMBER)
         if number:
-            return _number(number[0])
+            return _number(number[0], reader)
         word = reader.match(WORD)
         if word and word[0] in JSON_WORDS:
             return JSON_WORDS[word[0]]
@@ -296,7 +300,7 @@ class _Hcl:
         if number:
             if re.fullmatch(r"-?0[0-9]*[89][0-9]*", number[0]):
                 raise reader.fault(f"{number[0]} is not an octal number, as its leading zero means", number.start())
-            return _number(number[0])
+            return _number(number[0], reader)
         word = reader.match(WORD)
         if word and word[0] in {"true", "false"}:
             return word[0] == "true"
@@ -368,7 +372,9 @@ class _Hcl:
         return text
 
 
-def _number(text: str) -> int | float:
+def _number(text: str, reader: _Reader) -> int | float:
+    if len(text) > DIGIT_LIMIT:
+        raise reader.fault("the number is too long")
     try:
         if re.fullmatch(r"-?0[xX].*", text):
             return int(text, 16)
