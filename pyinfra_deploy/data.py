@@ -35,11 +35,10 @@ def name_in_inventory(key: str) -> str:
 # Host data -> key of /etc/default/consul-docker-host; the values of secrets are paths on this machine.
 SECRETS = {name_in_inventory(key["name"]): key["name"] for key in KEYS if key["kind"].endswith("-file")}
 SETTINGS = {name_in_inventory(key["name"]): key["name"] for key in KEYS if not key["kind"].endswith("-file")}
+KINDS = {name_in_inventory(key["name"]): key["kind"] for key in KEYS}
 PUBLIC = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == "certificate-file")
 OPEN_GOSSIP = "cdh_open_gossip"
 GOSSIP_KEYS = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == "gossip-key-file")
-# Base64 of 16, 24 or 32 bytes.
-GOSSIP_KEY = re.compile(rb"\s*([A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{32}|[A-Za-z0-9+/]{43}=)\s*")
 PACKAGE_NAME = re.compile(r"[a-z0-9][a-z0-9.+-]+")
 # The keys that only a deploy has, each with its default and its meaning.
 DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
@@ -100,7 +99,7 @@ def settings_lines(data: Mapping[str, Any]) -> tuple[str, ...]:
 def in_order(lines: Iterable[str]) -> tuple[str, ...]:
     """Return lines that set the host's keys in the order in which a deploy writes them, others last."""
     order = {key: place for place, key in enumerate((*SETTINGS.values(), *SECRETS.values()))}
-    return tuple(sorted(lines, key=lambda line: order.get(line.partition("=")[0], len(order))))
+    return tuple(sorted(lines, key=lambda line: order.get(key_of(line), len(order))))
 
 
 def kept_secrets(data: Mapping[str, Any]) -> tuple[str, ...]:
@@ -117,8 +116,15 @@ def secret_target(name: str) -> str:
 
 
 def secret_text(path: Path) -> str:
-    """Return a secret as it is written to the host, with exactly one line end at its end."""
-    return path.read_text(encoding="utf-8").rstrip("\n") + "\n"
+    """Return a secret as it is written to the host: in UTF-8, with exactly one line end at its end."""
+    parser = host_module("settings.parser")
+    lines = parser.split_lines(parser.decode(path.read_bytes()).removeprefix(parser.BYTE_ORDER_MARK))
+    return "\n".join(line.rstrip("\r\n") for line in lines).rstrip("\n") + "\n"
+
+
+def key_of(line: str) -> str:
+    """Return the key that a line of the host's file sets; empty for a comment."""
+    return str(host_module("settings.parser").parse_line(line).key)
 
 
 def with_defaults(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -167,9 +173,8 @@ def value_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     for name, choices in CHOICES.items():
         if data[name] not in (*choices, DEFAULTS[name]):
             yield name, f"{data[name]!r} is not valid; use {', '.join(choice for choice in choices if choice)}"
-    kinds = {name_in_inventory(key["name"]): key["kind"] for key in KEYS}
     for name in (name for name in SETTINGS if data[name] not in NOT_SET):
-        if reason := setting_fault(kinds[name], text_of(data[name])):
+        if reason := setting_fault(KINDS[name], text_of(data[name])):
             yield name, reason
     for name in LISTS:
         if isinstance(data[name], str):
@@ -196,10 +201,14 @@ def setting_fault(rule: str, text: str) -> str:
     """Return why a host would refuse the value of a setting; empty if it accepts it, and for a choice."""
     if any(sign in text for sign in '"\n\\'):
         return "contains a quote, a backslash or a line break"
-    rules = host_module("settings")
-    return (
-        "" if rule == "choice" else str(rules.fault(rules.Key(kind=rule, required=False, choices=(), value=""), text))
-    )
+    if fault := host_module("settings.parser").parse_line(f'KEY="{text}"').fault:
+        return str(fault).replace(", or use single quotes", "")
+    rules = host_module("settings.values")
+    try:
+        rules.normalise(rules.Key("text" if rule == "choice" else rule), text)
+    except ValueError as error:
+        return str(error)
+    return ""
 
 
 def consul_mistakes(source: str) -> list[tuple[str, str]]:
@@ -247,8 +256,17 @@ def file_mistakes(name: str, value: object, *, public: bool) -> list[tuple[str, 
         reason = "is empty"
     elif not public and path.stat().st_mode & (stat.S_IRWXO | stat.S_IWGRP):
         reason = f"other users can read it; run: chmod 0600 {path}"
-    elif name in GOSSIP_KEYS and not GOSSIP_KEY.fullmatch(path.read_bytes()):
-        reason = "does not contain a key as `consul keygen` prints it"
     else:
-        reason = ""
+        reason = content_fault(KINDS[name], path) if name in SECRETS else ""
     return [(name, f"{path}: {reason}")] if reason else []
+
+
+def content_fault(kind: str, path: Path) -> str:
+    """Return why a host would refuse the content of a token, a key or a certificate; empty if it accepts it."""
+    rules = host_module("settings.secrets")
+    try:
+        with path.open("rb") as file:
+            rules.normalise(kind, file.read(rules.size_limit(kind) + 1))
+    except ValueError as error:
+        return str(error)
+    return ""

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pyinfra_deploy.data import DEFAULTS, mistakes, settings_lines, text_of
+from pyinfra_deploy.data import DEFAULTS, mistakes, secret_text, settings_lines, text_of
 
 
 def test_the_defaults_and_foreign_keys_are_right() -> None:
@@ -35,10 +35,14 @@ def test_cloud_joins_stand_between_semicolons() -> None:
         ({"cdh_package_name": "Acme Host"}, "cdh_package_name: 'Acme Host' is not a package name"),
         ({"cdh_role": "boss"}, "cdh_role: 'boss' is not valid; use client, server"),
         ({"cdh_datacenter": 'a"b'}, "cdh_datacenter: contains a quote"),
-        ({"cdh_datacenter": "FRA 1"}, 'cdh_datacenter: "FRA 1" may contain only lower-case letters, digits, - and _'),
+        ({"cdh_datacenter": "FRA 1"}, 'cdh_datacenter: "FRA 1" may contain only letters, digits, - and _'),
         ({"cdh_host_ip": "300.1.1.1"}, 'cdh_host_ip: "300.1.1.1" is not an IP address'),
-        ({"cdh_upstreams": ["10.0.0.2", "8.8.8.8:53"]}, 'cdh_upstreams: "8.8.8.8:53" is not an IP address (with #port'),
+        (
+            {"cdh_upstreams": ["10.0.0.2", "dns.example"]},
+            'cdh_upstreams: "dns.example" is not an IP address (with #port',
+        ),
         ({"cdh_bootstrap_expect": "three"}, 'cdh_bootstrap_expect: "three" must be a number from 0 to 99'),
+        ({"cdh_join": "http://a"}, 'cdh_join: "http://a" is not an address or a name'),
         ({"cdh_patience": 0}, "cdh_patience: 0 is not a number of seconds"),
         ({"cdh_may_break": ["dcoker"]}, "'dcoker': is not a link of the check; known: settings, link, "),
         (
@@ -56,7 +60,7 @@ def test_a_mistake_is_named_with_host_and_key(data: dict[str, object], reason: s
 
 def test_a_secret_that_others_may_read_is_refused_and_a_certificate_is_not(tmp_path: Path) -> None:
     path = tmp_path / "secret"
-    path.write_text("word-of-passage")
+    path.write_text("-----BEGIN CERTIFICATE-----\nword-of-passage")
     path.chmod(0o644)
     names = ("cdh_ca", "cdh_cert", "cdh_key")
     found = mistakes("a", dict.fromkeys(names, str(path)))
@@ -70,7 +74,8 @@ def test_a_secret_that_others_may_read_is_refused_and_a_certificate_is_not(tmp_p
         (b"pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=\n", True),
         (b"Jm1hbmRhdG9yeSBrZXk/Pw==", True),
         (b"open sesame", False),
-        (b"\xff\xfe", False),
+        (b"\xff", False),
+        ("Jm1hbmRhdG9yeSBrZXk/Pw==\r\n".encode("utf-16"), True),
     ],
 )
 def test_a_gossip_key_is_one_as_consul_makes_it(tmp_path: Path, text: bytes, *, is_key: bool) -> None:
@@ -78,5 +83,6 @@ def test_a_gossip_key_is_one_as_consul_makes_it(tmp_path: Path, text: bytes, *, 
     path.write_bytes(text)
     path.chmod(0o600)
     found = mistakes("a", {"cdh_gossip_key": str(path)})
-    reason = f"a: cdh_gossip_key: {path}: does not contain a key as `consul keygen` prints it"
+    reason = f'a: cdh_gossip_key: {path}: is not the base64 of 16, 24 or 32 bytes, as "consul keygen" prints it'
     assert found == ([] if is_key else [reason])
+    assert not is_key or secret_text(path).endswith("=\n")

@@ -281,3 +281,11 @@ def test_settings_with_a_password_are_closed_before_they_are_written(tmp_path: P
     assert (path.read_text(), oct(path.stat().st_mode & 0o777), log_of(tmp_path)) == (text, "0o600", ["600"])
     assert on_host(tmp_path, "settings-write.sh", *arguments, stdin=text).returncode == 0
     assert oct(path.stat().st_mode & 0o777) == "0o600", "a mode is kept"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("end", ["\r\n", "\r"])
+def test_the_settings_are_read_in_any_encoding(tmp_path: Path, encoding: str, end: str) -> None:
+    path = tmp_path / "settings"
+    path.write_bytes(f"# é{end}A=2{end}".encode(encoding))
+    assert on_host(tmp_path, "settings-read.sh", str(path)).stdout.rstrip("\n") == "# é\nA=2"

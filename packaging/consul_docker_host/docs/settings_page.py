@@ -30,7 +30,8 @@ INTRODUCTION = (
 HOST_INTRODUCTION = (
     "`/etc/default/consul-docker-host` has what differs between the hosts of a fleet: lines `KEY=value`, which "
     "are not shell. A line outranks Consul's own files; without a line, these outrank the values that the package"
-    " was built with. No upgrade changes the file. After a change run `consul-docker-host apply`."
+    " was built with. No upgrade changes the file. `consul-docker-host set KEY=VALUE` changes a key and applies it;"
+    " [File syntax](file-syntax.md) describes the lines."
 )
 
 

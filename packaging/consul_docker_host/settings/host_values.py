@@ -7,13 +7,9 @@ import re
 from collections.abc import Mapping, Sequence
 
 from consul_docker_host.core.errors import BuildError, Mistakes
-from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import PROJECT, ROOT
 from consul_docker_host.settings import values
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys
-
-CHECK = ROOT / "packaging" / "cloud-init" / "check-host-key.sh"
-RULES = ROOT / "files" / "usr" / "lib" / PROJECT / "settings.sh"
+from pyinfra_deploy.sources import host_module
 
 
 def host_values(pairs: Sequence[str], address: str) -> dict[str, str]:
@@ -31,27 +27,25 @@ def host_values(pairs: Sequence[str], address: str) -> dict[str, str]:
             key = _key(name)
             # The host's file may have the value in quotes.
             value = re.sub(r"""\A(["'])(.*)\1\Z""", r"\2", value)
-            if fault := _fault(key, value, address):
-                raise BuildError(f"--host {name}: {fault}", hint=key.explanation)
-            earlier = found.get(name, "") if key.separator else ""
-            found[name] = key.separator.join(filter(None, (earlier, value)))
+            earlier = found.get(key.name, "") if key.separator else ""
+            try:
+                found[key.name] = _normalised(key, key.separator.join(filter(None, (earlier, value))), address)
+            except ValueError as error:
+                raise BuildError(f"--host {name}: {error}", hint=key.explanation) from None
     mistakes.refuse()
     return found
 
 
 def settings_text(found: Mapping[str, str]) -> str:
     """Return the lines of /etc/default/consul-docker-host."""
-    return "".join(f"{name}={_quoted(value)}\n" for name, value in found.items())
-
-
-def _quoted(value: str) -> str:
-    return value if re.fullmatch(r"[\w./:@-]*", value) else '"' + value.replace('"', '\\"') + '"'
+    format_line = host_module("settings.parser").format_line
+    return "".join(f"{format_line(name, value)}\n" for name, value in found.items())
 
 
 def _key(name: str) -> HostKey:
     keys = {key.name: key for key in read_host_keys()}
-    if name in keys:
-        return keys[name]
+    if name.upper() in keys:
+        return keys[name.upper()]
     near = [key.name for key in keys.values() if key.setting == name]
     near += difflib.get_close_matches(name.upper().replace("-", "_"), keys, n=1)
     # The value is not shown: it may be a secret.
@@ -59,14 +53,11 @@ def _key(name: str) -> HostKey:
     raise BuildError(f"--host {name}: unknown key", hint=hint)
 
 
-def _fault(key: HostKey, value: str, address: str) -> str:
-    checked = run(["sh", str(CHECK), str(RULES), value, *key.rule().split()], env={"ADDRESS": address, "LC_ALL": "C"})
-    if checked.stdout or key.kind != "join":
-        return checked.stdout.strip()
-    try:
-        for group in map(str.strip, value.split(";")):
-            for entry in [group] if group.startswith("provider=") else group.split():
-                values.join_address(entry)
-    except ValueError as error:
-        return str(error)
-    return ""
+def _normalised(key: HostKey, value: str, address: str) -> str:
+    rules = host_module("settings.values")
+    value = rules.normalise(rules.Key(key.kind, key.required, key.choices), value, [address, "127.0.0.1", "::1"])
+    # User data is not secret, so it must not have a cloud's password.
+    for entry in value.split(";") if key.kind == "join" else ():
+        if "provider=" in entry:
+            values.join_address(entry)
+    return value

@@ -177,6 +177,10 @@ def printable(value: str) -> str:
 
 def join_address(value: str) -> str:
     """Accept what ``retry_join`` takes: an address, a name, either with a port, or cloud auto-join without secrets."""
+    if re.fullmatch(r"[0-9.]+(:[0-9]+)?", value):
+        ipv4_address(value.partition(":")[0])
+    elif re.fullmatch(r"[0-9A-Fa-f]*:[0-9A-Fa-f:.]*", value) and not re.fullmatch(r"[^:]+:[0-9]+", value):
+        ipv6_address(value)
     if not value.startswith("provider="):
         return matched(value, JOIN, "an address, a name or cloud auto-join (provider=...)")
     for key in re.findall(r"(?<![A-Za-z_])([A-Za-z_]++) *=", printable(value)):

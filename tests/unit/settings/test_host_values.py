@@ -11,8 +11,8 @@ ADDRESS = "169.254.1.1"
 
 
 def test_values_become_lines_and_a_list_collects_them():
-    pairs = ["ROLE=client", "ROLE=server", "RETRY_JOIN='provider=aws tag_key=a'", "RETRY_JOIN=10.0.0.1 b", "HOST_IP="]
-    lines = 'ROLE=server\nRETRY_JOIN="provider=aws tag_key=a;10.0.0.1 b"\nHOST_IP=\n'
+    pairs = ["ROLE=client", "role=Server", "RETRY_JOIN='provider=aws tag_key=a'", "RETRY_JOIN=10.0.0.1 b", "HOST_IP="]
+    lines = 'ROLE=server\nRETRY_JOIN="provider=aws tag_key=a;10.0.0.1;b"\nHOST_IP=\n'
     assert settings_text(host_values(pairs, ADDRESS)) == lines
 
 

@@ -12,7 +12,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.load import load_settings, project_settings
 from consul_docker_host.settings.model import Check, Service, Settings
-from host_program.settings import LOOPBACK_SERVER, fault_of_server
+from host_program.settings.values import Key, normalise
 from tests.support.overlay import OWN
 from tests.unit.kit import DEFAULTS, RICH, model_keys
 
@@ -237,15 +237,16 @@ def test_a_mistake_names_file_line_key_value_and_remedy(load: Load, text: str, t
         "169.254.1.1", "169.254.1.1#53", "169.254.1.1#8600", "169.254.1.10", "192.0.2.1",
     ],
 )  # fmt: skip
-def test_a_server_that_the_host_refuses_is_not_built_in(load: Load, tmp_path: Path, server: str) -> None:
+def test_a_server_that_the_host_refuses_is_not_built_in(load: Load, server: str) -> None:
     """Another program may hold 127.0.0.1 on the hosts, which no builder knows."""
-    mark = tmp_path / LOOPBACK_SERVER.lstrip("/")
-    mark.parent.mkdir(parents=True)
-    mark.touch()
     text = f'[dns]\nupstreams = ["{server}"]\n'
-    fault = fault_of_server(server, str(tmp_path), "169.254.1.1")
+    fault = ""
+    try:
+        normalise(Key("servers"), server, ["169.254.1.1"])
+    except ValueError as error:
+        fault = str(error).replace('"', "'")
     if fault:
-        assert f"'{server}' {fault}\n" in refusal(load, text)
+        assert f"{fault}\n" in refusal(load, text)
     else:
         assert load(text).dns.upstreams == (server,)
 
