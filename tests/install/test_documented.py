@@ -167,21 +167,18 @@ def test_the_guide_s_gossip_key_encrypts_the_cluster(reader: Reader) -> None:
 
 @pytest.mark.long
 def test_the_guide_s_rounds_encrypt_a_cluster_without_dividing_it(reader: Reader) -> None:
-    settings, file = f"/etc/default/{NAME}", "/etc/consul.d/gossip.json"
+    file = "/etc/consul.d/gossip.json"
     rounds = re.findall(r"^\| \d \| (?:`({.+?})`|no file)", GUIDE.read_text(encoding="utf-8"), re.MULTILINE)
     assert [bool(text) for text in rounds] == [True, True, False]
     for host in reader.hosts:
-        host.run(f"sed -i /^GOSSIP_KEY_FILE=/d {settings}")
-        host.run([NAME, "apply"])
+        host.run([NAME, "unset", "GOSSIP_KEY_FILE"])
     for host in reader.hosts:
         host.wait_until(BOTH_ALIVE, 60, what="both hosts are members")
 
     for number, text in enumerate(rounds):
         for host in reader.hosts:
             host.run(f"echo '{text}' >{file}" if text else f"rm {file}")
-            if number == 0:
-                host.run(f"echo GOSSIP_KEY_FILE={KEY} >>{settings}")
-            host.run([NAME, "apply"])
+            host.run([NAME, "apply"] if number else [NAME, "set", f"GOSSIP_KEY_FILE={KEY}"])
             for each in reader.hosts:
                 each.wait_until(BOTH_ALIVE, 60, what=f"both hosts are members after round {number + 1} on {host.name}")
                 # Consul takes some seconds to notice that another member no longer understands it.
