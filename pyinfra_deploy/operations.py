@@ -28,6 +28,7 @@ from pyinfra_deploy.data import (
     SECRETS_FOLDER,
     SETTINGS,
     in_order,
+    key_of,
     secret_target,
     secret_text,
 )
@@ -310,7 +311,7 @@ def with_block(text: str, lines: Iterable[str]) -> str:
     has_end = END in text.partition(BEGIN)[2]
     for line in text.splitlines():
         ours = ours or line == BEGIN
-        if not ours or (not has_end and line != BEGIN and line.partition("=")[0] not in OWN_KEYS):
+        if not ours or (not has_end and line != BEGIN and key_of(line) not in OWN_KEYS):
             kept.append(line)
         ours = ours and line != END
     block = [BEGIN, *lines, END] if lines else []
@@ -333,7 +334,7 @@ def former_lines(text: str, keys: Iterable[str]) -> list[str]:
     """Return the lines of our block in the host's file that set one of the keys."""
     _, _, rest = text.partition(f"{BEGIN}\n")
     block = rest.partition(f"{END}\n")[0].splitlines()
-    return [line for line in block if line.partition("=")[0] in tuple(keys)]
+    return [line for line in block if key_of(line) in tuple(keys)]
 
 
 @operation()

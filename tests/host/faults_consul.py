@@ -37,10 +37,13 @@ FAULTS = {
         files=settings("RETRY-JOINS=10.0.0.1\n"),
     ),
     "a wrong value": Fault(
-        link="settings", state="warn", text="HOST_IP: ", remedy="apply", files=settings("HOST_IP=no\n")
+        link="settings", state="warn", text="HOST_IP: ", remedy="set HOST_IP=", files=settings("HOST_IP=no\n")
     ),
     "a wrong line for the gossip key, TLS, ACLs or access": Fault(
-        link="settings", state="broken", text="last good protections", remedy="apply", files=settings("ACL=Deny\n")
+        link="settings", state="broken", text="last good protections", remedy="set ACL=", files=settings("ACL=on\n")
+    ),
+    "a number of servers on a client": Fault(
+        link="settings", state="warn", text="no effect", remedy="ROLE=server", files=settings("BOOTSTRAP_EXPECT=3\n")
     ),
     "the interface is missing": Fault(
         link="link",

@@ -275,7 +275,7 @@ FAULTS = {
         state="warn",
         text="DATACENTER= NODE_NAME= have no effect on Consul: "
         f"/{UNIT}:4 runs /opt/start-consul, not consul agent itself",
-        remedy="set the same in Consul's own configuration, and remove DATACENTER= NODE_NAME= from",
+        remedy="set the same in Consul's own configuration, then: consul-docker-host unset DATACENTER NODE_NAME",
         files=(*living("", "/opt/start-consul"), *settings("DATACENTER=eu-1\nNODE_NAME=a\n")),
     ),
     "a flag of Consul's unit outranks the file": Fault(
@@ -283,7 +283,7 @@ FAULTS = {
         state="warn",
         text='DATACENTER= has no effect on Consul: -datacenter "eu-1" in consul.service outranks it',
         remedy=f"remove -datacenter from the command in /{UNIT}:4, then: systemctl daemon-reload && "
-        "systemctl restart consul.service; or remove DATACENTER= from /etc/default/consul-docker-host",
+        "systemctl restart consul.service; or: consul-docker-host unset DATACENTER",
         files=(
             *living("", f"/usr/bin/consul agent -datacenter=eu-1 -node=a -server -retry-join=10.0.0.8 {LAYERS}"),
             *settings("DATACENTER=eu-2\nNODE_NAME=a\nROLE=server\nRETRY_JOIN=10.0.0.9\n"),

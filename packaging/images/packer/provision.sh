@@ -30,8 +30,7 @@ sh /tmp/bake/install.sh
 
 # The machine is its own cluster's only server while the check runs.
 cp "$settings" /tmp/settings
-printf 'ROLE=server\nBOOTSTRAP_EXPECT=1\nRETRY_JOIN=\n' >>"$settings"
-consul-docker-host apply
+consul-docker-host set ROLE=server BOOTSTRAP_EXPECT=1 RETRY_JOIN=
 end=$(($(date +%s) + 180))
 until is_healthy; do
     if [ "$(date +%s)" -ge "$end" ]; then

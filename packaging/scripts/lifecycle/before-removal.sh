@@ -39,10 +39,7 @@ undo_everything() {
         consul-docker-host forget || true
         give_consul_back
     fi
-    for engine in docker podman; do
-        command="$root/usr/bin/consul-docker-host"
-        CONSUL_DOCKER_HOST_ROOT="$root" "$command" $engine-dns remove || true
-    done
+    undo_engine_dns
     is_running_system || return 0
 
     stop consul-docker-host.target consul-docker-host-agent.service \

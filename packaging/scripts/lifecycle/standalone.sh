@@ -37,7 +37,8 @@ adopt_host_keys() {
     [ -e "$2" ] || cp "$root/usr/lib/consul-docker-host/settings" "$2"
     [ -z "$(tail -c 1 "$2")" ] || echo >>"$2"
     grep '^[A-Z]' "$1" | while read -r line; do
-        grep -q "^[[:space:]]*${line%%=*}=" "$2" || printf '%s\n' "$line" >>"$2"
+        LC_ALL=C grep -qiE "^[^#;A-Z_]*(export\s+)?${line%%=*}\s*=" "$2" ||
+            printf '%s\n' "$line" >>"$2"
     done
 }
 

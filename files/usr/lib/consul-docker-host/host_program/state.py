@@ -75,6 +75,7 @@ API_ELSEWHERE = _stored("api-elsewhere", "environment")  # why CONSUL_HTTP_ADDR 
 
 # Applying the settings.
 SAVED_SETTINGS = _stored("settings.env", "reconcile")  # the last applied settings, for shell scripts without Python
+SETTINGS_LOCK = _runtime("settings.lock", "cli")  # held while `set` edits the file
 RESTART_LOCK = _runtime("lock", "restarts")
 CONSUL_STARTED = _runtime("consul.started", "restarts")  # checksum of all that Consul has read at its start
 CONSUL_OURS_STARTED = _runtime("consul-ours.started", "restarts")  # the same of our files alone
@@ -132,6 +133,8 @@ JOINED = _runtime("joined", "dns")  # written when the agent has joined, to end 
 # Containers.
 DAEMON_JSON_BEFORE = _stored("daemon.json.before", "containers")  # Docker's file before we changed it
 DAEMON_JSON_WRITTEN = _stored("daemon.json.written", "containers")  # what we wrote
+DAEMON_JSON_NEW = _stored("daemon.json.new", "containers")  # the same while dockerd validates it
+DAEMON_JSON_EMPTY = _stored("daemon.json.empty", "containers")  # for a moment: {}, to see whether dockerd accepts any
 DOCKER_DIRECTORY_MADE = _stored("docker-made", "containers")  # marker: we created /etc/docker
 REGISTRATOR_TOKEN = _runtime("registrator.env", "consul")  # the token for Registrator's container
 REGISTRATOR_MISSED = _runtime("registrator-missed", "containers")  # what Registrator has not registered

@@ -73,6 +73,23 @@ Secrets are printed by their names alone.""",
         details="""
 It changes nothing.""",
     ),
+    "set": Command(
+        target="cli.set:set_keys",
+        summary="Set keys in /etc/default/consul-docker-host, and apply them",
+        words=(Word("--no-apply", "Only write the file, as in an image or a script"),),
+        parses=True,
+        usage="[--no-apply] KEY=VALUE...",
+        details="""
+It keeps comments and other lines. After a mistake it changes nothing and exits
+with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""",
+    ),
+    "unset": Command(
+        target="cli.set:unset_keys",
+        summary="Remove keys from /etc/default/consul-docker-host, and apply",
+        words=(Word("--no-apply", "Only write the file, as in an image or a script"),),
+        parses=True,
+        usage="[--no-apply] KEY...",
+    ),
     "apply": Command(
         target="",
         summary="Apply /etc/default/consul-docker-host, and restart what changed",

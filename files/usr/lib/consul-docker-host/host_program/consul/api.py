@@ -21,10 +21,10 @@ import time
 from typing import TYPE_CHECKING, Any, NamedTuple, Union
 
 from host_program.consul import account
-from host_program.settings import RUN, WRONG, Host
+from host_program.consul.secret_files import read_token as read_token  # noqa: PLC0414 - exported
+from host_program.settings import RUN, Host
 from host_program.system import sockets
 from host_program.system.process import patience
-from host_program.system.shared_directory import open_file
 from host_program.system.sockets import is_local
 
 if TYPE_CHECKING:
@@ -310,15 +310,3 @@ def _is_complete(answer: bytearray) -> bool:
     head = answer.find(b"\r\n\r\n")
     length = LENGTH.search(answer, 0, head) if head >= 0 else None
     return length is not None and len(answer) >= head + 4 + int(length[1])
-
-
-def read_token(host: Host, key: str) -> str:
-    """Return the token in the file that the key names; empty if no file is set or readable."""
-    place = host.values[key]
-    if place in {"", WRONG}:
-        return ""
-    try:
-        with open_file(host.path(place)) as file:
-            return b"".join(file.read(TOKEN_LIMIT).split()).decode("ascii")
-    except (OSError, ValueError):
-        return ""

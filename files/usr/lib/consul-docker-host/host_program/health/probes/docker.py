@@ -9,7 +9,7 @@ from host_program.consul import api
 from host_program.containers import docker_dns
 from host_program.health.probes.names import ask
 from host_program.settings import Host
-from host_program.system import docker, json_files, netns, process_table
+from host_program.system import docker, netns, process_table
 from host_program.system.files import read_text
 from host_program.system.process import Done, have, run
 from host_program.system.process_table import Process
@@ -106,7 +106,7 @@ class Docker(NamedTuple):
 def look(host: Host, unit: Unit) -> Docker:
     """Look at the engine's file and, if its unit runs, at its containers."""
     engine = Docker(
-        invalid=json_files.find_fault(host.root, docker_dns.find_file(host)),
+        invalid=docker_dns.find_fault(host),
         is_leading=docker_dns.status(host),
         has_command=have("docker"),
         may_ask=not unit.is_known or unit.is_missing or unit.is_running,
