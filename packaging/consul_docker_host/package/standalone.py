@@ -161,8 +161,13 @@ def _host_settings(settings: Settings, files: Path) -> Iterator[tuple[str, objec
 
 
 def blocked_endpoints(files: Path, name: str) -> list[str]:
-    """Return a list of the host's access.py, which the builder cannot import."""
-    path = files / LIBRARY / "host_program/consul/access.py"
+    """Return a list of the host's access.py."""
+    return host_constant(files, "consul/access.py", name)
+
+
+def host_constant(files: Path, module: str, name: str) -> list[str]:
+    """Return a tuple of a module of the host's program, which the builder cannot import."""
+    path = files / LIBRARY / "host_program" / module
     found = re.search(rf"^{name} = (\([^)]*\))", path.read_text(encoding="utf-8"), re.MULTILINE)
     if not found:
         raise BuildError(f"{path}: has no tuple {name}")
@@ -171,11 +176,7 @@ def blocked_endpoints(files: Path, name: str) -> list[str]:
 
 def metadata_addresses(files: Path) -> dict[str, list[str]]:
     """Return the addresses of the clouds' metadata services in the package's guard, as SERVICES and SERVICES6."""
-    addresses: dict[str, list[str]] = {}
-    script = (files / LIBRARY / "guard").read_text(encoding="utf-8")
-    for name, words in re.findall(r"""^(SERVICES6?)=["'](.*)["']$""", script, re.MULTILINE):
-        addresses.setdefault(name, []).extend(word for word in words.split() if not word.startswith("$"))
-    return addresses
+    return {name: host_constant(files, "firewall/rules.py", name) for name in ("SERVICES", "SERVICES6")}
 
 
 def unit_word(word: str) -> str:

@@ -11,6 +11,7 @@ import json
 import os
 import re
 import shutil
+import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -248,13 +249,12 @@ def place_samples(root: Path) -> None:
 
 
 def ask_nft(plan: Plan, program: Path, scratch: Path) -> Iterator[Finding]:
-    """Yield nft's findings in the guard's rule set, as the guard script prints it for the built-in settings."""
-    # The script writes below /run.
-    root = shutil.copytree(plan.tree, scratch / "root")
-    script = root / "usr/lib/consul-docker-host/guard"
-    rules = run(["sh", str(script), "rules"], env={"CONSUL_DOCKER_HOST_ROOT": str(root)}, timeout=PARSER_TIMEOUT)
+    """Yield nft's findings in the guard's rules for the built-in settings, and in those for a host without Python."""
+    library = plan.tree / "usr/lib/consul-docker-host"
+    argv = [sys.executable, "-ISB", str(library), "guard", "rules"]
+    rules = run(argv, env={"CONSUL_DOCKER_HOST_ROOT": str(plan.tree)}, timeout=PARSER_TIMEOUT)
     text = scratch / "guard.nft"
-    text.write_text(rules.stdout)
+    text.write_text(rules.stdout + (library / "guard.nft").read_text(encoding="utf-8"))
     result = check_rules(program, text)
     if result.returncode and _not_permitted(result):
         raise CannotValidate(_last_line(result))

@@ -9,69 +9,53 @@ Consul's names. There the guard refuses the questions of containers, which then 
 
 from __future__ import annotations
 
-import contextlib
 import os
 import re
+from collections.abc import Iterator
 
-from host_program.settings import APPLY, STATE, Host
-from host_program.system.files import read_text, replace_file
-from host_program.system.output import PROGRAM, say, warn
+from host_program import state
+from host_program.settings import APPLY, Host
+from host_program.system.changes import Change, execute, remove, write
+from host_program.system.files import read_text
+from host_program.system.output import PROGRAM, warn
 from host_program.system.process import have
 
-# The mark has the reason in its first line, and the remedy in the second one.
-MARK = f"{STATE}/cut-off"
-# The guard refuses what containers ask as long as this file exists.
-REFUSING = f"{STATE}/refused-containers"
+SUBJECT = "firewall"
 ROTATING = re.compile(r"^options\b.*\brotate\b", re.MULTILINE)
 BRIDGES = ("docker0", "podman0", "cni-podman0")
 
 
 def main(host: Host, arguments: list[str]) -> int:
-    """Leave a mark, or remove it if the firewall lets the questions pass; --first: at the first installation."""
-    path = host.path(MARK)
-    from host_program.firewall.trace import drops  # noqa: PLC0415 - reading all rules takes longer than the other commands
+    """Write or remove the marker files; --first: at the first installation."""
+    return 0 if execute(changes(host, is_first=bool(arguments))) else 1
+
+
+def changes(host: Host, *, is_first: bool = False) -> Iterator[Change]:
+    """Yield the changes of state.FIREWALL_BLOCK and state.REFUSED_CONTAINERS; warn if a host in use is blocked."""
+    from host_program.firewall.trace import drops  # noqa: PLC0415 - `check` needs only remedy()
 
     is_any_asked = ROTATING.search(read_text(host.path("/etc/resolv.conf"))) is not None
     blocked = drops.look_for_silence(host, has_containers=_has_containers(), is_any_asked=is_any_asked)
-    is_late = blocked.is_blocked and not arguments and not os.path.exists(path) and _is_led_to_us(host)
-    is_refused = is_late and blocked.interface != "lo" and host.built_in.guard
-    _set_refusing(host, is_refused=is_refused)
-    if is_refused:
-        text = f"containers do not find Consul's names: {blocked.reason}"
-        warn(f"{text}; to go on: {blocked.remedy}, then: {APPLY}")
-    elif is_late:
-        names = "each name" if blocked.interface == "lo" else "each name in a container"
-        warn(f"{names} waits for an answer: {blocked.reason}; to go on: {blocked.remedy}")
+    is_late = blocked.is_blocked and not is_first and not state.FIREWALL_BLOCK.exists(host) and _is_led_to_us(host)
+    advice = f"{blocked.reason}; to go on: {blocked.remedy}"
+    if is_late and blocked.interface != "lo" and host.built_in.guard:
+        warn(f"containers do not find Consul's names: {advice}, then: {APPLY}")
+        yield from write(host, SUBJECT, state.REFUSED_CONTAINERS, b"")
+        return
+    yield from remove(host, SUBJECT, state.REFUSED_CONTAINERS)
+    if is_late:
+        warn(f"each name{'' if blocked.interface == 'lo' else ' in a container'} waits for an answer: {advice}")
     elif blocked.is_blocked:
-        os.makedirs(os.path.dirname(path), exist_ok=True)
-        replace_file(path, f"{blocked.reason}\n{blocked.remedy}\n".encode(), name=MARK)
-        if arguments:
-            text = f"the host's resolver is not changed, because each name would wait for an answer: {blocked.reason}"
-            say(f"{PROGRAM}: {text}; to go on: {blocked.remedy}, then: {APPLY}")
+        text = f"the host's resolver is not changed, because each name would wait for an answer: {advice}"
+        for change in write(host, SUBJECT, state.FIREWALL_BLOCK, f"{blocked.reason}\n{blocked.remedy}\n".encode()):
+            yield change._replace(done=f"{PROGRAM}: {text}, then: {APPLY}" if is_first else "")
     else:
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(path)
-    return 0
+        yield from remove(host, SUBJECT, state.FIREWALL_BLOCK)
 
 
 def remedy(host: Host) -> str:
-    """Return the command that lets the questions pass."""
-    return read_text(host.path(MARK)).partition("\n")[2].strip()
-
-
-def is_refusing(host: Host) -> bool:
-    """Return whether the guard refuses what containers ask."""
-    return os.path.exists(host.path(REFUSING))
-
-
-def _set_refusing(host: Host, *, is_refused: bool) -> None:
-    path = host.path(REFUSING)
-    if is_refused:
-        os.makedirs(os.path.dirname(path), exist_ok=True)
-        replace_file(path, b"", name=REFUSING)
-    else:
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(path)
+    """Return the command that lets the queries pass."""
+    return state.FIREWALL_BLOCK.read(host).partition("\n")[2].strip()
 
 
 def _is_led_to_us(host: Host) -> bool:

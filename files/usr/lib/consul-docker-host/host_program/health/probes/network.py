@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
-from host_program.firewall import firewall_block
+from host_program.firewall import plan
 from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
-from host_program.system.process import TIMED_OUT, have, run
+from host_program.system.process import have, run
 
 
 class Network(NamedTuple):
@@ -61,32 +61,18 @@ def look(host: Host) -> Network:
 
 
 def look_at_guard(host: Host) -> Guard:
-    """Ask the guard about its table, which only root can."""
+    """Compare the guard's tables with the wanted ones, which only root can."""
     if not have("nft"):
         return Guard(has_nft=False, is_current=False, refused=())
-    script = f"{host.path(LIBRARY)}/guard"
-    # A bridge that the administrator allows by name no longer counts.
-    allowed = host.values["BRIDGES"].split()
-    # It waits as long as for Docker: on a busy host nft takes its time.
-    done = run(script, "look", seconds=8.0)
-    bridges = [line.split() for line in done.out.splitlines()]
-    blocked = [(reason, name) for reason, name in bridges if not _matches(name, allowed)]
+    made = plan.make(host)
     return Guard(
         has_nft=True,
-        is_current=done.is_ok,
-        refused=_named("refused", blocked),
-        unknown=_named("unknown", blocked),
-        has_answered=done.code != TIMED_OUT,
-        missing=_named("missing", blocked),
-        open=_named("open", blocked),
-        stopped=_named("stopped", blocked),
-        is_refusing=firewall_block.is_refusing(host),
+        is_current=made.comparison.is_current,
+        refused=made.refused,
+        unknown=made.unknown,
+        has_answered=made.comparison.has_answered,
+        missing=made.missing,
+        open=made.open,
+        stopped=made.comparison.stopped,
+        is_refusing=made.policy.is_refusing,
     )
-
-
-def _named(wanted: str, lines: list[tuple[str, str]]) -> tuple[str, ...]:
-    return tuple(name for reason, name in lines if reason == wanted)
-
-
-def _matches(name: str, patterns: list[str]) -> bool:
-    return any(name.startswith(pattern[:-1]) if pattern.endswith("*") else name == pattern for pattern in patterns)
