@@ -22,7 +22,7 @@ import pytest
 
 from host_program.system import netns as namespace
 from tests.host.conftest import FakeHost, needs_root
-from tests.host.firewall.test_guard import GUARD
+from tests.host.firewall.common import GUARD
 from tests.host.wires import Network, make_network
 from tests.support.figures import tell
 from tests.support.machines.frames import dns_question

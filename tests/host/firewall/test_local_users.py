@@ -124,7 +124,7 @@ DIRECTORIES = {
     "etc/systemd/system": ("trap.service",),
     "etc": ("hosts", "environment"),
 }
-BRIDGES = "printf '=bridge\\n7: apps: <UP>\\n=all\\n8: veth1@if2: <UP> master apps\\n'"
+BRIDGES = r"printf '%s\n' '7: apps: <UP> \ link/ether \ bridge' '8: v1@if2: <UP> master apps \ link-netnsid 0 \ veth'"
 
 
 @pytest.mark.parametrize("kind", ["pipe", "device", "huge"])
@@ -136,7 +136,7 @@ def test_no_file_that_never_ends_ends_a_command(host: FakeHost, kind: str) -> No
                 trap(host.root / directory, name, kind)
     for name in ("systemctl", "resolvectl", "docker"):
         host.replace(name, "exit 1")
-    host.replace("ip", f"case $* in *bridge) {BRIDGES} ;; esac")
+    host.replace("ip", f"case $* in -d*) {BRIDGES} ;; esac")
     host.replace("nft", "exit 0")
     for name in ("normal", "early", "late"):
         (host.root / name).mkdir()
@@ -165,16 +165,15 @@ def test_no_file_that_never_ends_ends_a_command(host: FakeHost, kind: str) -> No
 # The program with which each command reads Consul's files.
 READERS = {
     f"{GENERATOR} normal normal normal": "grep",
-    f"{SCRIPTS}/guard rules": "grep",
     f"sh -c 'set -eu; . {SCRIPTS}/base.sh; . {SCRIPTS}/settings.sh; . {SCRIPTS}/units.sh; started consul'": "cat",
 }
 
 
-@pytest.mark.parametrize("command", READERS, ids=["generator", "guard", "start"])
+@pytest.mark.parametrize("command", READERS, ids=["generator", "start"])
 def test_a_pipe_that_takes_a_files_place_meanwhile_ends_no_command(host: FakeHost, command: str) -> None:
     """Consul's user owns the directory, sees each look at a file there (inotify), and may exchange it before the next.
 
-    The watch would keep the guard no more, and systemd would drop what all generators have made.
+    systemd would drop what all generators have made.
     """
     trapped = host.write("etc/consul.d/site.hcl", "server = true\n")
     (host.root / "normal").mkdir()

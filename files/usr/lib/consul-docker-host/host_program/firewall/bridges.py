@@ -48,6 +48,7 @@ class Bridges(NamedTuple):
     admitted: tuple[str, ...] = ()
     routed: tuple[str, ...] = ()
     # Blocked: bridges of engines that lead out of the host, and bridges with containers that no engine names.
+    # None of them is in BRIDGES.
     refused: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
     # Bridges that BRIDGES names and that do not lead out.
@@ -79,10 +80,10 @@ def survey(network: Network, own: str) -> tuple[list[Bridge], list[str]]:
     ports: dict[int, list[str]] = {index: [] for index, each in interfaces.items() if each.kind == "bridge"}
     outward = []
     for each in interfaces.values():
-        # While an engine creates a container, both ends of its pair are in this namespace.
+        # While an engine creates a container, both ends of its pair are in this namespace, and one is down.
         peer = 0 if each.leads_away else each.link
         if each.master not in ports:
-            if each.kind == "veth" and (each.name in with_gateway or peer in joined):
+            if each.kind == "veth" and (each.name in with_gateway or (each.is_up and peer in joined)):
                 outward.append(each.name)
         elif each.kind != "veth" or peer in joined or peer in out:
             out.add(each.master)
@@ -100,23 +101,23 @@ def classify(network: Network, names: Names, *, own: str, patterns: tuple[str, .
     bridges, outward = survey(network, own)
     known = [each for each in bridges if ENGINE_NAME.fullmatch(each.name)]
     others = [each for each in bridges if each not in known]
-    named = [
-        each for each in others if each.name in names.publishing | names.routing and (each.ports or each.leads_out)
-    ]
+    # An engine gives its bridge an address. The bridge then counts before its first container and after its last one.
+    in_use = {name for name, _ in network.addresses} | {each.name for each in others if each.ports or each.leads_out}
+    named = [each for each in others if each.name in in_use & (names.publishing | names.routing)]
     inside = [each.name for each in known + named if not each.leads_out]
     admitted = [name for name in inside if not matches(name, DEFAULT_BRIDGES)]
-    unknown = [each.name for each in others if each not in named and each.ports and not each.leads_out]
     allowed = [each.name for each in bridges if not each.leads_out and matches(each.name, patterns)]
-    with_gateway = {each.name for each in bridges if each.ports and not each.leads_out}
+    unknown = [each.name for each in others if each not in named and each.ports and not each.leads_out]
+    refused = [each.name for each in known + named if each.leads_out]
     return Bridges(
         admitted=tuple(admitted),
         routed=tuple(name for name in admitted if not _publishes_ports(name, names)),
-        refused=tuple(each.name for each in known + named if each.leads_out),
-        unknown=tuple(unknown),
+        refused=tuple(name for name in refused if not matches(name, patterns)),
+        unknown=tuple(name for name in unknown if name not in allowed),
         allowed=tuple(allowed),
         outward=(*outward, *(each.name for each in bridges if each.leads_out)),
         networks=_networks(network, {name for name in inside if not name.startswith("podman")}),
-        gateways=tuple(address for name, address in network.addresses if name in with_gateway),
+        gateways=tuple(address for name, address in network.addresses if name in {*inside, *allowed, *unknown}),
     )
 
 

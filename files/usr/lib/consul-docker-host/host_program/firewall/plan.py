@@ -40,12 +40,12 @@ class Plan(NamedTuple):
     @property
     def refused(self) -> tuple[str, ...]:
         """The bridges of container engines that are blocked because they lead out of the host."""
-        return self._not_allowed(self.policy.bridges.refused)
+        return self.policy.bridges.refused
 
     @property
     def unknown(self) -> tuple[str, ...]:
         """The bridges with containers that are blocked because no engine names them."""
-        return self._not_allowed(self.policy.bridges.unknown)
+        return self.policy.bridges.unknown
 
     @property
     def blocked(self) -> tuple[str, ...]:
@@ -55,11 +55,8 @@ class Plan(NamedTuple):
     @property
     def open(self) -> tuple[str, ...]:
         """The bridges whose containers reach the servers on other hosts, or the reason why all do."""
-        reason = self.policy.cluster_open
-        return (reason,) if reason else self._not_allowed(self.policy.bridges.routed)
-
-    def _not_allowed(self, names: tuple[str, ...]) -> tuple[str, ...]:
-        return tuple(name for name in names if not bridges.matches(name, self.policy.patterns))
+        routed = (name for name in self.policy.bridges.routed if name not in self.policy.bridges.allowed)
+        return (self.policy.cluster_open,) if self.policy.cluster_open else tuple(routed)
 
 
 def make(host: Host, *, local_networks_only: bool | None = None, retry_missing: bool = False) -> Plan:
