@@ -86,7 +86,7 @@ def compare(policy: Policy, tables: dict[str, str]) -> Comparison:
 
 def _probe(policy: Policy) -> tuple[str, ...]:
     """Return the features that the kernel or nft refuses, by checking each on top of those that work."""
-    missing = FEATURES
+    missing: tuple[str, ...] = FEATURES
     if submit(script(rules.render(policy, missing)), "-c").is_ok:
         for feature in FEATURES:
             fewer = tuple(each for each in missing if each != feature)
