@@ -9,7 +9,7 @@ rm -rf /var/cache/apt/* /var/lib/apt/lists/* /var/cache/ldconfig/aux-cache \
     /var/cache/debconf/*-old /var/lib/dpkg/*-old
 # This copy of the last rendering contains secrets and certificates.
 rm -rf /var/lib/consul-docker-host/rendered
-rm -f /var/lib/consul-docker-host/consul.address
+rm -f /var/lib/consul-docker-host/consul.address /var/lib/consul-docker-host/guard.nft
 # That of the agent in a container, which the test of the build machine has used.
 rm -rf /var/lib/consul-docker-host/consul/*
 rm -f /etc/passwd- /etc/shadow- /etc/group- /etc/gshadow-

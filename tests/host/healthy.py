@@ -45,7 +45,7 @@ FAKES = {
         "-4 -o address show to"*) cat "$D/address" ;;
         "-4 -o address show dev dummy0"*) grep dummy0 "$D/address" ;;
         "-o link show type bridge") cat "$D/bridges" ;;
-        "-o link show type veth") ;;
+        "-d -o link show") sed 's|$| \\\\ link/ether \\\\ bridge|' "$D/bridges"; cat "$D/ports" ;;
         "-o link show") cat "$D/ports" ;;
         "-4 -o route get 172.17.0.2") cat "$D/route" ;;
         "-4 -o route show 169.254.169.254") cat "$D/route-of-metadata" ;;

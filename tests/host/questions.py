@@ -73,7 +73,9 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "-4 -o route show 169.254.169.254",
         "-4 -o route show table all match 169.254.1.1",
         "-4 -o route show table all via 169.254.1.1",
+        "-d -o link show",
         "-o -4 route show table all",
+        "-o -6 route show",
         "-o -6 route show default",
         "-o address show up to 10.1.2.3",
         "-o link show",
@@ -90,7 +92,6 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "link set dev dummy0 up",
         "link set lo up",
         "link show dev dummy0",
-        "monitor link address route",
     ),
     "iptables-save": ("",),
     "journalctl": (
@@ -99,12 +100,12 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         *(JOURNAL.format(unit=f"{name}.service", name=name) for name in UNITS),
     ),
     "nft": (
+        "-c -f -",
         "-f -",
         "--json list ruleset",
         "-t list table bridge consul_docker_host",
         "list table ip consul_docker_host",
         "list table ip6 consul_docker_host",
-        "monitor",
     ),
     "pidof": ("consul",),
     "resolvectl": (

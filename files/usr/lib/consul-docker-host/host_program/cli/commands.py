@@ -167,7 +167,6 @@ INTERNAL = {
     "guard": Command("cli.firewall:guard", parses=True),
     "resolver": Command("cli.dns:resolver", parses=True),
     "watch": Command("cli.firewall:watch"),
-    "docker-bridges": Command("system.docker:print_bridges"),
     "problems": Command("cli.internal:report_problems"),
     "restart-consul": Command("cli.consul:restart", hidden=("--give-back", "--rolling"), is_word_needed=True),
     "registrar": Command("containers.registrar.main:main"),

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from host_program.system.files import Prefixed
-from host_program.system.output import clean, say
+from host_program.system.output import clean
 from host_program.system.process import TIMED_OUT, have, run
 from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit, show
 
@@ -70,18 +70,16 @@ def inspect(names: Sequence[str], *, seconds: float) -> list[dict[str, Any]] | N
     return [each for each in containers if isinstance(each, dict)] if isinstance(containers, list) else None
 
 
-def print_bridges(host: Prefixed, arguments: list[str]) -> int:
-    """Print the bridges that Docker's networks name; exit with 1 if Docker does not answer.
+def bridge_names(host: Prefixed) -> set[str] | None:
+    """Return the bridges that Docker's networks name; None if Docker does not answer.
 
     This asks the socket itself: the guard's sandbox permits no command of a snap, and the command takes longer.
     """
-    del arguments
     networks = ask_socket(host, '/networks?filters={"driver":["bridge"]}', seconds=2.0)
     if not isinstance(networks, list):
-        return 1
+        return None
     options = [each.get("Options") or {} for each in networks if isinstance(each, dict)]
-    say(*(clean(str(each[BRIDGE_NAME])) for each in options if BRIDGE_NAME in each))
-    return 0
+    return {clean(str(each[BRIDGE_NAME])) for each in options if BRIDGE_NAME in each}
 
 
 def ask_socket(host: Prefixed, path: str, *, seconds: float) -> Any:

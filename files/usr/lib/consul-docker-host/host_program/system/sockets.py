@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import time
 from collections.abc import Iterator
+from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from host_program.system.files import Prefixed, read_text
+from host_program.system.files import Prefixed, open_regular, read_text
 from host_program.system.process import run
 
 if TYPE_CHECKING:
@@ -15,6 +17,7 @@ if TYPE_CHECKING:
 
 # The state of a listening socket: https://docs.kernel.org/networking/proc_net_tcp.html
 LISTENING = "0A"
+TABLES = ("/proc/net/tcp", "/proc/net/tcp6")
 EVERY_IPV4, EVERY_IPV6 = "0.0.0.0", "::"  # noqa: S104 - nothing is bound
 # A program chooses its own name of at most 15 bytes. The text that must surround a name and its process is longer, so
 # that no name can imitate another process.
@@ -53,15 +56,19 @@ class Holder(NamedTuple):
 
 def read(root: str = "") -> Iterator[Listener]:
     """Yield every socket that listens for TCP, by the tables below ``root``."""
-    for fields in _rows(root):
-        if fields[3] == LISTENING:
-            address, port = _place(fields[1])
-            yield Listener(address, port, int(fields[7]))
+    for table in TABLES:
+        with contextlib.suppress(OSError), open_regular(root + table) as file:
+            for fields in (line.decode("ascii", "replace").split(None, 10) for line in islice(file, 1, None)):
+                # The kernel lists them first, before maybe many thousands of connections.
+                if len(fields) <= 7 or fields[3] != LISTENING:
+                    break
+                address, port = _place(fields[1])
+                yield Listener(address, port, int(fields[7]))
 
 
 def _rows(root: str) -> Iterator[list[str]]:
     """Yield the fields of every TCP socket: the second is its own place, the third that of the other end."""
-    for table in ("/proc/net/tcp", "/proc/net/tcp6"):
+    for table in TABLES:
         for line in read_text(root + table).splitlines()[1:]:
             fields = line.split(None, 10)
             if len(fields) > 7:
