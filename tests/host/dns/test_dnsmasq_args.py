@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-import os
 from dataclasses import dataclass, field
 
 import pytest
 
-from tests.host.conftest import SCRIPTS, FakeHost, sourced
+from host_program.dns import dnsmasq_conf, files
+from host_program.settings import load_host
+from tests.host.conftest import FakeHost
+from tests.host.dns.kit import RUNNING, SOCKETS, apply, update
 from tests.host.dns.test_vendor_unit import UNIT, given
 from tests.support.packages import NAME
 
@@ -16,6 +18,7 @@ LOOPBACK = "--listen-address=127.0.0.1"
 WITHOUT_LO = "--except-interface=lo"
 BEFORE = f"var/lib/{NAME}/dnsmasq-everywhere"
 TAKEN = f"var/lib/{NAME}/loopback-server"
+WILDCARD = f"var/lib/{NAME}/everywhere-server"
 CONF = "etc/dnsmasq.conf"
 LAN = "etc/dnsmasq.d/lan.conf"
 DIRECTORY = "-7 /etc/dnsmasq.d,.dpkg-dist,.dpkg-old,.dpkg-new"
@@ -24,12 +27,13 @@ DAEMON, BRIDGED = "etc/docker/daemon.json", '{\n  "log-driver": "local",\n  "bri
 NETWORKS = "var/lib/docker/network/files/local-kv.db"
 PODMAN = "etc/containers/networks/lan.json"
 GROUP = "cgroup:/system.slice/{}"
+pytestmark = pytest.mark.usefixtures("booted")
 
 
 def listening(*places: tuple[str, str]) -> dict[str, str]:
     """Return the file that stands for the sockets: each is an address and the unit of its program."""
     lines = [f"udp UNCONN 0 0 {at}:53 0.0.0.0:* {GROUP.format(unit)} <->" for at, unit in places]
-    return {f"run/{NAME}/listening": "\n".join(lines) + "\n"}
+    return {SOCKETS: "\n".join(lines) + "\n"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -120,18 +124,18 @@ ADDRESSES = {
 }
 
 
-def written(host: FakeHost, case: Case, *arguments: str) -> list[str]:
+def written(host: FakeHost, case: Case) -> list[str]:
     """Return the words of dnsmasq's command line on such a host."""
     host.write(UNIT, f"[Service]\nExecStart=/usr/sbin/dnsmasq {case.arguments}\n")
     for path, text in case.files.items():
         host.write(path, text)
-    assert host.script("dnsmasq", "--now", *arguments).stderr == ""
+    update(host)
     return given(host)
 
 
 @pytest.mark.parametrize("case", ADDRESSES.values(), ids=ADDRESSES.keys())
 def test_the_addresses_are_those_of_the_administrator_and_ours(host: FakeHost, case: Case) -> None:
-    words = written(host, case, "none")
+    words = written(host, case)
     about = ("--listen-address", "--except-interface", "--bind-", "--port")
     assert tuple(word for word in words if word.startswith(about)) == case.words
 
@@ -149,12 +153,12 @@ def test_the_addresses_are_those_of_the_administrator_and_ours(host: FakeHost, c
 )
 def test_the_host_s_own_settings_name_further_addresses(host: FakeHost, value: str, expected: tuple[str, ...]) -> None:
     host.configure(f"DNS_LISTEN='{value}'\n")
-    words = written(host, Case(words=()), "none")
+    words = written(host, Case(words=()))
     assert tuple(word for word in words if word.startswith(("--listen", "--bind"))) == expected
 
 
 def test_who_holds_the_loopback_address_is_remembered_for_the_next_boot(host: FakeHost) -> None:
-    written(host, ADDRESSES["unbound at 127.0.0.1"], "none")
+    written(host, ADDRESSES["unbound at 127.0.0.1"])
     assert host.read(TAKEN) == "unbound.service\n"
 
 
@@ -170,15 +174,15 @@ def test_who_holds_the_loopback_address_is_remembered_for_the_next_boot(host: Fa
 )
 def test_a_server_at_every_address_finds_them_free_after_a_boot(host: FakeHost, server: str) -> None:
     """It does not start if dnsmasq was faster and has one of them."""
-    written(host, Case(files=listening(("*", server)), words=()), "none")
-    (host.root / f"run/{NAME}/listening").unlink()
-    words = written(host, Case(words=()), "none")
+    written(host, Case(files=listening(("*", server)), words=()))
+    (host.root / SOCKETS).unlink()
+    words = written(host, Case(words=()))
     assert "--port=0" in words
     assert not any(word.startswith("--listen-address") for word in words)
 
 
 def test_a_socket_of_systemd_s_own_is_not_remembered(host: FakeHost) -> None:
-    written(host, Case(files=listening(("127.0.0.1", "init.scope")), words=()), "none")
+    written(host, Case(files=listening(("127.0.0.1", "init.scope")), words=()))
     assert not (host.root / TAKEN).exists()
 
 
@@ -203,7 +207,7 @@ def test_the_servers_that_the_administrator_chose_stay(host: FakeHost, text: str
     host.write("etc/resolv.conf", "nameserver 10.0.0.1\n")
     host.write("etc/resolv.dnsmasq", "nameserver 192.0.2.1\n")
     host.write("run/stub", "nameserver 127.0.0.53\noptions edns0 trust-ad\nsearch .\n")
-    host.script("resolver", "apply")
+    apply(host)
     copy = f"{host.root}/run/{NAME}/resolv.conf"
     found = written(host, Case(files={CONF: text}, words=()))
     about = ("--no-resolv", "--server=", "--resolv-file=")
@@ -227,15 +231,15 @@ def test_a_public_server_after_one_of_the_site_is_asked_after_it(
 ) -> None:
     """It denies the site's names."""
     host.write("etc/resolv.conf", "".join(f"nameserver {server}\n" for server in servers.split()))
-    host.script("resolver", "apply")
+    apply(host)
     assert ("--strict-order" in written(host, Case(words=()))) is is_strict
 
 
 def test_our_own_lines_reach_a_dnsmasq_that_does_not_read_its_directory(host: FakeHost) -> None:
     ours = {"--server=/consul/169.254.1.1#8600", "--rebind-domain-ok=/consul/", "--dns-loop-detect"}
-    assert not ours & set(written(host, Case(words=()), "none"))
-    files = {"opt/site.conf": "cache-size=500\n"}
-    assert ours <= set(written(host, Case(files=files, arguments="-C /opt/site.conf", words=()), "none"))
+    assert not ours & set(written(host, Case(words=())))
+    site = {"opt/site.conf": "cache-size=500\n"}
+    assert ours <= set(written(host, Case(files=site, arguments="-C /opt/site.conf", words=())))
 
 
 def test_consuls_names_are_forwarded_where_a_tool_has_removed_our_file(host: FakeHost) -> None:
@@ -248,8 +252,8 @@ def test_consuls_names_are_forwarded_where_a_tool_has_removed_our_file(host: Fak
 
 
 def test_servers_of_domains_reach_a_dnsmasq_with_a_file_of_servers_of_its_own(host: FakeHost) -> None:
-    host.write(f"run/{NAME}/servers", "server=/corp/169.254.1.1#8600\n")
-    words = written(host, Case(files={CONF: "servers-file=/etc/site.servers\n"}, words=()), "none")
+    host.write(f"run/{NAME}/consul.servers", "server=/corp/169.254.1.1#8600\n")
+    words = written(host, Case(files={CONF: "servers-file=/etc/site.servers\n"}, words=()))
     assert "--server=/corp/169.254.1.1#8600" in words
     assert not any(word.startswith("--servers-file") for word in words)
 
@@ -262,8 +266,8 @@ def test_a_dnsmasq_that_apparmor_confines_needs_no_file_of_ours(host: FakeHost, 
     host.write("etc/hosts", "127.0.1.1 web1\n")
     profiles = "sys/kernel/security/apparmor/profiles"
     host.write(profiles, f"docker-default (enforce)\n{name} (complain)\n")
-    host.script("resolver", "apply")
-    host.write(f"run/{NAME}/servers", "server=/corp/169.254.1.1#8600\n")
+    apply(host)
+    host.write(f"run/{NAME}/consul.servers", "server=/corp/169.254.1.1#8600\n")
     assert any(f"/run/{NAME}/" in word for word in written(host, Case(words=())))
     host.write(profiles, f"{name}//libvirt_leaseshelper (complain)\n{name} (enforce)\n")
     words = written(host, Case(words=()))
@@ -294,20 +298,20 @@ def test_a_container_never_finds_itself_by_the_host_s_name(host: FakeHost, text:
     """All other names of the hosts file are answered as before."""
     host.write("proc/sys/kernel/hostname", "web1\n")
     host.write("etc/hosts", text)
-    words = written(host, Case(words=()), "none")
+    words = written(host, Case(words=()))
     place = f"run/{NAME}/hosts"
     assert ("--no-hosts" in words, f"--addn-hosts={host.root}/{place}" in words) == (copy is not None,) * 2
     if copy is not None:
         assert host.read(place) == copy
         host.write("etc/hosts", f"{text}10.0.0.10 late\n")
-        host.script("resolver", "apply")
+        apply(host)
         assert host.read(place) == f"{copy}10.0.0.10 late\n"
 
 
 def test_an_administrator_s_no_hosts_stays(host: FakeHost) -> None:
     host.write("proc/sys/kernel/hostname", "web1\n")
     host.write("etc/hosts", "127.0.1.1 web1\n")
-    assert not [word for word in written(host, Case(files={CONF: "no-hosts\n"}, words=()), "none") if "hosts" in word]
+    assert not [word for word in written(host, Case(files={CONF: "no-hosts\n"}, words=())) if "hosts" in word]
 
 
 def failures(host: FakeHost, *results: str) -> list[str]:
@@ -360,7 +364,7 @@ UNFIT = {
         "held named.service listens there\n",
     ),
     "a program without a unit at every address": (
-        Case(files={f"run/{NAME}/listening": "udp UNCONN 0 0 0.0.0.0:53 0.0.0.0:*\n"}, words=()),
+        Case(files={SOCKETS: "udp UNCONN 0 0 0.0.0.0:53 0.0.0.0:*\n"}, words=()),
         "held another program listens there\n",
     ),
     "Consul itself": (Case(files=listening(("*", "consul.service")), words=()), ""),
@@ -420,30 +424,57 @@ UNFIT = {
 def test_what_keeps_dnsmasq_from_serving_the_host_is_recorded_with_its_place(
     host: FakeHost, case: Case, expected: str
 ) -> None:
-    written(host, case, "none")
+    written(host, case)
     assert host.read(LIMITS) == expected
 
 
 def test_the_arguments_of_a_drop_in_that_ours_replaces_are_kept(host: FakeHost) -> None:
     text = "[Service]\nExecStart=\nExecStart=/usr/sbin/dnsmasq -k --conf-file=/etc/site.conf\n"
-    words = written(host, Case(files={DROP_IN.replace("zz-", "10-"): text}, words=()), "none")
+    words = written(host, Case(files={DROP_IN.replace("zz-", "10-"): text}, words=()))
     assert words[:2] == ["-k", "--conf-file=/etc/site.conf"]
 
 
 def test_the_record_is_emptied_when_the_key_is_gone(host: FakeHost) -> None:
-    written(host, Case(files={LAN: "port=0\n"}, words=()), "none")
+    written(host, Case(files={LAN: "port=0\n"}, words=()))
     inode = (host.root / LIMITS).stat().st_ino
     host.write(LAN, "")
-    host.script("dnsmasq", "--now", "none")
+    update(host)
     assert host.read(LIMITS) == ""
     # systemd would not see another file in its place.
     assert (host.root / LIMITS).stat().st_ino == inode
 
 
-def test_a_clock_that_was_ahead_keeps_no_port_for_a_container_that_is_gone(host: FakeHost) -> None:
-    """Its name server is awaited for ten minutes, and the clock of a boot may be years ahead until it is set."""
-    seen = host.write(f"run/{NAME}/everywhere-seen", "-700\n")
-    os.utime(seen, (2**32, 2**32))
-    begin = f"{sourced(host)}; . {host.root / SCRIPTS}/listeners.sh; is_systemd() {{ :; }}"
-    assert host.run(f"{begin}; is_coming docker.service", check=False).returncode == 1
-    assert host.run(f"{begin}; note_seen; is_coming docker.service", check=False).returncode == 0
+@pytest.mark.parametrize(("age", "is_awaited"), [(0, True), (599, True), (600, False)])
+def test_the_name_server_of_a_container_is_awaited_for_ten_minutes(
+    host: FakeHost, monkeypatch: pytest.MonkeyPatch, age: int, *, is_awaited: bool
+) -> None:
+    """By the uptime, because the clock of a boot may be years ahead until it is set."""
+    monkeypatch.setattr(files, "uptime", lambda: 1000)
+    host.write(f"run/{NAME}/everywhere-seen", f"{1000 - age}\n")
+    host.write(WILDCARD, "docker.service\n")
+    assert ("--port=0" in written(host, Case(words=()))) is is_awaited
+    assert (host.root / WILDCARD).exists() is is_awaited
+
+
+def test_an_administrator_s_apply_drops_the_claim_of_a_stopped_server(host: FakeHost) -> None:
+    host.write(WILDCARD, "named.service\n")
+    assert update(host).holder == "named.service"
+    assert update(host, forget_servers=True).holder == ""
+    assert not (host.root / WILDCARD).exists()
+
+
+def test_a_dnsmasq_that_would_not_start_again_keeps_running(host: FakeHost, capsys: pytest.CaptureFixture[str]) -> None:
+    host.write(RUNNING, "dnsmasq.service")
+    host.replace("dnsmasq", "echo; echo dnsmasq: bad option at line 1 of /etc/x >&2; exit 1")
+    apply(host)
+    assert "is not restarted, because it could not start: bad option at line 1" in capsys.readouterr().err
+    host.replace("dnsmasq", ":")
+    apply(host)
+    apply(host)
+    assert (host.fakes / "systemctl.calls").read_text().count("try-restart dnsmasq.service") == 1
+
+
+def test_long_lists_of_blocked_names_are_not_parsed_at_a_start(host: FakeHost) -> None:
+    host.write(CONF, "address=/a.example/\nserver=/b.example/\nlocal=/c/\nserver=/consul/10.0.0.1\nport=0\n")
+    options = dnsmasq_conf.read_for(load_host(str(host.root)), []).options
+    assert [str(each) for each in options[1:]] == [f"server=/consul/10.0.0.1 in /{CONF}:4", f"port=0 in /{CONF}:5"]

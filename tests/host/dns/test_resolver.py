@@ -6,13 +6,17 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from tests.host.conftest import FakeHost, needs_root
-from tests.host.inplace import calls_of, run_in_place
+from host_program.dns import plan
+from host_program.settings import load_host
+from host_program.system.changes import execute
+from tests.host.conftest import FakeHost
+from tests.host.dns.kit import RUNNING, SOCKETS, apply, explain, update
 
 FILE = "etc/resolv.conf"
 RESOLVED = "systemd-resolved.service"
 NM = "NetworkManager.service"
 OURS = "nameserver 169.254.1.1 # consul-docker-host\n"
+pytestmark = pytest.mark.usefixtures("booted")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -84,7 +88,7 @@ def set_up(host: FakeHost, case: Case) -> None:
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_text("nameserver 10.0.0.1\n")
         (host.root / FILE).symlink_to(case.link)
-    host.write("run/consul-docker-host/running", "\n".join(case.running))
+    host.write(RUNNING, "\n".join(case.running))
     for path, text in case.programs.items():
         host.write(path, text).chmod(0o755)
 
@@ -92,7 +96,7 @@ def set_up(host: FakeHost, case: Case) -> None:
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
 def test_the_decision_follows_the_evidence(host: FakeHost, case: Case) -> None:
     set_up(host, case)
-    assert host.script("resolver", "path").stdout.strip() == case.path
+    assert explain(host) == case.path
 
 
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
@@ -101,9 +105,9 @@ def test_apply_twice_and_undo_restore_every_byte_and_symlink(host: FakeHost, cas
     file = host.root / FILE
     before = (file.is_symlink(), file.read_bytes() if file.exists() else None)
 
-    host.script("resolver", "apply")
+    apply(host)
     once = file.read_bytes() if file.exists() else None
-    host.script("resolver", "apply")
+    apply(host)
     assert (file.read_bytes() if file.exists() else None) == once
     is_marked = once is not None and once.startswith(b"nameserver 169.254.1.1 # consul")
     assert ("our nameserver line was added" in case.path) == is_marked
@@ -117,7 +121,7 @@ def test_apply_twice_and_undo_restore_every_byte_and_symlink(host: FakeHost, cas
 )
 def test_odd_line_ends_survive(host: FakeHost, original: bytes) -> None:
     file = host.write(FILE, original)
-    host.script("resolver", "apply")
+    apply(host)
     assert file.read_bytes() == OURS.encode() + original
 
     host.script("resolver", "undo")
@@ -130,7 +134,7 @@ def test_dnsmasq_gets_the_files_servers_but_never_this_host(host: FakeHost) -> N
         FILE, "nameserver 127.0.0.1\nnameserver 10.0.0.1\nnameserver 169.254.1.1\nnameserver 10.0.0.2\nsearch x\n"
     )
 
-    host.script("resolver", "apply")
+    apply(host)
 
     assert host.read("run/consul-docker-host/resolv.conf") == "nameserver 10.0.0.1\nnameserver 10.0.0.2\n"
     assert "--resolv-file=" in host.read("run/consul-docker-host/dnsmasq.env")
@@ -141,16 +145,16 @@ def test_dnsmasq_gets_the_files_servers_but_never_this_host(host: FakeHost) -> N
 )
 def test_a_server_whose_address_only_resembles_ours_is_kept(host: FakeHost, servers: str) -> None:
     host.write(FILE, f"nameserver {servers}\n")
-    host.script("resolver", "apply")
+    apply(host)
     assert host.read("run/consul-docker-host/resolv.conf") == f"nameserver {servers}\n"
 
 
 def test_behind_resolved_beside_dnsmasq_its_own_servers_are_asked(host: FakeHost) -> None:
     """Some set-ups name resolved after dnsmasq, so that names are found while dnsmasq is stopped."""
-    host.write("run/consul-docker-host/running", RESOLVED)
+    host.write(RUNNING, RESOLVED)
     host.write("run/systemd/resolve/resolv.conf", "nameserver 169.254.1.1\nnameserver 10.0.0.2\nsearch x\n")
     host.write(FILE, "nameserver 127.0.0.1\nnameserver 127.0.0.53\n")
-    host.script("resolver", "apply")
+    apply(host)
     assert host.read("run/consul-docker-host/resolv.conf") == "nameserver 10.0.0.2\n"
 
 
@@ -160,29 +164,29 @@ LISTENING = "udp UNCONN 0 0 {}:53 0.0.0.0:* cgroup:/system.slice/{} <->\n"
 @pytest.mark.parametrize("address", ["127.0.0.1", "127.0.2.1", "127.0.1.1"])
 def test_another_server_on_this_host_is_asked_alone_and_first(host: FakeHost, address: str) -> None:
     """It may know names of the site that the others do not know."""
-    host.write("run/consul-docker-host/listening", LISTENING.format(address, "unbound.service"))
+    host.write(SOCKETS, LISTENING.format(address, "unbound.service"))
     host.write(FILE, f"nameserver {address}\nnameserver 10.0.0.1\n")
-    host.script("resolver", "apply")
+    apply(host)
     assert host.read("run/consul-docker-host/resolv.conf") == f"nameserver {address}\n"
 
 
 @pytest.mark.parametrize("text", ["search corp.example\n", "", None, "nameserver 0.0.0.0\n"])
 def test_without_a_server_in_the_file_this_host_itself_is_asked(host: FakeHost, text: str | None) -> None:
     """Libc does so as well: https://man7.org/linux/man-pages/man5/resolv.conf.5.html."""
-    host.write("run/consul-docker-host/listening", LISTENING.format("127.0.0.1", "unbound.service"))
+    host.write(SOCKETS, LISTENING.format("127.0.0.1", "unbound.service"))
     if text is not None:
         host.write(FILE, text)
     for _ in range(2):
-        host.script("resolver", "apply")
+        apply(host)
         assert host.read("run/consul-docker-host/resolv.conf") == "nameserver 127.0.0.1\n"
 
 
 def test_the_dnsmasq_of_network_manager_is_asked_before_its_list_of_servers(host: FakeHost) -> None:
-    host.write("run/consul-docker-host/listening", LISTENING.format("127.0.0.1", "NetworkManager.service"))
-    host.write("run/consul-docker-host/running", NM)
+    host.write(SOCKETS, LISTENING.format("127.0.0.1", "NetworkManager.service"))
+    host.write(RUNNING, NM)
     host.write("run/NetworkManager/no-stub-resolv.conf", "nameserver 10.0.0.1\n")
     host.write(FILE, "# Generated by NetworkManager\nnameserver 127.0.0.1\n")
-    host.script("resolver", "apply")
+    apply(host)
     copy = host.root / "run/consul-docker-host/resolv.conf"
     assert f"--resolv-file={copy}" in host.read("run/consul-docker-host/dnsmasq.env")
     assert copy.read_text() == "nameserver 127.0.0.1\n"
@@ -192,8 +196,9 @@ def test_the_dnsmasq_of_network_manager_is_asked_before_its_list_of_servers(host
 def test_a_host_that_asks_its_servers_in_turn_has_only_ours(host: FakeHost, options: str) -> None:
     before = f"search a\nnameserver 10.0.0.1\n{options}\n  nameserver\t10.0.0.2"
     host.write(FILE, before)
+    host.write(RUNNING, "dnsmasq.service")
 
-    host.script("resolver", "apply")
+    apply(host)
     once = host.read(FILE)
     host.script("resolver", "fix")
 
@@ -205,15 +210,23 @@ def test_a_host_that_asks_its_servers_in_turn_has_only_ours(host: FakeHost, opti
 
 
 def test_a_host_with_musl_has_only_our_server_because_musl_asks_all_at_once(host: FakeHost) -> None:
+    host.write(RUNNING, "dnsmasq.service")
     host.write("lib/ld-musl-x86_64.so.1", "")
     host.write(FILE, "nameserver 10.0.0.1\n")
-    host.script("resolver", "apply")
+    apply(host)
     assert host.read(FILE) == f"{OURS}# consul-docker-host: nameserver 10.0.0.1\n"
 
 
+def test_servers_come_back_while_dnsmasq_is_stopped(host: FakeHost) -> None:
+    host.write(FILE, f"{OURS}# consul-docker-host: nameserver 10.0.0.1\noptions rotate\n")
+    apply(host)
+    assert host.read(FILE) == f"{OURS}nameserver 10.0.0.1\noptions rotate\n"
+
+
 def test_servers_come_back_when_they_are_no_longer_asked_in_turn(host: FakeHost) -> None:
+    host.write(RUNNING, "dnsmasq.service")
     host.write(FILE, "nameserver 10.0.0.1\noptions rotate\n")
-    host.script("resolver", "apply")
+    apply(host)
     host.write(FILE, host.read(FILE).replace("options rotate\n", ""))
     host.script("resolver", "fix")
     assert host.read(FILE) == f"{OURS}nameserver 10.0.0.1\n"
@@ -244,16 +257,14 @@ def test_tailscale_leads_to_the_servers_from_before_and_to_its_own_names(
     """It asks the servers of its copy, which may have our line: then its server leads back to us."""
     host.write("sbin/resolvconf", "#!/bin/sh\n").chmod(0o755)
     host.write(FILE, "nameserver 10.0.0.7\n")
-    host.script("resolver", "apply")
+    apply(host)
     if backup is not None:
         host.write(BACKUP, backup)
     host.write(FILE, TAILSCALE)
 
     host.script("resolver", "fix")
 
-    assert host.script("resolver", "path").stdout == (
-        "resolv.conf is managed by Tailscale; our nameserver line was added\n"
-    )
+    assert explain(host) == "resolv.conf is managed by Tailscale; our nameserver line was added"
     assert host.read("run/consul-docker-host/resolv.conf") == f"nameserver {servers}\n"
     names = ("corp.example", "tail1234.ts.net", "ts.net")
     assert host.read("run/consul-docker-host/servers") == "".join(f"server=/{n}/100.100.100.100\n" for n in names)
@@ -284,7 +295,7 @@ def test_a_vpn_that_writes_its_file_again_at_each_change_keeps_it(
     host.fake("sleep")
     host.write(backup, "nameserver 10.0.0.1\n")
     for _ in range(4):
-        assert "our nameserver line was added" in host.script("resolver", "path").stdout
+        assert "our nameserver line was added" in explain(host)
         host.write(FILE, text)
         host.script("resolver", "fix")
     assert host.read(FILE) == text
@@ -296,7 +307,7 @@ def test_a_vpn_that_writes_its_file_again_at_each_change_keeps_it(
 def test_a_netbird_that_asks_us_leads_to_the_servers_from_before(host: FakeHost) -> None:
     """Its own server asks those of its copy of the file, and each of both would ask the other."""
     host.write(FILE, "nameserver 10.0.0.7\n")
-    host.script("resolver", "apply")
+    apply(host)
     host.write(NETBIRD_BACKUP, host.read(FILE))
     host.write(FILE, NETBIRD)
     host.script("resolver", "fix")
@@ -307,7 +318,7 @@ def test_a_netbird_that_asks_us_leads_to_the_servers_from_before(host: FakeHost)
 def test_a_copy_that_another_program_restores_later_does_not_bring_our_line_back(host: FakeHost, copy: str) -> None:
     """After a removal each name would wait for an address that is gone."""
     host.write(FILE, "nameserver 10.0.0.1\n")
-    host.script("resolver", "apply")
+    apply(host)
     host.write(copy, host.read(FILE))
     host.script("resolver", "undo")
     assert host.read(copy) == "nameserver 10.0.0.1\n"
@@ -317,7 +328,7 @@ def test_a_tunnel_with_exclusive_servers_does_not_hide_us_and_its_server_leads_o
     """Openresolv knows its own file by the first line, so ours is the second."""
     host.write("sbin/resolvconf", "#!/bin/sh\n").chmod(0o755)
     host.write(FILE, "# Generated by resolvconf\nnameserver 127.0.0.1\n")
-    host.script("resolver", "apply")
+    apply(host)
     assert host.read(FILE) == "# Generated by resolvconf\nnameserver 127.0.0.1\n"
     tunnel = "# Generated by resolvconf\nsearch corp.example\nnameserver 10.8.0.1\n"
     host.write(FILE, tunnel)
@@ -337,7 +348,7 @@ def test_a_tunnel_with_exclusive_servers_does_not_hide_us_and_its_server_leads_o
     [
         ({}, "-a lo.dnsmasq nameserver 169.254.1.1\n"),
         ({"run/consul-docker-host/dnsmasq.limits": "lan /etc/pve/lxc/101.conf\n"}, "-d lo.dnsmasq \n"),
-        ({"run/consul-docker-host/listening": ""}, ""),
+        ({SOCKETS: ""}, ""),
         ({"var/lib/consul-docker-host/dnsmasq-everywhere": ""}, ""),
     ],
     ids=["dnsmasq came with us", "containers do not reach it", "it does not listen", "it was there first"],
@@ -345,7 +356,7 @@ def test_a_tunnel_with_exclusive_servers_does_not_hide_us_and_its_server_leads_o
 def test_resolvconf_gets_an_address_that_containers_reach(host: FakeHost, files: dict[str, str], calls: str) -> None:
     log = host.write("srv/calls", "")
     host.write("sbin/resolvconf", f'#!/bin/sh\necho "$* $([ $1 = -d ] || cat)" >>{log}\n').chmod(0o755)
-    host.write("run/consul-docker-host/listening", "udp UNCONN 0 0 169.254.1.1:53 0.0.0.0:*\n")
+    host.write(SOCKETS, "udp UNCONN 0 0 169.254.1.1:53 0.0.0.0:*\n")
     for path, text in files.items():
         host.write(path, text)
     host.script("resolver", "register")
@@ -358,22 +369,13 @@ def test_an_unbound_that_resolvconf_feeds_is_not_led_back_to_us(host: FakeHost) 
     host.write("sbin/resolvconf", f'#!/bin/sh\necho "$*" >>{log}\n').chmod(0o755)
     host.write("etc/resolvconf/update.d/unbound", "#!/bin/sh\n").chmod(0o755)
     host.write("var/lib/consul-docker-host/loopback-server", "unbound.service\n")
-    host.write("run/consul-docker-host/listening", "udp UNCONN 0 0 127.0.0.1:53 0.0.0.0:* cgroup:/unbound.service\n")
+    host.write(SOCKETS, "udp UNCONN 0 0 127.0.0.1:53 0.0.0.0:* cgroup:/unbound.service\n")
     host.write(FILE, "# Generated by resolvconf\nnameserver 127.0.0.1\n")
     host.script("resolver", "register")
-    host.script("resolver", "apply")
+    apply(host)
     assert log.read_text() == "-d lo.dnsmasq\n"
     assert host.read(FILE) == f"# Generated by resolvconf\n{OURS}nameserver 127.0.0.1\n"
     assert host.read("run/consul-docker-host/resolv.conf") == "nameserver 127.0.0.1\n"
-
-
-def test_the_clock_may_be_set_back(host: FakeHost) -> None:
-    """No pause depends on the time of day."""
-    host.fake("date", "echo 0")
-    for number in range(3):
-        host.write(FILE, f"nameserver 10.0.0.{number}\n")
-        host.script("resolver", "apply")
-    assert not (host.fakes / "date.calls").exists()
 
 
 def test_a_file_rewritten_by_dhcp_is_mended_and_its_new_servers_are_asked(host: FakeHost) -> None:
@@ -398,11 +400,9 @@ def test_servers_named_for_the_host_replace_those_of_resolv_conf(host: FakeHost)
 def test_a_file_rewritten_while_it_is_mended_is_mended_once_more(host: FakeHost) -> None:
     """Systemd does not look at the file while the service runs, so nobody else would come back to it."""
     host.write(FILE, "nameserver 10.0.0.1\n")
-    rewritten = host.root / "rewritten"
-    host.write(
-        "usr/lib/consul-docker-host/dnsmasq",
-        f"#!/bin/sh\n[ -e {rewritten} ] || echo 'nameserver 10.0.0.9' >{host.root / FILE}\n: >{rewritten}\n",
-    )
+    rewritten, real = host.root / "rewritten", '/usr/bin/python3 "$@"'
+    rewrite = f"[ -e {rewritten} ] || echo 'nameserver 10.0.0.9' >{host.root / FILE}"
+    host.replace("python3", f"{real}\n{rewrite}\n: >{rewritten}")
 
     host.script("resolver", "fix")
 
@@ -418,6 +418,7 @@ def test_who_keeps_rewriting_the_file_is_met_with_growing_pauses(host: FakeHost)
     assert [int(line) for line in sleeps.read_text().split()] == [4, 8, 16, 32, 64, 64]
 
 
+LOOP = ("etc/dnsmasq.d/site.conf", "no-resolv\nserver=127.0.0.53\n")
 SITE = "etc/dnsmasq.d/site.conf"
 OVERRIDE = "etc/systemd/system/dnsmasq.service.d/override.conf"
 OWN_COMMAND = "[Service]\nExecStart=\nExecStart=/usr/sbin/dnsmasq -k\n"
@@ -436,8 +437,9 @@ BEFORE = ("search a\noptions rotate\nnameserver 10.0.0.1\n", None)
 
 def set_dnsmasq(host: FakeHost, path: str, text: str) -> None:
     """Let dnsmasq be started with another file."""
+    host.write("usr/lib/systemd/system/dnsmasq.service", "[Service]\nExecStart=/usr/sbin/dnsmasq\n")
     host.write(path, text)
-    host.script("dnsmasq")
+    update(host)
 
 
 def text_of(host: FakeHost) -> str | None:
@@ -455,9 +457,8 @@ def test_the_host_is_not_led_to_a_dnsmasq_that_answers_less(
     set_dnsmasq(host, *site)
     found = "is a plain file" if before else "is missing"
 
-    assert host.script("resolver", "path").stdout == f"resolv.conf {found}; it is not changed, because {reason}\n"
-    host.script("resolver", "apply")
-    host.script("resolver", "fix")
+    assert explain(host) == f"resolv.conf {found}; it is not changed, because {reason}"
+    apply(host)
 
     assert text_of(host) == before
     # Containers ask these servers nevertheless.
@@ -471,31 +472,31 @@ def test_our_line_goes_when_dnsmasq_answers_less_and_comes_back(
 ) -> None:
     if before:
         host.write(FILE, before)
-    host.script("resolver", "apply")
+    apply(host)
     once = host.read(FILE)
     assert once.startswith(OURS.strip())
     set_dnsmasq(host, *site)
-    host.script("resolver", "fix")
+    apply(host)
     assert text_of(host) == before
 
     set_dnsmasq(host, site[0], "")
-    host.script("resolver", "fix")
+    apply(host)
 
     assert host.read(FILE) == once
 
 
 def test_pods_get_no_server_that_many_of_them_do_not_reach(host: FakeHost) -> None:
     host.write(FILE, "nameserver 10.0.0.1\n")
-    host.script("resolver", "apply")
+    apply(host)
     once = host.read(FILE)
     set_dnsmasq(host, "var/lib/kubelet/pods/web/etc-hosts", "")
-    host.script("resolver", "fix")
+    apply(host)
     assert host.read(FILE) == "nameserver 10.0.0.1\n"
-    assert "pods would ask dnsmasq as well" in host.script("resolver", "path").stdout
+    assert "pods would ask dnsmasq as well" in explain(host)
 
     # The kubelet has a file of its own, without our address.
     set_dnsmasq(host, "etc/rancher/k3s/config.yaml", "resolv-conf: /run/consul-docker-host/resolv.conf\n")
-    host.script("resolver", "fix")
+    apply(host)
     assert host.read(FILE) == once
     assert host.read("run/consul-docker-host/resolv.conf") == "nameserver 10.0.0.1\n"
 
@@ -503,16 +504,16 @@ def test_pods_get_no_server_that_many_of_them_do_not_reach(host: FakeHost) -> No
 def test_a_host_that_asked_a_dnsmasq_with_filters_before_gets_our_line(host: FakeHost) -> None:
     host.write(FILE, "nameserver 127.0.0.1\nnameserver 10.0.0.1\n")
     set_dnsmasq(host, SITE, "stop-dns-rebind\nbogus-priv\n")
-    host.script("resolver", "apply")
-    host.script("resolver", "fix")
+    apply(host)
+    apply(host)
     assert host.read(FILE) == f"{OURS}nameserver 127.0.0.1\nnameserver 10.0.0.1\n"
 
 
 def test_a_dnsmasq_by_another_command_is_asked_where_it_answers(host: FakeHost) -> None:
     host.write(FILE, "nameserver 10.0.0.1\n")
-    host.write("run/consul-docker-host/listening", LISTENING.format("*", "dnsmasq.service"))
+    host.write(SOCKETS, LISTENING.format("*", "dnsmasq.service"))
     set_dnsmasq(host, OVERRIDE, OWN_COMMAND)
-    host.script("resolver", "apply")
+    apply(host)
     assert host.read(FILE) == f"{OURS}nameserver 10.0.0.1\n"
 
 
@@ -521,248 +522,26 @@ def test_a_masked_dnsmasq_is_not_asked(host: FakeHost) -> None:
     unit = host.write("etc/systemd/system/dnsmasq.service", "")
     unit.unlink()
     unit.symlink_to("/dev/null")
-    host.script("resolver", "apply")
+    apply(host)
     assert host.read(FILE) == "nameserver 10.0.0.1\n"
-
-
-# resolved on a machine: its symlink, and the answers of its programs.
-STUB = """
-rm -f /etc/resolv.conf; mkdir -p /run/systemd/resolve
-echo nameserver 127.0.0.53 >/run/systemd/resolve/stub-resolv.conf
-ln -s /run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
-/usr/lib/consul-docker-host/resolver apply
-/usr/lib/consul-docker-host/resolver apply
-"""
-LISTENS = "UNCONN 0 0 {}:53 0.0.0.0:*"
-
-
-def fake_resolved(
-    host: FakeHost, *, listener: str, domains: str = "~consul", demands: str = "no"
-) -> tuple[list[str], list[str]]:
-    """Apply twice beside a resolved that knows our server; return the restarts and what it was told of the link."""
-    systemctl = host.fake("systemctl", f"case $1 in list-units) echo {RESOLVED} ;; is-active) exit 3 ;; esac")
-    answers = f"""case "$*" in
-        dns) echo Global: 10.0.0.1 169.254.1.1 ;;
-        "domain dummy0") echo 'Link 4 (dummy0): {domains}' ;;
-        "dnssec dummy0" | "dnsovertls dummy0") echo 'Link 4 (dummy0): {demands}' ;;
-    esac"""
-    resolvectl = host.fake("resolvectl", answers)
-    host.fake("ss", f"[ $1 != -Hlun ] || echo '{LISTENS.format(listener)}'")
-    run_in_place(host, STUB)
-    told = [line for line in resolvectl.read_text().splitlines() if len(line.split()) == 3]
-    return calls_of(systemctl, "try-restart"), told
-
-
-@needs_root
-@pytest.mark.parametrize("listener", ["127.0.0.53%lo", "127.0.0.53", "*"])
-def test_a_resolved_that_works_or_could_not_get_its_port_is_left_alone(host: FakeHost, listener: str) -> None:
-    assert fake_resolved(host, listener=listener) == ([], [])
-
-
-def domain_servers(host: FakeHost, dns: str, domains: str, *, before: str = ":") -> list[str]:
-    """Return the servers of single domains that dnsmasq gets, where systemd-resolved prints these lines."""
-    host.fake("ss")
-    host.fake("systemctl", f"case $1 in list-units) echo {RESOLVED} ;; is-active) exit 3 ;; esac")
-    host.fake(
-        "resolvectl",
-        f"""case "$*" in
-            dns) printf '%s\n' {dns} ;;
-            domain) printf '%s\n' {domains} ;;
-            "domain dummy0") echo 'Link 4 (dummy0): ~consul' ;;
-            dns*) echo 'Link 4 (dummy0): no' ;;
-        esac""",
-    )
-    return run_in_place(host, f"{before}\n{STUB}\ncat /run/consul-docker-host/servers").stdout.splitlines()
-
-
-@needs_root
-def test_containers_get_the_domains_of_a_vpn_from_its_servers(host: FakeHost) -> None:
-    """Resolved asks the link's servers for its domains alone; dnsmasq would ask any of them."""
-    dns = "'Global: 169.254.1.1' 'Link 2 (eth0): 10.0.0.1' 'Link 3 (wg0): 10.8.0.1 fd00::1#dns.corp.example'"
-    domains = "'Global: ~consul' 'Link 2 (eth0): lan' 'Link 3 (wg0): ~corp.example ~.'"
-    ours = "'Link 4 (dummy0): {}'"
-    assert domain_servers(host, f"{dns} {ours.format('169.254.1.1')}", f"{domains} {ours.format('~consul')}") == [
-        "server=/corp.example/10.8.0.1",
-        "server=/corp.example/fd00::1",
-        "server=/lan/10.0.0.1",
-    ]
-
-
-@needs_root
-def test_containers_get_the_domains_of_a_vpn_beside_servers_of_resolved_conf(host: FakeHost) -> None:
-    """The VPN is then the only link with servers, and the others do not know its names."""
-    dns = "'Global: 10.0.0.1 169.254.1.1' 'Link 2 (eth0):' 'Link 3 (wg0): 10.8.0.1'"
-    domains = "'Global: ~consul' 'Link 2 (eth0):' 'Link 3 (wg0): ~corp.example'"
-    assert domain_servers(host, dns, domains) == ["server=/corp.example/10.8.0.1"]
-
-
-@needs_root
-def test_the_domains_of_a_link_take_no_name_of_consul(host: FakeHost) -> None:
-    """A DHCP server or VPN chooses them, and of two domains dnsmasq follows the longer one."""
-    host.write("run/consul-docker-host/consul.servers", "server=/site.example/169.254.1.1#8600\n")
-    dns = "'Global: 10.0.0.1' 'Link 3 (wg0): 10.8.0.1'"
-    taken = "~consul ~Service.Consul ~db.service.consul ~site.example ~dc1.site.example"
-    domains = f"'Link 3 (wg0): {taken} ~myconsul ~consul.example ~example'"
-    script = f"mkdir -p /run/consul-docker-host; cp {host.root}/run/consul-docker-host/* /run/consul-docker-host"
-    assert domain_servers(host, dns, domains, before=script) == [
-        "server=/consul.example/10.8.0.1",
-        "server=/example/10.8.0.1",
-        "server=/myconsul/10.8.0.1",
-        "server=/site.example/169.254.1.1#8600",
-    ]
-
-
-@needs_root
-def test_a_resolved_that_gave_up_its_stub_is_restarted_once(host: FakeHost) -> None:
-    """It writes its file anew when it starts, which wakes us again."""
-    assert fake_resolved(host, listener="169.254.1.1")[0] == [f"--no-block try-restart {RESOLVED}"]
-
-
-@needs_root
-def test_a_link_of_our_own_is_asked_beside_servers_of_the_administrators(host: FakeHost) -> None:
-    told = fake_resolved(host, listener="127.0.0.53%lo", domains="")[1]
-    assert told[:3] == ["dns dummy0 169.254.1.1", "domain dummy0 ~consul", "default-route dummy0 no"]
-
-
-@needs_root
-def test_a_resolved_that_demands_signatures_and_encryption_demands_neither_of_our_link(host: FakeHost) -> None:
-    told = fake_resolved(host, listener="127.0.0.53%lo", demands="yes")[1]
-    assert told[:2] == ["dnssec dummy0 no", "dnsovertls dummy0 no"]
-
-
-# What resolved itself reports by default, and where it demands something of every server.
-PLAIN, SIGNED = "Global: no", "Global: yes"
-SHOWN = "\ncd /run/systemd; for file in */consul-docker-host.*; do stat -c '%n %A %s' $file; done 2>/dev/null || :"
-HIDDEN = ["resolved.conf.d/consul-docker-host.conf -rw-r--r-- 0"]
-BOTH = ["dns-delegate.d/consul-docker-host.dns-delegate -rw-r--r-- 0", *HIDDEN]
-
-
-def fake_delegates(
-    host: FakeHost, *, version: str = "262 (262-1)", demands: str = PLAIN, before: str = "", others: str = ""
-) -> tuple[list[str], list[str], list[str]]:
-    """Apply twice beside such a systemd; return the commands for resolved, what its link is told, and the masks."""
-    body = f"""case "$*" in
-        --version) echo 'systemd {version}' ;;
-        list-units*) echo {RESOLVED} ;;
-        *is-active*) exit 3 ;;
-    esac"""
-    systemctl = host.fake("systemctl", body)
-    answers = f"""case "$*" in
-        dns) echo 'Delegate consul-docker-host: 169.254.1.1' ;;
-        dnssec) echo '{demands}' ;;
-        "dnssec dummy0" | "dnsovertls dummy0") echo 'Link 4 (dummy0): no' ;;
-        "domain dummy0") echo 'Link 4 (dummy0):' ;;
-    esac"""
-    resolvectl = host.fake("resolvectl", answers)
-    host.fake("ss", f"[ $1 = -Hlun ] && echo '{LISTENS.format('127.0.0.53%lo')}' || echo '{others}'")
-    done = run_in_place(host, before + STUB + SHOWN)
-    commands = [line for line in systemctl.read_text().splitlines() if RESOLVED in line.split()]
-    told = [line for line in resolvectl.read_text().splitlines() if len(line.split()) > 2]
-    return (
-        commands,
-        told,
-        [line for line in done.stdout.splitlines() if "consul-docker-host." in line],
-    )
-
-
-@needs_root
-def test_systemd_from_258_on_gets_a_delegate_and_a_reload(host: FakeHost) -> None:
-    """Other names are no longer asked from dnsmasq, and neither the link nor a restart is needed."""
-    commands, told, masks = fake_delegates(host)
-    assert commands == [f"--no-block reload {RESOLVED}"]
-    assert told == []
-    assert masks == HIDDEN
-
-
-@needs_root
-def test_a_resolved_that_demands_signatures_has_our_link_in_place_of_the_delegate(host: FakeHost) -> None:
-    commands, told, masks = fake_delegates(host, demands=SIGNED)
-    assert commands == [f"--no-block reload {RESOLVED}"]
-    assert told[:3] == ["dns dummy0 169.254.1.1", "domain dummy0 ~consul", "default-route dummy0 no"]
-    assert masks == BOTH
-
-
-@needs_root
-@pytest.mark.parametrize("version", ["257.9 (257.9-1~deb13u1)", "252 (252.39-1~deb12u1)", ""])
-def test_an_older_systemd_is_used_as_before(host: FakeHost, version: str) -> None:
-    commands, told, masks = fake_delegates(host, version=version)
-    assert commands == []
-    assert told[0] == "dns dummy0 169.254.1.1"
-    assert masks == []
-
-
-@needs_root
-@pytest.mark.parametrize(("version", "command"), [("262", "reload"), ("252", "try-restart")])
-@pytest.mark.parametrize("limit", ["port=0", "BIND"])
-def test_a_resolved_is_not_led_to_a_dnsmasq_that_does_not_answer(
-    host: FakeHost, version: str, command: str, limit: str
-) -> None:
-    before = "/usr/lib/consul-docker-host/dnsmasq --now none\n"
-    others = ""
-    if limit == "port=0":
-        host.write("etc/dnsmasq.d/pxe.conf", "port=0\n")
-    else:
-        others = "udp UNCONN 0 0 169.254.1.1:53 0.0.0.0:* cgroup:/system.slice/named.service"
-    commands, told, masks = fake_delegates(host, version=version, before=before, others=others)
-    assert commands == [f"--no-block {command} {RESOLVED}"]
-    assert told == []
-    assert masks == BOTH
-
-
-LOOP = ("etc/dnsmasq.d/site.conf", "no-resolv\nserver=127.0.0.53\n")
-NOW = "mount -t tmpfs state /var/lib; mkdir -p /var/lib/{}; /usr/lib/consul-docker-host/dnsmasq --now none\n"
-
-
-@needs_root
-@pytest.mark.parametrize("folder", ["dnsmasq", "kubelet/pods"])
-def test_an_older_resolved_asks_by_its_link_where_others_must_not_be_led_to_dnsmasq(
-    host: FakeHost, folder: str
-) -> None:
-    """A server of resolved.conf is asked for all names, and is in the file that containers get."""
-    if folder == "dnsmasq":
-        host.write(*LOOP)
-    commands, told, masks = fake_delegates(host, version="252", before=NOW.format(folder))
-    assert commands == [f"try-restart {RESOLVED}"]
-    assert told[:2] == ["dns dummy0 169.254.1.1", "domain dummy0 ~consul"]
-    assert masks == HIDDEN
-
-
-@needs_root
-def test_a_resolved_that_dnsmasq_asks_is_not_led_back_where_no_link_can_have_a_server(host: FakeHost) -> None:
-    host.write(*LOOP)
-    before = NOW.format("consul-docker-host/on-loopback")
-    commands, told, masks = fake_delegates(host, version="252", before=before)
-    assert commands == [f"--no-block try-restart {RESOLVED}"]
-    assert told == []
-    assert masks == BOTH
 
 
 def test_a_file_that_resolved_reads_does_not_lead_it_back_to_dnsmasq(host: FakeHost) -> None:
     """Beside a file of the administrator's it asks the servers there: systemd-resolved(8)."""
-    host.write("run/consul-docker-host/running", RESOLVED)
+    host.write(RUNNING, RESOLVED)
     host.write(FILE, "nameserver 10.0.0.1\n")
-    host.script("resolver", "apply")
+    apply(host)
     assert host.read(FILE).startswith(OURS)
     set_dnsmasq(host, *LOOP)
-    host.script("resolver", "fix")
+    apply(host)
     assert host.read(FILE) == "nameserver 10.0.0.1\n"
-    way = host.script("resolver", "path").stdout
+    way = explain(host)
     assert "dnsmasq asks systemd-resolved, which would ask dnsmasq (server=127.0.0.53 in /etc/dnsmasq.d/" in way
 
 
-@needs_root
-def test_domains_of_another_delegate_are_asked_from_its_servers(host: FakeHost) -> None:
-    host.fake("ss")
-    host.fake("systemctl", f"case $1 in list-units) echo {RESOLVED} ;; is-active) exit 3 ;; esac")
-    host.fake(
-        "resolvectl",
-        """case "$*" in
-            dns) printf '%s\n' 'Link 2 (eth0): 10.0.0.1' 'Delegate corp: 10.8.0.1' \
-                'Delegate consul-docker-host: 169.254.1.1' ;;
-            domain) printf '%s\n' 'Delegate corp: ~corp.example' 'Delegate consul-docker-host: ~consul' ;;
-            "domain dummy0") echo 'Link 4 (dummy0): ~consul' ;;
-            dns*) echo 'Link 4 (dummy0): no' ;;
-        esac""",
-    )
-    done = run_in_place(host, f"{STUB}\ncat /run/consul-docker-host/servers")
-    assert done.stdout.splitlines() == ["server=/corp.example/10.8.0.1"]
+def test_a_file_that_its_owner_has_rewritten_since_the_plan_is_not_overwritten(host: FakeHost) -> None:
+    host.write(FILE, "nameserver 10.0.0.1\n")
+    planned = plan.resolver(load_host(str(host.root)), update(host))
+    host.write(FILE, "nameserver 10.0.0.9\n")
+    assert execute(planned.changes)
+    assert host.read(FILE) == "nameserver 10.0.0.9\n"

@@ -11,6 +11,7 @@ import pytest
 
 from consul_docker_host.testbed.speed import scaled
 from tests.host.conftest import FakeHost, needs_root
+from tests.host.dns.kit import SOCKETS, boot
 
 HOST, CONTAINER = (f"cdh-tcp-{os.getpid()}-{name}" for name in ("host", "container"))
 # The container's own interface is a port of the host's bridge, and the address is on another interface.
@@ -47,7 +48,7 @@ FEDORA = {CONF: "local-service=host\n", "var/lib/consul-docker-host/dnsmasq-ever
 RESOLVED = "udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* cgroup:/system.slice/systemd-resolved.service <->\n"
 FILES = {
     "Fedora's, which ran before": FEDORA,
-    "Fedora's beside systemd-resolved": FEDORA | {"run/consul-docker-host/listening": RESOLVED},
+    "Fedora's beside systemd-resolved": FEDORA | {SOCKETS: RESOLVED},
     "Fedora's at all addresses": FEDORA | {"etc/default/consul-docker-host": "DNS_LISTEN=all\n"},
     "one that served the loopback interface": {CONF: "listen-address=127.0.0.1\n"},
 }
@@ -80,6 +81,7 @@ def test_a_container_gets_an_answer(host: FakeHost, namespaces: None, protocol: 
     for path, text in ({CONF: ""} | files).items():
         host.write(path, text)
     host.write("usr/lib/systemd/system/dnsmasq.service", "[Service]\nExecStart=/usr/sbin/dnsmasq -k\n")
+    boot(host)
     host.script("dnsmasq")
     words = host.read("run/consul-docker-host/dnsmasq.env").replace('"', " ").split()
     addresses = [word for word in words if word.startswith(("--listen-address", "--bind", "--interface", "--local"))]

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from tests.host.conftest import FakeHost
+from tests.host.dns.kit import update
 from tests.support.packages import NAME
 
 UNIT = "usr/lib/systemd/system/dnsmasq.service"
@@ -137,16 +138,18 @@ def test_dnsmasq_gets_the_arguments_of_its_own_unit(host: FakeHost, vendor: Vend
     for path, text in vendor.files.items():
         host.write(path, text)
 
-    output = host.script("dnsmasq", "--now", "none").stderr
+    # Nobody knows who writes such a file, so dnsmasq keeps its own upstream servers.
+    (host.root / "etc/resolv.conf").symlink_to("../mnt/resolv.conf")
 
-    assert output == ""
+    update(host)
+
     assert given(host) == [*vendor.arguments.split(), *ADDED, f"--servers-file={host.root}/run/{NAME}/servers"]
 
 
 def test_the_unit_of_the_administrator_comes_before_the_vendor_s(host: FakeHost) -> None:
     host.write(UNIT, "[Service]\nExecStart=/usr/sbin/dnsmasq -k\n")
     host.write("etc/systemd/system/dnsmasq.service", "[Service]\nExecStart=/usr/sbin/dnsmasq -d\n")
-    host.script("dnsmasq", "--now", "none")
+    update(host)
     assert given(host)[0] == "-d"
 
 
@@ -156,22 +159,22 @@ def test_resolvconf_s_file_gives_way_to_the_servers_that_were_found(host: FakeHo
     for path, text in vendor.files.items():
         host.write(path, text)
 
-    host.script("dnsmasq", "--now", "/run/systemd/resolve/resolv.conf")
+    update(host)
 
     words = given(host)
     assert "-r" not in words
-    assert "--resolv-file=/run/systemd/resolve/resolv.conf" in words
+    assert f"--resolv-file={host.root}/run/{NAME}/resolv.conf" in words
 
 
 def test_nothing_of_the_caller_s_environment_reaches_the_helper(host: FakeHost) -> None:
     host.write(UNIT, "[Service]\nExecStart=/opt/helper exec\n")
     host.write("opt/helper", "#!/bin/sh\nX=me\nexec ${DAEMON} ${X:+ -u ${X}} ${LANG:+ -r ${LANG}}\n")
-    host.script("dnsmasq", "--now", "none")
+    update(host)
     assert given(host)[:2] == ["-u", "me"]
     assert "-r" not in given(host)
 
 
 def test_a_star_in_an_argument_is_not_expanded(host: FakeHost) -> None:
     host.write(UNIT, "[Service]\nExecStart=/usr/sbin/dnsmasq -7 /etc/*\n")
-    host.script("dnsmasq", "--now", "none")
+    update(host)
     assert given(host)[:2] == ["-7", "/etc/*"]

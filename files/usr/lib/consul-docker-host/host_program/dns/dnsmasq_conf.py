@@ -7,31 +7,55 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from host_program.settings import RUN, Host, is_address
+from host_program import state
+from host_program.settings import Host, is_address
+from host_program.system import unit_files
 from host_program.system.files import read_text
+from host_program.system.output import shorten
+from host_program.system.process import TIMED_OUT, run
 
-COMMAND_LINE = re.compile(r'^CONSUL_DOCKER_HOST_DNSMASQ="(.*)"$', re.MULTILINE)
+VARIABLE = "CONSUL_DOCKER_HOST_DNSMASQ"
 ARGUMENTS = "the arguments of dnsmasq.service"
-# The resolver script writes the servers of single domains into this file.
-OUR_SERVERS = f"{RUN}/servers"
-# What distributions let dnsmasq read, for as long as the package has not written its command line.
+OUR_FILE = "/etc/dnsmasq.d/consul.conf"
+OUR_SERVERS = state.DOMAIN_SERVERS
+# What distributions let dnsmasq read.
 USUAL = "--conf-dir=/etc/dnsmasq.d,.rpmnew,.rpmsave,.rpmorig,.dpkg-dist,.dpkg-old,.dpkg-new"
-SWITCHES = {"f": "filterwin2k", "N": "no-negcache", "R": "no-resolv"}
+SWITCHES = {
+    "1": "enable-dbus",
+    "D": "domain-needed",
+    "N": "no-negcache",
+    "R": "no-resolv",
+    "b": "bogus-priv",
+    "f": "filterwin2k",
+    "h": "no-hosts",
+    "n": "no-poll",
+    "z": "bind-interfaces",
+}
 LETTERS = {
+    "0": "dns-forward-max",
     "7": "conf-dir",
     "A": "address",
     "B": "bogus-nxdomain",
     "C": "conf-file",
+    "F": "dhcp-range",
+    "I": "except-interface",
     "P": "edns-packet-max",
     "S": "server",
     "V": "alias",
     "W": "srv-host",
     "Y": "txt-record",
+    "a": "listen-address",
     "c": "cache-size",
+    "i": "interface",
     "p": "port",
     "r": "resolv-file",
 }
 COMMENT = re.compile(r"(^|\s)#.*")
+EVERY_LINE = r"(?m)^[ \t]*[^#\s].*"
+# A list of blocked names may have a million lines, and a start of dnsmasq waits for this program. So it leaves out the
+# records of single names and domains, except the servers of Consul's.
+LISTS = r"local[ \t]*=|host-record|cname|(?:address|server)[ \t]*=[ \t]*/(?!#/|(?:.*/)?\.?consul/[^#])"
+WITHOUT_LISTS = rf"(?m)^[ \t]*(?!{LISTS})[a-z].*"
 
 
 class Option(NamedTuple):
@@ -65,15 +89,45 @@ class Option(NamedTuple):
         return address if is_server and is_address(address) else "", port or "53"
 
 
+class Config(NamedTuple):
+    """The options of dnsmasq's arguments, followed by those of its files, and the paths of these files."""
+
+    options: list[Option]
+    files: list[str]
+
+    def has(self, *keys: str) -> bool:
+        """Return whether one of the keys is set."""
+        return any(option.key in keys for option in self.options)
+
+    def values(self, key: str) -> list[str]:
+        """Return all values of a key; dnsmasq accepts lists with commas."""
+        return [value for option in self.options if option.key == key for value in option.value.split(",")]
+
+
+def current_arguments(host: Host) -> list[str]:
+    """Return the command line of dnsmasq's next start; empty until the package has written it."""
+    line = unit_files.read_environment_file(state.DNSMASQ_ARGUMENTS.read(host)).get(VARIABLE, "")
+    return [word for word, _ in unit_files.split(line, has_escapes=False)]
+
+
 def read(host: Host) -> list[Option]:
-    """Return the options of dnsmasq's next start; of two that set one value, the later one takes effect."""
-    line = COMMAND_LINE.search(read_text(host.path(f"{RUN}/dnsmasq.env")))
-    arguments = list(_of_arguments(line[1].split() if line else [USUAL]))
-    if not any(option.key == "conf-file" for option in arguments):
-        arguments.append(Option("conf-file", "/etc/dnsmasq.conf", ARGUMENTS))
-    seen: set[str] = set()
-    included = [each for option in arguments for each in _included(host, option, seen)]
-    return arguments + included
+    """Return all options of dnsmasq's next start; of two that set one value, the later one takes effect."""
+    return _load(host, current_arguments(host) or [USUAL], EVERY_LINE).options
+
+
+def read_for(host: Host, arguments: Sequence[str]) -> Config:
+    """Return the options that decide where a dnsmasq with these arguments listens, and which servers it asks."""
+    config = _load(host, arguments, WITHOUT_LISTS)
+    # Before dnsmasq is installed it has no file.
+    return config if config.files else _load(host, [*arguments, USUAL], WITHOUT_LISTS)
+
+
+def validate(host: Host) -> str:
+    """Return why dnsmasq would refuse its next start, in its own words; empty if it would not."""
+    test = run("dnsmasq", "--test", *current_arguments(host))
+    lines = [line for line in (test.out + test.err).splitlines() if line]
+    # A test that timed out proves nothing about the files.
+    return "" if test.is_ok or test.code == TIMED_OUT or not lines else shorten(lines[0].removeprefix("dnsmasq: "))
 
 
 def last(options: Sequence[Option], key: str) -> Option | None:
@@ -81,12 +135,17 @@ def last(options: Sequence[Option], key: str) -> Option | None:
     return next((option for option in reversed(options) if option.key == key), None)
 
 
+def forwarded_domains(text: str) -> list[str]:
+    """Return the domain of each line server=/DOMAIN/ADDRESS in a file of ours."""
+    return re.findall(r"(?m)^server=/([^/]*)/", text)
+
+
 def is_within(name: str, domains: list[str]) -> bool:
     """Return whether a name is one of the domains, or below one."""
     return any(f".{name.strip('.')}".endswith(f".{domain}") for domain in domains)
 
 
-def _of_arguments(words: list[str]) -> Iterator[Option]:
+def _of_arguments(words: Sequence[str]) -> Iterator[Option]:
     for word, following in zip(words, [*words[1:], ""]):
         if word.startswith("--"):
             key, _, value = word[2:].partition("=")
@@ -97,20 +156,29 @@ def _of_arguments(words: list[str]) -> Iterator[Option]:
             yield Option(SWITCHES[word[1:]], "", ARGUMENTS)
 
 
-def _included(host: Host, option: Option, seen: set[str]) -> Iterator[Option]:
-    """Yield the options of the files that an option names, and of those that these name."""
-    if option.key not in {"conf-dir", "conf-file", "servers-file"}:
+def _load(host: Host, arguments: Sequence[str], lines: str) -> Config:
+    options = list(_of_arguments(arguments))
+    if not last(options, "conf-file"):
+        options.insert(0, Option("conf-file", "/etc/dnsmasq.conf", ARGUMENTS))
+    files: list[str] = []
+    return Config(options + [each for option in options for each in _included(host, option, files, lines)], files)
+
+
+def _included(host: Host, option: Option, files: list[str], lines: str) -> Iterator[Option]:
+    """Yield the options of the files that an option names, and of those that these name; add them to ``files``."""
+    if option.key not in {"conf-dir", "conf-file"} and (option.key, lines) != ("servers-file", EVERY_LINE):
         return
     for path in _directory(host, option.value) if option.key == "conf-dir" else [option.value]:
-        if path in seen:
+        if path in files or not os.path.isfile(host.path(path)):
             continue
-        seen.add(path)
-        for number, line in enumerate(read_text(host.path(path)).split("\n"), 1):
-            key, _, value = (COMMENT.sub("", line) if "#" in line else line).partition("=")
-            if key.strip():
-                found = Option(key.strip(), value.strip().replace('"', ""), f"{path}:{number}")
-                yield found
-                yield from _included(host, found, seen)
+        files.append(path)
+        text, number, position = read_text(host.path(path), -1), 1, 0
+        for line in re.finditer(lines, text):
+            number, position = number + text.count("\n", position, line.start()), line.start()
+            key, _, value = (COMMENT.sub("", line[0]) if "#" in line[0] else line[0]).partition("=")
+            found = Option(key.strip(), value.strip().replace('"', ""), f"{path}:{number}")
+            yield found
+            yield from _included(host, found, files, lines)
 
 
 def _directory(host: Host, value: str) -> list[str]:

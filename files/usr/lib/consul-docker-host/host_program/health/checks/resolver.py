@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program.dns.mode import Mode, Owner
 from host_program.health.finding import Finding, ok, warn
 from host_program.health.probes import Facts, names
 from host_program.settings import APPLY, FILE
 
 # How a program that insists on its own resolv.conf leaves it to the host. Its server goes on answering for its names.
 INSISTING = {
-    "Tailscale": "tailscale set --accept-dns=false; if this host needs the names of the tailnet, put "
+    Owner.TAILSCALE: "tailscale set --accept-dns=false; if this host needs the names of the tailnet, put "
     "server=/ts.net/100.100.100.100",
-    "NetBird": "netbird up --disable-dns; if this host needs the names of NetBird's network, put "
+    Owner.NETBIRD: "netbird up --disable-dns; if this host needs the names of NetBird's network, put "
     "server=/DOMAIN/ADDRESS with its domain and its name server",
 }
 
@@ -20,19 +21,20 @@ INSISTING = {
 def check(facts: Facts) -> Iterator[Finding]:
     """Check whether the host finds Consul by name."""
     way, address = facts.resolver.way, facts.host.built_in.address
-    leaving = next((how for name, how in INSISTING.items() if f"{names.UNFIT}{name}" in way), "")
+    decision = facts.resolver.decision
     if facts.resolver.is_finding is None:
         silence = "does not answer" if facts.consul.reply is None else f"does not know {facts.consul_name}"
         yield warn(f"{way}; skipped: Consul's DNS {silence}", 'fix "dns" first')
     elif facts.resolver.is_finding:
         yield ok(way)
-    elif leaving:
+    elif decision.cause == "owner":
+        leaving = INSISTING[facts.resolver.owner]
         yield warn(
             f"{facts.consul_name} is not found: {way}", f"{leaving} into a file of /etc/dnsmasq.d, then: {APPLY}"
         )
-    elif names.UNFIT in way:
+    elif decision.cause:
         yield warn(f"{facts.consul_name} is not found: {way}", names.unfit_remedy(facts.host, facts.dnsmasq.limits))
-    elif "is not changed" in way:
+    elif decision.mode is Mode.LEAVE:
         yield warn(
             f"{facts.consul_name} is not found: {way}",
             f"configure the program that writes that file to use {address} as name server",
@@ -43,7 +45,7 @@ def check(facts: Facts) -> Iterator[Finding]:
             f"put {address} before the other servers of DNS= in /etc/systemd/resolved.conf, "
             "then: systemctl restart systemd-resolved",
         )
-    elif "own hook" in way:
+    elif decision.mode is Mode.RESOLVCONF:
         yield warn(
             f"{facts.consul_name} is not found: {way}, but resolvconf prefers the servers of an interface",
             f"if a VPN sets exclusive servers (wg-quick: DNS=), set {address} there, and its servers as UPSTREAMS= "

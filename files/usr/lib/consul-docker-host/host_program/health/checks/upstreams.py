@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program.dns import dnsmasq_conf
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.settings import FILE
@@ -19,8 +20,8 @@ def check(facts: Facts) -> Iterator[Finding]:
     if facts.upstreams is None or not facts.has_dns:
         return
     answered = "outside names are answered"
-    if "stop-dns-rebind" in facts.dnsmasq.limits.get("filter", ""):
-        answered = f"outside names are answered without private addresses ({facts.dnsmasq.limits['filter']})"
+    if rebind := dnsmasq_conf.last(facts.dnsmasq.options, "stop-dns-rebind"):
+        answered = f"outside names are answered without private addresses ({rebind})"
     # A command without our arguments does not have the servers of the settings file.
     name_others = 'fix "dnsmasq" first' if "command" in facts.dnsmasq.limits else NAME_OTHERS
     servers, code = " ".join(facts.upstreams.servers), facts.upstreams.code

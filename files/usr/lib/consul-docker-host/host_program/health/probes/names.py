@@ -2,43 +2,31 @@
 
 from __future__ import annotations
 
-import glob
-import os
 import re
 from typing import NamedTuple
 
+from host_program import state
 from host_program.consul import upstream_fallback
-from host_program.dns import dnsmasq_conf
-from host_program.dns.dnsmasq_conf import Option
+from host_program.dns import blockers, dnsmasq_conf, mode, plan, resolv_conf
+from host_program.dns.dnsmasq_conf import ARGUMENTS, Option
+from host_program.dns.port53 import STUBS
 from host_program.firewall import firewall_block
-from host_program.settings import APPLY, FILE, LIBRARY, RUN, STATE, Host
+from host_program.settings import APPLY, FILE, Host
 from host_program.system import dns_client
 from host_program.system.dns_client import Reply
 from host_program.system.files import read_text
-from host_program.system.output import shorten
-from host_program.system.process import TIMED_OUT, have, run
+from host_program.system.process import have, run
 from host_program.system.threads import Future
 
-# Package managers leave files with these names, which dnsmasq does not read.
-LEFTOVER = re.compile(r"\.rpm[nso]|\.dpkg-")
 # pam_env accepts lines as for a shell: https://man7.org/linux/man-pages/man8/pam_env.8.html
 VARIABLE = re.compile(r"^[ \t]*(?:export[ \t]+)?CONSUL_HTTP_ADDR=", re.MULTILINE)
-OF_DOMAIN = re.compile(r"^[ \t]*server[ \t]*=[ \t]*/\S+/([^/\s]+)", re.MULTILINE)
-OPTIONS = dnsmasq_conf.COMMAND_LINE
-
-
-# Where systemd-resolved answers other programs.
-STUBS = {"127.0.0.53", "127.0.0.54"}
-# The resolver script prints this if it leaves resolv.conf alone because dnsmasq would answer less.
 UNFIT = "it is not changed, because "
-# And this if systemd-resolved has the file.
-BY_RESOLVED = "systemd-resolved asks dnsmasq"
 
 
 class Dnsmasq(NamedTuple):
     """Whether dnsmasq is installed, its reply for Consul's name, whether it answers, and the mistake in its files.
 
-    ``limits`` are the texts why it cannot serve the host itself, by their kinds: see the script "dnsmasq".
+    ``limits`` are the texts why it cannot serve the host itself, by their kinds: see dns/blockers.py.
     """
 
     has_command: bool
@@ -64,7 +52,7 @@ class Upstreams(NamedTuple):
     @property
     def is_resolved(self) -> bool:
         """Whether all of them are systemd-resolved, which may ask dnsmasq again."""
-        return bool(self.servers) and STUBS.issuperset(self.servers)
+        return bool(self.servers) and set(self.servers).issubset(STUBS)
 
 
 class Resolver(NamedTuple):
@@ -74,6 +62,8 @@ class Resolver(NamedTuple):
     """
 
     way: str
+    owner: mode.Owner
+    decision: mode.Decision
     is_finding: bool | None
     bypass: str
 
@@ -94,22 +84,15 @@ def look_at_dnsmasq(host: Host, name: str) -> Dnsmasq:
     """Ask dnsmasq, for Consul's name unless it is empty, and run its own test of its files."""
     has_command = have("dnsmasq")
     reply, is_answering = ask(host, name)
-    invalid = _invalid(host) if has_command else ""
+    options = tuple(dnsmasq_conf.read(host))
+    invalid = _invalid(host, options) if has_command else ""
     version = dns_client.ask_dnsmasq_for_version(host.built_in.address) if reply else ""
-    return Dnsmasq(has_command, reply, is_answering, invalid, limits(host), tuple(dnsmasq_conf.read(host)), version)
+    return Dnsmasq(has_command, reply, is_answering, invalid, limits(host), options, version)
 
 
 def limits(host: Host) -> dict[str, str]:
-    """Return why dnsmasq cannot serve the host itself, as the script "dnsmasq" found at its start."""
-    reasons: dict[str, str] = {}
-    if not os.path.exists(host.path(f"{RUN}/dnsmasq.limits")) and os.path.exists(host.path(f"{STATE}/dnsmasq-off")):
-        # Nothing was applied yet.
-        return {"off": "it was switched off, and would serve DHCP"}
-    for line in read_text(host.path(f"{RUN}/dnsmasq.limits"), 65536).splitlines():
-        subject, _, text = line.partition(" ")
-        reasons.setdefault(subject, text)
-    reasons.pop("", None)
-    return reasons
+    """Return why dnsmasq cannot serve the host itself, as its start has recorded it."""
+    return blockers.by_kind(blockers.recorded(host))
 
 
 def ask(host: Host, name: str) -> tuple[Reply | None, bool]:
@@ -128,7 +111,8 @@ def look_at_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
         return None
     address = host.built_in.address
     answered = dns_client.ask_dnsmasq_for_servers(address)
-    of_domains = _servers_of_domains(host)
+    forwards = (option.value for option in dnsmasq.options if option.key == "server" and option.domains)
+    of_domains = {value.rpartition("/")[2].removesuffix("#53") for value in forwards}
     outside = [server.removesuffix("#53") for server in answered if not server.startswith(f"{address}#")]
     servers = tuple(server for server in outside if server not in of_domains) or tuple(outside)
     later_address = Future(lambda: _ask_twice(address, dns_client.A))
@@ -136,18 +120,6 @@ def look_at_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
     if reply is None or reply.code == dns_client.REFUSED:
         reply = later_address.get() or reply
     return Upstreams(servers, reply.code if reply else None)
-
-
-def _servers_of_domains(host: Host) -> set[str]:
-    """Return the servers that dnsmasq's files name for single domains, such as Consul's."""
-    texts = [read_text(host.path(path), 65536) for path in (f"{RUN}/servers", *_files(host))]
-    return {server.removesuffix("#53") for text in texts for server in OF_DOMAIN.findall(text)}
-
-
-def _files(host: Host) -> list[str]:
-    """Return dnsmasq's main file and those of its directory."""
-    fragments = (path[len(host.root) :] for path in glob.glob(host.path("/etc/dnsmasq.d/*")))
-    return ["/etc/dnsmasq.conf", *sorted(fragments)]
 
 
 def _ask_twice(address: str, record_type: int) -> Reply | None:
@@ -176,8 +148,7 @@ def unfit_remedy(host: Host, limits: dict[str, str]) -> str:
 def _remedy_for_containers(host: Host, limits: dict[str, str]) -> str:
     """Return how to go on where containers that get the servers of resolv.conf do not reach dnsmasq."""
     if "pods" in limits:
-        file = f"{RUN}/resolv.conf"
-        return f"name {file} as the kubelet's resolvConf (k3s: resolv-conf), then: {APPLY}"
+        return f"name {state.UPSTREAM_SERVERS} as the kubelet's resolvConf (k3s: resolv-conf), then: {APPLY}"
     if "firewall" in limits:
         return f"{firewall_block.remedy(host)}, then: {APPLY}"
     return (
@@ -187,27 +158,22 @@ def _remedy_for_containers(host: Host, limits: dict[str, str]) -> str:
 
 
 def look_at_resolver(host: Host, name: str, *replies: Reply | None) -> Resolver:
-    """Ask the resolver script for its decision and, if Consul answers for its name, whether the host finds it."""
-    way = run(f"{host.path(LIBRARY)}/resolver", "path").out.strip()
+    """Return the resolver's decision and, if Consul answers for its name, whether the host finds it."""
+    seen, decision, *_ = plan.observe_resolver(host)
     is_known = any(reply and reply.is_known for reply in replies)
     is_finding = run("getent", "ahosts", name).is_ok if is_known else None
-    first = (_named_servers(host, "/etc/resolv.conf") or [""])[0]
-    is_bypassed = way.endswith(BY_RESOLVED) and first not in {host.built_in.address, *STUBS}
-    return Resolver(way, is_finding, first if is_bypassed else "")
-
-
-def _named_servers(host: Host, path: str) -> list[str]:
-    return re.findall(r"^nameserver[ \t]+(\S+)", read_text(host.path(path), 65536), re.MULTILINE)
+    first = "".join(resolv_conf.servers(seen.text or "")[:1])
+    is_bypassed = decision.mode in plan.BY_RESOLVED and first not in {host.built_in.address, *STUBS}
+    return Resolver(mode.explain(seen, decision), seen.owner, decision, is_finding, first if is_bypassed else "")
 
 
 def servers_of_resolv_conf(host: Host) -> tuple[str, ...]:
     """Return the name servers of /etc/resolv.conf and, behind resolved's own address, those that resolved asks."""
-    addresses: list[str] = []
-    for path in ("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"):
-        addresses += [each for each in _named_servers(host, path) if each not in {host.built_in.address, "127.0.0.53"}]
-        if addresses:
-            break
-    return tuple(dict.fromkeys(addresses))
+    for path in (resolv_conf.FILE, resolv_conf.OF_RESOLVED):
+        named = resolv_conf.servers(read_text(host.path(path)))
+        if addresses := [each for each in named if each not in {host.built_in.address, STUBS[0]}]:
+            return tuple(dict.fromkeys(addresses))
+    return ()
 
 
 def has_variable(host: Host) -> bool:
@@ -215,24 +181,10 @@ def has_variable(host: Host) -> bool:
     return VARIABLE.search(read_text(host.path("/etc/environment"))) is not None
 
 
-def _invalid(host: Host) -> str:
+def _invalid(host: Host, options: tuple[Option, ...]) -> str:
     """Return why dnsmasq cannot start, as dnsmasq reports it, or as we know it if dnsmasq's test does not find it."""
-    foreign, dynamic = _file_with(host, "bind-interfaces"), _file_with(host, "bind-dynamic")
-    if foreign and dynamic:
-        return f"bind-interfaces in {foreign} and bind-dynamic in {dynamic} exclude each other"
-    options = OPTIONS.search(read_text(host.path(f"{RUN}/dnsmasq.env")))
-    test = run("dnsmasq", "--test", *(options[1].split() if options else ()))
-    lines = [line for line in (test.out + test.err).splitlines() if line]
-    # A test that timed out proves nothing about the files.
-    if test.is_ok or test.code == TIMED_OUT or not lines:
-        return ""
-    return shorten(lines[0].removeprefix("dnsmasq: "))
-
-
-def _file_with(host: Host, key: str) -> str:
-    """Return the first of dnsmasq's files that sets this key."""
-    line = re.compile(rf"^[ \t]*{key}[ \t]*(#.*)?$", re.MULTILINE)
-    for path in _files(host):
-        if not LEFTOVER.search(os.path.basename(path)) and line.search(read_text(host.path(path))):
-            return path
-    return ""
+    files = {each.key: each.place.rpartition(":")[0] for each in reversed(options) if each.place != ARGUMENTS}
+    static, dynamic = files.get("bind-interfaces"), files.get("bind-dynamic")
+    if static and dynamic:
+        return f"bind-interfaces in {static} and bind-dynamic in {dynamic} exclude each other"
+    return dnsmasq_conf.validate(host)

@@ -1,0 +1,90 @@
+"""Commands for the scripts "dnsmasq" and "resolver", which describe them."""
+
+from __future__ import annotations
+
+import os
+import time
+
+from host_program import restarts, state
+from host_program.dns import hosts, plan, port53, resolv_conf
+from host_program.settings import LIBRARY, Host, load_host
+from host_program.system import systemd
+from host_program.system.changes import REPORTED, execute
+from host_program.system.files import locked, read_text
+from host_program.system.output import report, say
+from host_program.system.process import run
+
+PORT_WAIT = "consul-docker-host-port-wait.service"
+POLL_SECONDS = 2
+
+
+def dnsmasq(host: Host, arguments: list[str]) -> int:
+    """Write dnsmasq's arguments: before its start, --now, or with --retry once our address is free; or its --hosts."""
+    if arguments == ["--hosts"]:
+        return _exit_code(is_ok=execute(plan.hosts_copy(host, hosts.observe(host)[0])))
+    if arguments == ["--retry"]:
+        _wait_for_address(host)
+        host = load_host(host.root)
+    for problem in host.problems:
+        report(str(problem))
+    # A start that has read older settings must not overwrite the result of a later apply.
+    with locked(host.path(state.DNSMASQ_LOCK)):
+        planned, is_ok = _update(load_host(host.root), is_starting=not arguments)
+        if not arguments:
+            restarts.record(host, restarts.DNSMASQ)
+    if arguments == ["--retry"]:
+        execute(plan.restart(host))
+    elif not arguments and planned.holder and systemd.is_booted(host):
+        # dnsmasq starts without the address.
+        run("systemctl", "--no-block", "start", PORT_WAIT, seconds=30)
+    return _exit_code(is_ok=is_ok)
+
+
+def resolver(host: Host, arguments: list[str]) -> int:
+    """Print the resolver's decision (path), or act on it (apply)."""
+    if arguments == ["path"]:
+        say(plan.explain(host))
+        return 0
+    is_ok = True
+    # systemd does not watch the files while the unit runs, so their changes in the meantime are detected here.
+    for _ in range(3):
+        with locked(host.path(state.DNSMASQ_LOCK)):
+            before = _watched(host)
+            planned = plan.follow(host)
+            planned, is_ok = (planned, execute(planned.changes)) if planned else _update(host)
+        is_ok &= execute(plan.resolver(host, planned).changes)
+        execute(plan.restart(host))
+        if not is_ok or _watched(host) == before:
+            break
+    return _exit_code(is_ok=is_ok)
+
+
+def _update(host: Host, *, is_starting: bool = False) -> tuple[plan.DnsmasqPlan, bool]:
+    """Write dnsmasq's files, and return their plan and whether that succeeded."""
+    planned = plan.dnsmasq(host, is_starting=is_starting)
+    is_ok = execute(planned.changes)
+    changed = {change.path for change in planned.changes}
+    if state.LOCAL_NETWORKS_ONLY in changed and host.built_in.guard and not host.root:
+        # dnsmasq may start now, and the watch looks at the guard only once a minute.
+        run(f"{LIBRARY}/guard", "up", seconds=60)
+    # UPSTREAMS may name 127.0.0.1 only while another server has that address.
+    if state.LOOPBACK_SERVER in changed and (again := load_host(host.root)).values != host.values:
+        return _update(again, is_starting=is_starting)
+    return planned, is_ok
+
+
+def _wait_for_address(host: Host) -> None:
+    while (port := port53.observe(host, state.CONSUL_SERVERS.read(host))).holder(host.built_in.address):
+        execute(port53.claims(host, port))
+        time.sleep(POLL_SECONDS)
+
+
+def _watched(host: Host) -> list[str]:
+    """Return what the path unit watches, without our own line."""
+    paths = (resolv_conf.FILE, resolv_conf.OF_RESOLVED, state.DNSMASQ_BLOCKERS, state.CONSUL_SERVERS)
+    texts = [resolv_conf.unmarked(read_text(host.path(path))) for path in paths]
+    return [*texts, os.path.realpath(host.path(resolv_conf.FILE))]
+
+
+def _exit_code(*, is_ok: bool) -> int:
+    return 0 if is_ok else REPORTED

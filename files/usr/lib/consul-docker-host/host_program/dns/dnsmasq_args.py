@@ -1,0 +1,237 @@
+"""Render dnsmasq's command line: the vendor's arguments, followed by ours. What the administrator chose stays.
+
+The order of the words never changes without need, because a running dnsmasq is restarted for each difference.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from host_program import state
+from host_program.dns import resolv_conf
+from host_program.dns.backends import Upstreams
+from host_program.dns.dnsmasq_conf import ARGUMENTS, OUR_FILE, VARIABLE, Config, forwarded_domains
+from host_program.dns.port53 import LOOPBACK, STUBS, Port53
+from host_program.settings import LIBRARY, Host
+from host_program.system.files import read_text
+from host_program.system.process import run
+
+# Debian's resolvconf writes the servers of the network into this file.
+DEBIAN_FILE = "/run/dnsmasq/resolv.conf"
+PRIVATE = r"10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|100\.|169\.254\.|127\.|f[cde]"
+# Stands for the upstream servers in the saved command line; dns-fallback.sh puts those of the day in its place.
+PLACEHOLDER = "@SERVERS@"
+
+
+class Facts(NamedTuple):
+    """How dnsmasq is set up on this host."""
+
+    vendor: list[str]
+    config: Config
+    port: Port53
+    own_files: list[list[str]]  # the servers in each resolv-file of the administrator's
+    unread_lines: str  # our lines for Consul's domains, if dnsmasq does not read their file
+    was_everywhere: bool  # it answered at every address before this package came
+    is_confined: bool  # AppArmor allows it none of our files, and it does not start if it may not read one
+    accepts_mapped: bool  # older versions do not start with an IPv6 address in bogus-nxdomain
+    has_ipv6: bool
+    uses_site_servers: bool  # see consul/upstream_fallback.py
+
+
+class Names(NamedTuple):
+    """What dnsmasq forwards and answers; the texts are those of state.CONSUL_SERVERS and state.DOMAIN_SERVERS."""
+
+    upstreams: Upstreams
+    consul_servers: str
+    domain_servers: str
+    has_loopback_name: bool
+
+
+class Arguments(NamedTuple):
+    """The words of the command line, and the same as they are saved for a start without Python.
+
+    ``local_networks_only``: with --except-interface dnsmasq ignores --local-service and answers everybody who reaches
+    it (dnsmasq(8)), so the guard must keep all but the networks of this host away.
+    """
+
+    words: list[str]
+    saved: list[str]
+    local_networks_only: bool
+
+
+def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Facts:
+    """Read what else the arguments depend on."""
+    own_files = [file for file in config.values("resolv-file") if file not in {DEBIAN_FILE, resolv_conf.FILE}]
+    # Tools such as Puppet remove what they do not know from /etc/dnsmasq.d, and no package manager restores a conffile.
+    is_purged = not os.path.exists(host.path(OUR_FILE)) and not _consul_servers(config)
+    ours = f"{LIBRARY}/dnsmasq.conf" if is_purged else OUR_FILE
+    profiles = read_text(host.path("/sys/kernel/security/apparmor/profiles"))
+    test = ("dnsmasq", "--test", "--conf-file=/dev/null", _mapped(host))
+    return Facts(
+        vendor=vendor,
+        config=config,
+        port=port,
+        own_files=[resolv_conf.servers(read_text(host.path(file))) for file in own_files],
+        unread_lines="" if OUR_FILE in config.files else read_text(host.path(ours)),
+        was_everywhere=state.DNSMASQ_EVERYWHERE.exists(host),
+        is_confined="dnsmasq (enforce)" in profiles,
+        accepts_mapped=not host.root and run(*test, seconds=30).is_ok,
+        has_ipv6=f"{1:032} " in read_text("/proc/net/if_inet6"),
+        uses_site_servers=state.UPSTREAM_FALLBACK.exists(host),
+    )
+
+
+def render(host: Host, facts: Facts, names: Names) -> Arguments:
+    """Return the arguments."""
+    config = facts.config
+    addresses, is_excepting = _addresses(host, facts)
+    is_local_service = config.has("local-service") or "--local-service" in addresses
+    vendor, upstreams, saved_upstreams = _upstreams(host, facts, names.upstreams)
+    before = [*vendor, *_tuning(host, facts), *addresses]
+    # A line with # overrides all others of its domain (before 2.86 the first one does), so it is left out where the
+    # administrator's files have servers for it.
+    if facts.uses_site_servers and all(f"/{host.built_in.address}#" in each for each in _consul_servers(config)):
+        before.insert(0, "--server=/consul/#")
+    after = list(_local_names(host, facts, names))
+    is_limited = is_excepting and is_local_service and not config.has("except-interface")
+    return Arguments(before + upstreams + after, before + saved_upstreams + after, is_limited)
+
+
+def environment_file(words: list[str]) -> str:
+    """Return the file from which dnsmasq's unit reads the arguments."""
+    line = re.sub(r'["\\$`]', r"\\\g<0>", " ".join(words))
+    return f'{VARIABLE}="{line}"\n'
+
+
+def _mapped(host: Host) -> str:
+    # The package's file has our address; a program that speaks IPv6 reaches it by this one as well.
+    return f"--bogus-nxdomain=::ffff:{host.built_in.address}"
+
+
+def _consul_servers(config: Config) -> list[str]:
+    return [value for value in config.values("server") if "consul/" in value]
+
+
+def _tuning(host: Host, facts: Facts) -> Iterator[str]:
+    """Yield our defaults. dnsmasq accepts each only once on its command line; the value in one of its files wins."""
+    given = {option.key for option in facts.config.options if option.place == ARGUMENTS}
+    sizes = {
+        "cache-size": host.built_in.cache_size,
+        # With the built-in 150, one container that asks for slow names stops outside names for all others: a server
+        # that does not answer holds each of them for 10 s.
+        "dns-forward-max": 10000,
+        # Consul fits its answer into the size that dnsmasq passes on, and does not say that records are missing. So
+        # only the client's own size may limit it.
+        "edns-packet-max": 65535,
+    }
+    yield from (f"--{key}={value}" for key, value in sizes.items() if key not in given)
+    if facts.accepts_mapped:
+        yield _mapped(host)
+    # Programs such as Postfix rely on the flag of a server that verifies DNSSEC.
+    yield "--proxy-dnssec"
+
+
+def _addresses(host: Host, facts: Facts) -> tuple[list[str], bool]:
+    """Return where dnsmasq listens, and whether that is everywhere except on some interfaces.
+
+    It could not start with an address that another program holds.
+    """
+    config, port, listen = facts.config, facts.port, host.values["DNS_LISTEN"].split()
+    further = [address for address in listen if address != "all"]
+    is_held = bool(port.holder(host.built_in.address))
+    # Fedora ships local-service=host, which means interface=lo and bind-interfaces unless options choose addresses.
+    services = set(config.values("local-service"))
+    is_loopback_only = "host" in services and not services & {"", "net"} and not config.has("except-interface")
+    is_everywhere = "all" in listen or (not is_loopback_only and (facts.was_everywhere or config.has("dhcp-range")))
+    words = ["--local-service"] if is_loopback_only and is_everywhere else []
+    excepted: list[str] = []
+    # With bind-dynamic dnsmasq closes each TCP connection that arrives at an interface where it does not listen, such
+    # as a bridge of containers. bind-interfaces needs all addresses at the start, which waits for ours.
+    is_static = False
+    if config.has("interface", "listen-address") or further:
+        words += _listen(facts, further if is_held else [*further, host.built_in.address])
+        is_static = not (is_held or further or port.loopback or _has_late_addresses(host, facts))
+    elif not is_everywhere and is_held:
+        # Without an address dnsmasq would try to listen everywhere, and keep failing.
+        words += _listen(facts, []) or ([] if config.has("port") else ["--port=0"])
+    elif not is_everywhere:
+        words += _listen(facts, [host.built_in.address])
+        # It answered at ::1 as well.
+        words += ["--interface=lo"] if is_loopback_only and facts.was_everywhere and not port.loopback else []
+        is_static = True
+    elif is_held:
+        excepted = [host.built_in.interface, *(["lo"] if port.loopback else [])]
+    elif port.loopback and not config.has("bind-interfaces"):
+        excepted = ["lo"]
+    elif not port.others:
+        return words, False
+    words += [f"--except-interface={interface}" for interface in excepted]
+    # Enterprise Linux 9 ships bind-interfaces, and dnsmasq refuses to start with both.
+    if not config.has("bind-interfaces", "bind-dynamic"):
+        words.append("--bind-interfaces" if is_static else "--bind-dynamic")
+    return words, bool(excepted)
+
+
+def _listen(facts: Facts, addresses: list[str]) -> list[str]:
+    """Return the arguments for these addresses, and for 127.0.0.1 if it is free."""
+    words = [f"--listen-address={address}" for address in addresses]
+    if facts.port.loopback:
+        # With interface= dnsmasq itself adds all addresses of lo.
+        return [*words, "--except-interface=lo"] if facts.config.has("interface") else words
+    return words if "lo" in facts.config.values("except-interface") else [*words, f"--listen-address={LOOPBACK}"]
+
+
+def _has_late_addresses(host: Host, facts: Facts) -> bool:
+    """Return whether the administrator has chosen addresses that may be missing when dnsmasq starts."""
+    early = {"lo", LOOPBACK, host.built_in.address, *(["::1"] if facts.has_ipv6 else [])}
+    return not early.issuperset(facts.config.values("interface") + facts.config.values("listen-address"))
+
+
+def _upstreams(host: Host, facts: Facts, found: Upstreams) -> tuple[list[str], list[str], list[str]]:
+    """Return the vendor's arguments that remain, ours for the servers of outside names, and these as they are saved."""
+    config, vendor = facts.config, facts.vendor
+    if host.values["UPSTREAMS"]:
+        words = ["--no-resolv", *(f"--server={server}" for server in host.values["UPSTREAMS"].split())]
+        return vendor, words, words
+    # A file without servers may be that of a program which is gone. One with resolved's stub leads back to us.
+    if not found.path or config.has("no-resolv") or any(each not in ([], [STUBS[0]]) for each in facts.own_files):
+        return vendor, [], []
+    # Debian's helper mistakes resolved's "resolvconf" for the real one, which would write this file.
+    vendor = f" {' '.join(vendor)} ".replace(f" -r {DEBIAN_FILE} ", " ", 1).split()
+    servers = resolv_conf.servers(found.text)
+    # Of several files dnsmasq reads only the newest, which may lead back to us. Without polling it accepts only one.
+    leads_back = resolv_conf.FILE in config.values("resolv-file") or [STUBS[0]] in facts.own_files
+    if leads_back or facts.is_confined or (config.has("no-poll") and config.has("resolv-file")):
+        return vendor, ["--no-resolv", *(f"--server={server}" for server in servers)], ["--no-resolv", PLACEHOLDER]
+    words = [f"--resolv-file={host.path(found.path)}", *(["--strict-order"] if _is_mixed(servers) else [])]
+    return vendor, words, words
+
+
+def _is_mixed(servers: list[str]) -> bool:
+    """Return whether a public server follows one of the site.
+
+    It denies the site's names, so libc finds them only because it asks in this order, and dnsmasq asks whoever is
+    fastest. Other hosts keep that, because with the order dnsmasq gives no answer at all where every server fails.
+    """
+    are_private = [bool(re.match(PRIVATE, server)) for server in servers]
+    return are_private != sorted(are_private)
+
+
+def _local_names(host: Host, facts: Facts, names: Names) -> Iterator[str]:
+    """Yield the arguments for /etc/hosts and for the servers of single domains."""
+    config = facts.config
+    if names.has_loopback_name and not config.has("no-hosts") and not facts.is_confined:
+        yield from ("--no-hosts", f"--addn-hosts={host.path(state.HOSTS)}")
+    # Consul's names have private addresses. The package's own file excepts its own domains.
+    if config.has("stop-dns-rebind"):
+        yield from (f"--rebind-domain-ok=/{domain}/" for domain in forwarded_domains(names.consul_servers))
+    lines = facts.unread_lines
+    # dnsmasq reads such a file again on a reload, but only one.
+    if config.has("servers-file") or facts.is_confined:
+        lines = names.domain_servers + lines
+    else:
+        yield f"--servers-file={host.path(state.DOMAIN_SERVERS)}"
+    yield from " ".join(f"--{line}" for line in lines.splitlines() if line[:1].islower()).split()

@@ -1,0 +1,90 @@
+"""Change the state files of DNS: some are watched by systemd, read by a running dnsmasq, or saved for the next boot."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+
+from host_program import state
+from host_program.settings import Host
+from host_program.system import changes, systemd
+from host_program.system.changes import Change
+from host_program.system.files import read_bytes, read_text
+from host_program.system.output import Failure
+from host_program.system.process import run
+
+SUBJECT = "dns"
+
+
+def put(host: Host, path: str, text: str | None) -> Iterator[Change]:
+    """Yield the change that gives a file this text; None removes it."""
+    if text is None:
+        return changes.remove(host, SUBJECT, path)
+    return changes.write(host, SUBJECT, path, text.encode(errors="surrogateescape"))
+
+
+def put_in_place(host: Host, path: str, text: str) -> Iterator[Change]:
+    """Do the same for a file that a path unit watches: systemd does not notice if another file replaces it."""
+    content = text.encode(errors="surrogateescape")
+
+    def write() -> None:
+        os.makedirs(os.path.dirname(host.path(path)), exist_ok=True)
+        with open(host.path(path), "wb") as file:
+            file.write(content)
+
+    if read_bytes(host.path(path)) != content:
+        yield Change(SUBJECT, f"write {path}", write, path)
+
+
+def save(host: Host, path: str, text: str | None) -> Iterator[Change]:
+    """Yield the change of a file's copy, which the shell scripts use while Python is broken (dns-fallback.sh)."""
+    return optional(put(host, f"{state.DNS_SAVED}/{os.path.basename(path)}", text))
+
+
+def optional(steps: Iterable[Change]) -> Iterator[Change]:
+    """Yield the changes so that they fail silently: DNS must work on a host whose /var is full or read-only."""
+
+    def execute(change: Change) -> None:
+        with contextlib.suppress(Failure, OSError):
+            change.execute()
+
+    return (change._replace(execute=partial(execute, change)) for change in steps)
+
+
+def followed_by(steps: Iterable[Change], action: Callable[[], object]) -> Iterator[Change]:
+    """Yield the changes so that each one ends with the action."""
+
+    def execute(change: Change) -> None:
+        change.execute()
+        action()
+
+    return (change._replace(execute=partial(execute, change)) for change in steps)
+
+
+def label_like(host: Host, original: str, copy: str) -> None:
+    """Give a copy the SELinux label of its original, if this host has labels."""
+    with contextlib.suppress(OSError):
+        os.setxattr(host.path(copy), "security.selinux", os.getxattr(host.path(original), "security.selinux"))
+
+
+def is_active(host: Host, unit: str) -> bool:
+    """Return whether the unit has completed its start."""
+    return systemd.is_booted(host) and run("systemctl", "--quiet", "is-active", unit, seconds=30).is_ok
+
+
+def reload_dnsmasq(host: Host) -> None:
+    """Let a running dnsmasq read its servers and names again; the signal would end the commands of one that starts."""
+    if is_active(host, systemd.DNSMASQ):
+        run("systemctl", "kill", "--kill-who=main", "--signal=HUP", systemd.DNSMASQ, seconds=30)
+
+
+def uptime() -> int:
+    """Return the seconds since the boot; the clock may be wrong until the network is up."""
+    return int(read_text("/proc/uptime").partition(".")[0] or 0)
+
+
+def is_recent(then: str, seconds: int) -> bool:
+    """Return whether a recorded uptime was less than so many seconds ago."""
+    return then.strip().isdigit() and uptime() - int(then) < seconds
