@@ -8,9 +8,10 @@ import pytest
 
 from host_program.dns import dnsmasq_conf, files
 from host_program.settings import load_host
-from tests.host.conftest import FakeHost
+from tests.host.conftest import FakeHost, needs_root
 from tests.host.dns.kit import RUNNING, SOCKETS, apply, update
 from tests.host.dns.test_vendor_unit import UNIT, given
+from tests.host.inplace import run_in_place
 from tests.support.packages import NAME
 
 OURS = "--listen-address=169.254.1.1"
@@ -478,3 +479,16 @@ def test_long_lists_of_blocked_names_are_not_parsed_at_a_start(host: FakeHost) -
     host.write(CONF, "address=/a.example/\nserver=/b.example/\nlocal=/c/\nserver=/consul/10.0.0.1\nport=0\n")
     options = dnsmasq_conf.read_for(load_host(str(host.root)), []).options
     assert [str(each) for each in options[1:]] == [f"server=/consul/10.0.0.1 in /{CONF}:4", f"port=0 in /{CONF}:5"]
+
+
+@needs_root
+def test_the_guard_replaces_local_service_before_dnsmasq_starts(host: FakeHost) -> None:
+    """With --except-interface dnsmasq would answer everybody who reaches it."""
+    host.write(CONF, "local-service\n")
+    host.write(UNIT, "[Service]\nExecStart=/usr/sbin/dnsmasq\n")
+    host.write(SOCKETS, listening(("127.0.0.1", "unbound.service"))[SOCKETS])
+    script = f"""set -e; mount -t tmpfs state /var/lib; mkdir /var/lib/{NAME}; /usr/lib/{NAME}/guard up
+nft -s list ruleset; echo ====; : >/{BEFORE}; /usr/lib/{NAME}/dnsmasq --now; test -e /run/{NAME}/local-names
+nft -s list ruleset; /usr/lib/{NAME}/guard check"""
+    before, after = run_in_place(host, script).stdout.split("====")
+    assert after.count("dport 53") > before.count("dport 53")

@@ -7,7 +7,7 @@ import time
 
 from host_program import restarts, state
 from host_program.dns import hosts, plan, port53, resolv_conf
-from host_program.settings import LIBRARY, Host, load_host
+from host_program.settings import Host, load_host
 from host_program.system import systemd
 from host_program.system.changes import REPORTED, execute
 from host_program.system.files import locked, read_text
@@ -64,13 +64,20 @@ def _update(host: Host, *, is_starting: bool = False) -> tuple[plan.DnsmasqPlan,
     planned = plan.dnsmasq(host, is_starting=is_starting)
     is_ok = execute(planned.changes)
     changed = {change.path for change in planned.changes}
-    if state.LOCAL_NETWORKS_ONLY in changed and host.built_in.guard and not host.root:
-        # dnsmasq may start now, and the watch looks at the guard only once a minute.
-        run(f"{LIBRARY}/guard", "up", seconds=60)
+    if state.LOCAL_NETWORKS_ONLY in changed and not host.root:
+        _load_guard(host, local_networks_only=planned.local_networks_only)
     # UPSTREAMS may name 127.0.0.1 only while another server has that address.
     if state.LOOPBACK_SERVER in changed and (again := load_host(host.root)).values != host.values:
         return _update(again, is_starting=is_starting)
     return planned, is_ok
+
+
+def _load_guard(host: Host, *, local_networks_only: bool) -> None:
+    """Load the guard's rules now: dnsmasq may start at once, and the watch looks at them only once a minute."""
+    from host_program.firewall import plan as firewall  # noqa: PLC0415 - few starts need it
+
+    with locked(host.path(state.GUARD_LOCK)):
+        execute(firewall.make(host, local_networks_only=local_networks_only).changes)
 
 
 def _wait_for_address(host: Host) -> None:
