@@ -10,6 +10,8 @@ rm -rf /var/cache/apt/* /var/lib/apt/lists/* /var/cache/ldconfig/aux-cache \
 # This copy of the last rendering contains secrets and certificates.
 rm -rf /var/lib/consul-docker-host/rendered
 rm -f /var/lib/consul-docker-host/consul.address /var/lib/consul-docker-host/guard.nft
+# The DNS servers of the build machine.
+rm -rf /var/lib/consul-docker-host/dns
 # That of the agent in a container, which the test of the build machine has used.
 rm -rf /var/lib/consul-docker-host/consul/*
 rm -f /etc/passwd- /etc/shadow- /etc/group- /etc/gshadow-

@@ -179,10 +179,10 @@ FAULTS = {
         state="warn",
         text="because dnsmasq asks systemd-resolved, which would ask dnsmasq (server=127.0.0.53 in /x:1)",
         remedy="remove that line, set UPSTREAMS=",
-        answers=(("getent", ""),),
+        answers=(("getent", ""), ("active", "active\n")),
         files=(
             ("etc/resolv.conf", "nameserver 10.0.0.2\n"),
-            ("run/consul-docker-host/running", "systemd-resolved.service\n"),
+            ("run/systemd/system/systemd-resolved.service", ""),
             (LIMITS, "loop server=127.0.0.53 in /x:1\n"),
         ),
     ),
@@ -213,10 +213,10 @@ FAULTS = {
         state="warn",
         text="is not found: programs ask 10.0.0.2 first, not systemd-resolved",
         remedy=f"put {ADDRESS} before the other servers of DNS=",
-        answers=(("getent", ""),),
+        answers=(("getent", ""), ("active", "active\n")),
         files=(
             ("etc/resolv.conf", "# systemd-resolved\nnameserver 10.0.0.2\nnameserver 127.0.0.53\n"),
-            ("run/consul-docker-host/running", "systemd-resolved.service\n"),
+            ("run/systemd/system/systemd-resolved.service", ""),
         ),
     ),
     "no name server is known": Fault(

@@ -39,7 +39,7 @@ EMPTY = "0 0"
 
 # Each shows a file of the folder $D, named after what is asked.
 FAKES = {
-    "systemctl": 'case $1 in show) cat "$D/units" ;; cat) cat "$D/unit" ;; esac',
+    "systemctl": 'case $1 in show) cat "$D/units" ;; cat) cat "$D/unit" ;; is-active) cat "$D/active" ;; esac',
     "ip": """case "$*" in
         "-o link show dev dummy0"*) cat "$D/link" ;;
         "-4 -o address show to"*) cat "$D/address" ;;
@@ -98,6 +98,7 @@ DATA = {
     # Without a kernel module for dummies our own interface is a bridge.
     "bridges": "4: docker0: <BROADCAST,UP> mtu 1500\n5: dummy0: <BROADCAST,UP> mtu 1500\n",
     "ports": "",
+    "active": "",
     "route": "172.17.0.2 dev docker0 src 172.17.0.1 uid 0 \\    cache \n",
     "route-of-metadata": "",
     "gateways": "",
@@ -297,7 +298,6 @@ def make_healthy(host: FakeHost) -> HealthyHost:
         record.unlink()
     host.write("etc/environment", f"CONSUL_HTTP_ADDR={ADDRESS}:8500\n")
     host.write("etc/resolv.conf", f"nameserver {ADDRESS} # consul-docker-host\n")
-    host.write("run/consul-docker-host/running", "")
     host.write(RESOLV_CONF[1:], f"nameserver {ADDRESS}\n")
     host.write("etc/docker/daemon.json", "{}\n")
     host.write("etc/consul.d/site.hcl", 'data_dir = "/opt/consul"\n')

@@ -43,6 +43,7 @@ remove_leftovers() {
     # This copy of Consul's configuration contains its secrets.
     rm -rf "$root/var/lib/consul-docker-host/rendered"
     # The next installation finds out again how dnsmasq runs without us.
+    rm -rf "$root/var/lib/consul-docker-host/dns"
     rm -f "$root/var/lib/consul-docker-host/dnsmasq-everywhere" \
         "$root/var/lib/consul-docker-host/dnsmasq-off" \
         "$root/var/lib/consul-docker-host/consul.address" \

@@ -535,6 +535,6 @@ def test_a_site_server_that_answers_only_for_addresses_is_not_dead(healthy: Heal
 
 
 def test_private_addresses_that_dnsmasq_removes_are_reported(healthy: HealthyHost, check: Check) -> None:
-    healthy.host.write("run/consul-docker-host/dnsmasq.limits", "filter stop-dns-rebind in /etc/dnsmasq.conf:3\n")
+    healthy.host.write("etc/dnsmasq.conf", "\n\nstop-dns-rebind\n")
     text = "outside names are answered without private addresses (stop-dns-rebind in /etc/dnsmasq.conf:3) by 10.0.0.2"
     assert upstreams(check("ok"))["text"] == text

@@ -128,6 +128,12 @@ LOOPBACK_SERVER = _stored("loopback-server", "dns")  # the unit of another DNS s
 WILDCARD_SERVER = _stored("everywhere-server", "dns")  # the unit of another DNS server at every address
 WILDCARD_SERVER_SEEN = _runtime("everywhere-seen", "dns")  # uptime when it last listened
 RESOLV_CONF_FIXED = _runtime("fixed", "dns")  # uptime and number of recent repairs of resolv.conf
+TAILSCALE_INSISTS = _runtime("tailscale", "dns")  # marker: Tailscale keeps removing our line from resolv.conf
+NETBIRD_INSISTS = _runtime("netbird", "dns")  # marker: NetBird does so
+RESOLVED_RELOADED = _runtime("resolved-settings", "dns")  # uptime when resolved was last restarted for our server
+RESOLVED_RESTARTED = _runtime("resolved-stub", "dns")  # the same for its stub
+RESOLVER_MODE = _runtime("resolver.mode", "dns")  # how the host's resolver uses dnsmasq, for the shell scripts
+DNS_SAVED = _stored("dns", "dns")  # directory: copies of these files, for a start without Python
 JOINED = _runtime("joined", "dns")  # written when the agent has joined, to end UPSTREAM_FALLBACK
 
 # Containers.

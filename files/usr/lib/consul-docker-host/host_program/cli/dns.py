@@ -14,7 +14,7 @@ from host_program.system.files import locked, read_text
 from host_program.system.output import report, say
 from host_program.system.process import run
 
-PORT_WAIT = "consul-docker-host-port-wait.service"
+PORT_WAIT = "consul-docker-host-held.service"
 POLL_SECONDS = 2
 
 

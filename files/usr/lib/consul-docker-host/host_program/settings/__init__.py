@@ -45,6 +45,7 @@ class BuiltIn(NamedTuple):
     dns_port: int
     cluster_ports: str
     domain: str
+    cache_size: int
     consul_unit: str
     docker_dns: str
     environment: bool
