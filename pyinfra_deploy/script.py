@@ -7,6 +7,9 @@ import re
 import shlex
 from pathlib import Path
 
+from pyinfra_deploy.sources import ROOT
+
+HOST_PROGRAM = ROOT / "files/usr/lib/consul-docker-host/host_program"
 FOLDER = Path(__file__).resolve().parent / "scripts"
 LAUNCHER = "python.sh"
 UNUSABLE = "unusable "
@@ -31,8 +34,9 @@ def command(name: str, *arguments: str) -> str:
 
 
 def agent_command(*arguments: str) -> str:
-    """Return the shell command that asks the host's own agent with agent.py."""
-    return shlex.join(["sh", "-c", text_of(LAUNCHER), LAUNCHER, text_of("agent.py"), *arguments])
+    """Return the shell command that sends an action of cli/deploy.py, with its arguments, to the host."""
+    sources = [(HOST_PROGRAM / name).read_text(encoding="utf-8") for name in ("consul/lock.py", "cli/deploy.py")]
+    return shlex.join(["sh", "-c", text_of(LAUNCHER), LAUNCHER, text_of("agent.py"), *sources, *arguments])
 
 
 def raise_unusable(output: list[str]) -> None:

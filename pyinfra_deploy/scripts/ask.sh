@@ -6,16 +6,21 @@
 lib=${CONSUL_DOCKER_HOST_ROOT:-}/usr/lib/consul-docker-host
 if [ -r "$lib/base.sh" ]; then
     . "$lib/base.sh"
-    . "$lib/settings.sh"
+    [ ! -r "$lib/settings.sh" ] || . "$lib/settings.sh"
 elif [ -r "$lib/lib.sh" ]; then
     . "$lib/lib.sh"
 else
     exit 0
 fi
-QUIET=1
-load_config
+# Release 0.1 parses the settings in the shell; later ones save those that were applied.
+if command -v load_config >/dev/null; then
+    QUIET=1
+    load_config
+elif [ -r "$STATE/settings.env" ]; then
+    . "$STATE/settings.env"
+fi
 own_token=
-[ ! -f "$ROOT$AGENT_TOKEN_FILE" ] || own_token=$(tr -d '[:space:]' <"$ROOT$AGENT_TOKEN_FILE")
+[ ! -f "$ROOT${AGENT_TOKEN_FILE:-}" ] || own_token=$(tr -d '[:space:]' <"$ROOT$AGENT_TOKEN_FILE")
 read -r token || :
 token=${token:-$own_token}
 

@@ -11,17 +11,9 @@ second look.
 from __future__ import annotations
 
 import json
-import os
+import subprocess
 import sys
 import time
-
-ROOT = os.environ.get("CONSUL_DOCKER_HOST_ROOT", "")
-sys.path.insert(0, f"{ROOT}/usr/lib/consul-docker-host")
-try:
-    from host_program.output import report
-    from host_program.programs import run
-except Exception as error:  # also a truncated module, or one that this Python cannot parse
-    sys.exit(f"the modules of the package cannot be imported: {error}")
 
 CHECK_SECONDS = 60.0
 LOOK_SECONDS = 5.0
@@ -33,13 +25,22 @@ UNITS = (
 )
 
 
+def output_of(*argv: str, seconds: float = 30.0) -> str:
+    """Return what a program prints; empty if it is missing or takes too long."""
+    try:
+        done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=seconds, check=False)
+    except (OSError, subprocess.TimeoutExpired):
+        return ""
+    return done.stdout.decode(errors="replace")
+
+
 def bad_links(may: list[str], must: list[str]) -> list[str]:
     """Return a line for each link that is not in the required state."""
-    check = run("consul-docker-host", "check", "--json", seconds=CHECK_SECONDS)
-    if not check.out:
+    check = output_of("consul-docker-host", "check", "--json", seconds=CHECK_SECONDS)
+    if not check:
         return ["check: gives no answer -> consul-docker-host check"]
     try:
-        links = json.loads(check.out)["links"]
+        links = json.loads(check)["links"]
         bad = [
             f"{link['name']}: {link['text']} -> {link['remedy']}"
             for link in links
@@ -55,12 +56,12 @@ def bad_links(may: list[str], must: list[str]) -> list[str]:
 
 def running_programs() -> str:
     """Return what changes with each start of one of the units."""
-    return run("systemctl", "show", "--property=Id,InvocationID,ActiveState", *UNITS).out
+    return output_of("systemctl", "show", "--property=Id,InvocationID,ActiveState", *UNITS)
 
 
 def has_restart() -> bool:
     """Return whether a restart of one of the units is still running."""
-    jobs = run("systemctl", "list-jobs", "--no-legend", *UNITS).out
+    jobs = output_of("systemctl", "list-jobs", "--no-legend", *UNITS)
     return "stop" in jobs or "restart" in jobs
 
 
@@ -79,7 +80,8 @@ def main(patience: str, may: str, must: str) -> int:
         # A host that has just become well gets its second look.
         if time.monotonic() >= end + (LOOK_SECONDS if is_well else 0):
             for line in bad or ["a restart does not finish, or a program keeps crashing"]:
-                report(line)
+                printable = "".join(each if each.isprintable() else " " for each in line)
+                sys.stderr.buffer.write(f"{printable.rstrip()}\n".encode())
             return 1
         time.sleep(1)
 

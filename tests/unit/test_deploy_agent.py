@@ -16,7 +16,8 @@ import pytest
 
 from consul_docker_host.core.run import run
 from pyinfra_deploy import script
-from tests.host.conftest import render
+from tests.host.conftest import copy_tree, render
+from tests.support.releases import export_release
 from tests.unit.kit import fake_program, path_with
 
 LIBRARY = "usr/lib/consul-docker-host"
@@ -96,11 +97,17 @@ def rendered(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return render(tmp_path_factory.mktemp("rendered") / "tree")
 
 
+@pytest.fixture(scope="module")
+def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Give the source of the release whose hosts lack the command."""
+    return export_release("b12270f", tmp_path_factory.mktemp("release") / "source")
+
+
 @pytest.fixture
 def host(rendered: Path, tmp_path: Path) -> Iterator[Host]:
     """Give a host with an agent that leads and has a token of its own."""
     root = tmp_path / "root"
-    shutil.copytree(rendered, root, symlinks=True)
+    copy_tree(rendered, root)
     agent = Agent(
         answers={
             "GET status/leader": (200, '"192.0.2.2:8300"'),
@@ -114,7 +121,7 @@ def host(rendered: Path, tmp_path: Path) -> Iterator[Host]:
         }
     )
     server = ThreadingHTTPServer(("127.0.0.1", 0), handler(agent))
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
     defaults = root / LIBRARY / "defaults.json"
     built_in = {**json.loads(defaults.read_text()), "address": "127.0.0.1", "http_port": server.server_port}
     defaults.write_text(json.dumps(built_in))
@@ -130,6 +137,47 @@ def test_an_answer_is_printed_as_json_and_asked_with_the_agents_own_token(host: 
     assert json.loads(host.ask("api", "status/leader")) == "192.0.2.2:8300"
     assert host.agent.token("GET status/leader") == OWN
     assert host.ask("api", "agent/self") == ""
+
+
+@pytest.mark.parametrize("old", ["host", "deploy"])
+def test_a_mixed_cluster_is_locked_and_changed_alike(host: Host, release: Path, old: str) -> None:
+    """The host, or else the deploy, is of the release before the command."""
+    scripts = release / "pyinfra_deploy/scripts"
+    if old == "host":
+        shutil.rmtree(host.root / LIBRARY / "host_program")
+        shutil.copytree(release / "files" / LIBRARY / "host_program", host.root / LIBRARY / "host_program")
+
+    def ask(*arguments: str) -> str:
+        stdin = f"{OPERATORS}\n{NEW_KEY}\n"
+        if old == "host":
+            return host.ask(*arguments, stdin=stdin)
+        argv = ["sh", str(scripts / "python.sh"), (scripts / "agent.py").read_text(), *arguments]
+        return run(argv, env={"PATH": "/usr/bin:/bin", "CONSUL_DOCKER_HOST_ROOT": str(host.root)}, stdin=stdin).stdout
+
+    member = {"Name": "a", "Addr": "192.0.2.9", "Status": 3}
+    host.agent.answers |= dict.fromkeys(
+        ("POST operator/keyring", "PUT operator/keyring", f"PUT session/renew/{SESSION}"), (200, "")
+    )
+    host.agent.answers |= {"GET agent/self": itself(verifies=True, encrypted="false")}
+    host.agent.answers |= {"GET agent/members": (200, json.dumps([member]))}
+    host.write("run/consul-docker-host/base.d/encrypt.json", json.dumps({"encrypt": NEW_KEY}))
+    assert [ask(*LOCK), ask(*RENEW)] == [f"held {SESSION}\n"] * 2
+    assert host.agent.token(f"PUT kv/story/deploy?acquire={SESSION}") == OPERATORS
+    assert json.loads(ask("itself"))["joined"] is True
+    assert ask("membership") + ask("seen", "0", "a@192.0.2.9") == "member\na has left the cluster\n"
+    assert ask("gossip-look", TARGET) + ask("gossip-change") + ask("destroy", SESSION) == "same\nchanged\n200\n"
+    taken_by(host, '{"who": "bob", "since": "now", "action": "deploy"}', {**DEPLOY, "ID": SESSION})
+    assert ask(*LOCK).startswith('taken {"who": "bob"')
+    assert ask("forget", *LOCK[1:3], '{"who": "bob", "since": "now", "action": "deploy"}') == "forgotten\n"
+
+
+def test_the_former_deploy_waits_for_a_new_host(host: Host, release: Path, tmp_path: Path) -> None:
+    link = {"name": "dns", "state": "broken", "text": "no answer", "remedy": "restart it"}
+    fake_program(tmp_path / "bin", "consul-docker-host", f"echo '{json.dumps({'links': [link]})}'")
+    fake_program(tmp_path / "bin", "systemctl", "")
+    argv = ["python3", "-ISB", str(release / "pyinfra_deploy/scripts/healthy.py"), "0", "[]", "[]"]
+    environment = {"PATH": path_with(tmp_path / "bin"), "CONSUL_DOCKER_HOST_ROOT": str(host.root)}
+    assert run(argv, env=environment, check=False).stderr == "dns: no answer -> restart it\n"
 
 
 def test_an_answer_waits_for_no_line_of_a_standard_input_that_stays_open(host: Host) -> None:
@@ -223,7 +271,8 @@ RENEW = ("renew", *LOCK[1:], SESSION)
 def test_a_renewed_session_still_holds_the_lock(host: Host) -> None:
     host.agent.answers[f"PUT session/renew/{SESSION}"] = (200, "[]")
     assert host.ask(*RENEW, stdin="\n") == f"held {SESSION}\n"
-    assert host.agent.lines() == [f"PUT session/renew/{SESSION}", f"PUT kv/story/deploy?acquire={SESSION}"]
+    changes = [line for line in host.agent.lines() if line.startswith("PUT")]
+    assert changes == [f"PUT session/renew/{SESSION}", f"PUT kv/story/deploy?acquire={SESSION}"]
 
 
 def test_a_lock_whose_session_has_ended_is_acquired_with_a_new_one(host: Host) -> None:
@@ -341,13 +390,13 @@ def test_where_the_package_is_not_installed_nothing_is_printed(host: Host, tmp_p
 
 def break_import(host: Host, _: Path) -> str:
     (host.root / LIBRARY / "host_program/consul/api.py").unlink()
-    return "unusable the modules of the package cannot be imported: "
+    return "unusable python3 or this installation is incomplete: "
 
 
 def cut_off(host: Host, _: Path) -> str:
     path = host.root / LIBRARY / "host_program/settings/__init__.py"
     path.write_bytes(path.read_bytes()[:-40] + b"(")
-    return "unusable the modules of the package cannot be imported: "
+    return "unusable internal error at "
 
 
 def take_defaults(host: Host, _: Path) -> str:

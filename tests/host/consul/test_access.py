@@ -16,15 +16,14 @@ from typing import Any
 
 import pytest
 
-from host_program.consul import access, account, admin_agent
-from host_program.consul import api as agent_api
+from host_program.consul import access, account, admin_agent, api, command
 from host_program.consul import layers as consul_layers
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective
 from host_program.health import checks
-from host_program.health.checks import api
+from host_program.health.checks.api import check
 from host_program.settings import Host, load_host
-from host_program.system import sockets
+from host_program.system import http, sockets
 from host_program.system.output import Failure
 from tests.host.conftest import FakeHost, needs_root
 from tests.host.faults_living import living
@@ -220,7 +219,7 @@ def test_the_user_of_a_listening_program_is_known(listener: tuple[str, int]) -> 
 
 def test_a_token_is_not_sent_to_another_users_program(listener: tuple[str, int]) -> None:
     with pytest.raises(PermissionError):
-        agent_api.exchange(listener, b"X-Consul-Token: secret", 1.0, users=frozenset({os.geteuid() + 1}))
+        http.exchange(listener, b"X-Consul-Token: secret", 1.0, users=frozenset({os.geteuid() + 1}))
 
 
 # A local user's program, which listens where Consul has its socket, and prints what it gets.
@@ -248,7 +247,7 @@ def test_a_token_follows_no_socket_that_takes_the_place_of_another(
 ) -> None:
     """Consul may have its socket in /tmp, where a user may open one while Consul is stopped, and replace it at once."""
     place, roots = shared / "http.sock", shared / "root.sock"
-    connect = agent_api._connect
+    connect = http.connect
 
     def connect_late(*arguments: Any) -> socket.socket:
         link = connect(*arguments)
@@ -256,14 +255,14 @@ def test_a_token_follows_no_socket_that_takes_the_place_of_another(
         place.symlink_to(roots)
         return link
 
-    monkeypatch.setattr(agent_api, "_connect", connect_late)
+    monkeypatch.setattr(http, "connect", connect_late)
     argv = ["setpriv", "--reuid=65534", "--clear-groups", sys.executable, "-c", WAIT, str(place)]
     with socket.socket(socket.AF_UNIX) as server, subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as user:
         server.bind(str(roots))
         assert user.stdout is not None
         assert user.stdout.readline() == "ready\n"
         with contextlib.suppress(OSError):
-            agent_api.exchange(str(place), b"X-Consul-Token: secret", 1.0, users=frozenset({0}))
+            http.exchange(str(place), b"X-Consul-Token: secret", 1.0, users=frozenset({0}))
         assert user.stdout.read().strip() == ""
 
 
@@ -286,7 +285,7 @@ def test_a_token_goes_to_nobody_who_has_left_the_port_to_consul(monkeypatch: pyt
     with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as user, contextlib.ExitStack() as stack:
         assert user.stdout is not None
         place = ("127.0.0.1", int(user.stdout.readline()))
-        connect = agent_api._connect
+        connect = http.connect
 
         def connect_late(*arguments: Any) -> socket.socket:
             link = connect(*arguments)
@@ -295,9 +294,9 @@ def test_a_token_goes_to_nobody_who_has_left_the_port_to_consul(monkeypatch: pyt
             stack.enter_context(socket.create_server(place))
             return link
 
-        monkeypatch.setattr(agent_api, "_connect", connect_late)
+        monkeypatch.setattr(http, "connect", connect_late)
         with contextlib.suppress(OSError):
-            agent_api.exchange(place, b"X-Consul-Token: secret", 1.0, users=frozenset({0}))
+            http.exchange(place, b"X-Consul-Token: secret", 1.0, users=frozenset({0}))
         assert user.stdout.read().strip() == ""
 
 
@@ -316,7 +315,7 @@ def test_whoever_has_taken_a_connection_gets_the_token(address: str) -> None:
         place = ("127.0.0.1", server.getsockname()[1])
         answering = threading.Timer(0.2, serve_one, (server,))
         answering.start()
-        answer = agent_api.exchange(place, b"X-Consul-Token: secret", 5.0, users=frozenset({os.geteuid()}))
+        answer = http.exchange(place, b"X-Consul-Token: secret", 5.0, users=frozenset({os.geteuid()}))
         answering.join()
         assert answer == b"HTTP/1.0 200 OK\r\n\r\n"
 
@@ -330,8 +329,8 @@ def test_a_secret_goes_to_consul_alone_also_without_a_token(
     monkeypatch.setattr(socket.socket, "sendall", lambda _, data: sent.append(data))
     sent: list[bytes] = []
     known = loaded(host)._replace(root="")
-    content = agent_api.Secret(b"new-key") if is_secret else b"new-key"
-    agent_api.fetch(known, "x", token="", content=content, at=listener, seconds=0.2)
+    content = api.Secret(b"new-key") if is_secret else b"new-key"
+    api.fetch(known, "x", token="", content=content, at=listener, seconds=0.2)
     assert [b"new-key" in each for each in sent] == ([] if is_secret else [True])
 
 
@@ -367,7 +366,7 @@ def test_the_agent_for_root_shares_the_cluster_and_nothing_else(
         ),
     )
     found = loaded(host)
-    monkeypatch.setattr(admin_agent, "place_of", lambda *_: ("127.0.0.1", "127.0.0.1:8301"))
+    monkeypatch.setattr(admin_agent, "gossip_addresses", lambda *_: ("127.0.0.1", "127.0.0.1:8301"))
     made = admin_agent.configuration(found, effective.read(found), "/run/x", [])
     assert (made["datacenter"], made["encrypt"], made["server"]) == ("eu-1", "c2VjcmV0", False)
     assert made["tls"]["internal_rpc"] == {"verify_server_hostname": True}
@@ -385,14 +384,14 @@ def test_a_command_without_arguments_is_a_usage_error(host: FakeHost) -> None:
 
 
 def test_the_link_of_the_api_is_the_one_that_says_it() -> None:
-    assert checks.LINKS["api"] is api.check
+    assert checks.LINKS["api"] is check
 
 
 def test_a_first_join_is_told_the_setting_that_also_holds_after_a_boot(
     host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The second agent reaches the cluster through this host's, which is in none."""
-    monkeypatch.setattr(agent_api, "ask", lambda *_, **__: Answer(200, ""))
+    monkeypatch.setattr(api, "ask", lambda *_, **__: Answer(200, ""))
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     with pytest.raises(Failure, match=r"set RETRY_JOIN='10\.0\.0\.9 10\.0\.0\.10' in /etc/default/consul-docker-host"):
-        admin_agent.run_refused(loaded(host), ["join", "-token-file=/x", "10.0.0.9", "10.0.0.10"])
+        command.run_refused(loaded(host), ["join", "-token-file=/x", "10.0.0.9", "10.0.0.10"])

@@ -7,7 +7,7 @@ import os
 
 import pytest
 
-from host_program.consul import access, admin_agent, api, discovery, subcommands
+from host_program.consul import access, admin_agent, api, command, subcommands
 from host_program.consul.config import effective
 from host_program.settings import load_host
 from host_program.system.output import Failure
@@ -58,13 +58,13 @@ def test_the_agent_joins_none_of_a_local_user(host: FakeHost, monkeypatch: pytes
     host.write("proc/net/tcp", LISTENING.format(user=NOBODY))
     found = load_host(str(host.root))
     with pytest.raises(Failure, match="Consul does not run on this host"):
-        admin_agent.place_of(found, effective.read(found))
+        admin_agent.gossip_addresses(found, effective.read(found))
     host.write("proc/net/tcp", LISTENING.format(user=0))
-    assert admin_agent.place_of(found, effective.read(found)) == ("127.0.0.1", "127.0.0.1:8301")
+    assert admin_agent.gossip_addresses(found, effective.read(found)) == ("127.0.0.1", "127.0.0.1:8301")
     # One that ran before the package may have any user.
     host.write("proc/net/tcp", LISTENING.format(user=NOBODY))
     host.write("var/lib/consul-docker-host/living-consul", "")
-    assert admin_agent.place_of(found, effective.read(found)) == ("127.0.0.1", "127.0.0.1:8301")
+    assert admin_agent.gossip_addresses(found, effective.read(found)) == ("127.0.0.1", "127.0.0.1:8301")
 
 
 @pytest.mark.parametrize(("action", "method"), [("-install", "POST"), ("-use", "PUT"), ("-remove", "DELETE")])
@@ -87,14 +87,14 @@ def test_a_gossip_key_in_a_file_is_in_no_list_of_processes(
 
     monkeypatch.setattr(api, "fetch", answer)
     found = load_host(str(host.root))
-    assert admin_agent.main(found, ["keyring", action, f"@{path}"]) == 0
+    assert command.main(found, ["keyring", action, f"@{path}"]) == 0
     assert sent[-1] == (method, b'{"Key": "bmV3LWtleQ=="}')
     assert not calls.exists()
     path.write_text("bad")
     with pytest.raises(Failure, match=r"refused the key in .*new\.key: no such key"):
-        admin_agent.main(found, ["keyring", action, f"@{path}"])
+        command.main(found, ["keyring", action, f"@{path}"])
     # A key itself goes to Consul's command, as before.
-    admin_agent.main(found, ["keyring", action, "b2xk"])
+    command.main(found, ["keyring", action, "b2xk"])
     assert calls.read_text() == f"keyring {action} b2xk\n"
 
 
@@ -125,35 +125,35 @@ def test_only_a_blocked_command_gets_a_second_agent(
     agent = admin_agent.RootAgent("/none", ("consul",), {**os.environ, "CONSUL_HTTP_ADDR": "second"})
     monkeypatch.setattr(admin_agent, "running", lambda _: contextlib.nullcontext(agent))
     found, asked = load_host(str(host.root)), {}
-    for command in (*ORDINARY, *FOR_ROOT, "acl bootstrap"):
-        assert admin_agent.main(found, command.split()) == 7, command
-        asked[command] = (host.fakes / "consul.asked").read_text().strip()
-    assert {command for command in asked if asked[command] == "second"} == set(second)
+    for line in (*ORDINARY, *FOR_ROOT, "acl bootstrap"):
+        assert command.main(found, line.split()) == 7, line
+        asked[line] = (host.fakes / "consul.asked").read_text().strip()
+    assert {line for line in asked if asked[line] == "second"} == set(second)
     assert (host.fakes / "consul.calls").read_text().splitlines() == list(asked)
     # Any user may run what is not blocked.
     monkeypatch.setattr(os, "geteuid", lambda: NOBODY)
-    assert admin_agent.main(found, ["operator", "raft", "list-peers"]) == 7
-    for command in second:
+    assert command.main(found, ["operator", "raft", "list-peers"]) == 7
+    for line in second:
         with pytest.raises(Failure, match="needs root"):
-            admin_agent.main(found, command.split())
+            command.main(found, line.split())
 
 
-@pytest.mark.parametrize("command", ["connect proxy -service x", "join -wan 10.0.0.9", "force-leave -wan x.dc2"])
+@pytest.mark.parametrize("line", ["connect proxy -service x", "join -wan 10.0.0.9", "force-leave -wan x.dc2"])
 def test_what_no_second_agent_can_do_names_the_setting(
-    host: FakeHost, monkeypatch: pytest.MonkeyPatch, command: str
+    host: FakeHost, monkeypatch: pytest.MonkeyPatch, line: str
 ) -> None:
     blocking(monkeypatch, access.BLOCKED)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     with pytest.raises(Failure, match="set CONSUL_ACCESS=full in /etc/default/consul-docker-host"):
-        admin_agent.main(load_host(str(host.root)), command.split())
+        command.main(load_host(str(host.root)), line.split())
 
 
 def test_the_command_reaches_an_agent_at_its_socket(host: FakeHost, monkeypatch: pytest.MonkeyPatch) -> None:
     blocking(monkeypatch, ())
-    monkeypatch.setattr(discovery, "find", lambda _: "/run/consul/http.sock")
+    monkeypatch.setattr(api, "find", lambda _: "/run/consul/http.sock")
     host.replace("consul", 'echo "$CONSUL_HTTP_ADDR" >"$0.asked"')
     monkeypatch.setenv("PATH", f"{host.fakes}:/usr/bin:/bin")
-    assert admin_agent.main(load_host(str(host.root)), ["keyring", "-list"]) == 0
+    assert command.main(load_host(str(host.root)), ["keyring", "-list"]) == 0
     assert (host.fakes / "consul.asked").read_text() == "unix:///run/consul/http.sock\n"
 
 

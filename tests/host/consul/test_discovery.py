@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from tests.host.conftest import REPOSITORY
+from pyinfra_deploy import script
 from tests.host.existing import DATA, EXTENDED, LIBRARY, OWN, SITE, UPLINK, existing_host
 from tests.host.healthy import ADDRESS
 
@@ -23,7 +23,6 @@ DECIDE = f"""import sys; sys.path.insert(0, "{LIBRARY}")
 from host_program import settings
 from host_program.consul import restart_checks
 print(restart_checks.decide(settings.load_host("")).text)"""
-DEPLOY = REPOSITORY / "pyinfra_deploy/scripts/agent.py"
 SETTINGS = "/etc/default/consul-docker-host"
 COMMON = f"""
 data_dir = "{DATA}"
@@ -149,7 +148,7 @@ def test_the_api_is_found_and_stays_as_private_as_it_was(existing, name):
     assert re.search(r"ports.serf_lan +8301  \(agent\)", existing.run("consul-docker-host config"))
     assert python(existing, REGISTER) == "web"
     assert f"{UPLINK}:8301" in existing.run("consul-docker-host consul members")
-    assert json.loads(existing.run(f"python3 -ISB {DEPLOY} itself"))["address"] == UPLINK
+    assert json.loads(existing.run(script.agent_command("itself")))["address"] == UPLINK
 
 
 def test_a_line_adds_the_address_to_a_socket(existing):

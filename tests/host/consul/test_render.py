@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from host_program import state
-from host_program.consul import render
+from host_program.consul import render, secret_files
 from host_program.settings import load_host
 from host_program.system.changes import execute
 from tests.host.layouts import UNIT, unit
@@ -37,6 +37,15 @@ def test_the_unit_and_the_administrators_files_are_read_once(site, monkeypatch):
     render.plan(host, mode="start")
     names = (UNIT, "etc/consul.d/consul.env", "etc/consul.d/site.hcl")
     assert [opened[str(site.root / name)] for name in names] == [1, 1, 1]
+
+
+def test_a_token_is_read_once(host, monkeypatch):
+    host.put("/etc/token", "sesame\n", mode=0o600)
+    host.configure("DNS_TOKEN_FILE=/etc/token\n")
+    keys, real = [], secret_files.read_secret
+    monkeypatch.setattr(secret_files, "read_secret", lambda host, key: keys.append(key) or real(host, key))
+    assert render.plan(load_host(str(host.root)), mode="start").is_ok
+    assert keys == ["DNS_TOKEN_FILE"]
 
 
 @pytest.mark.parametrize("mode", ["start", "now", "render"])

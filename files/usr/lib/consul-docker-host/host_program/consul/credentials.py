@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from host_program import state
 from host_program.consul import secret_files
-from host_program.settings import Host
+from host_program.settings import WRONG, Host
 from host_program.system.changes import Change, remove
 from host_program.system.files import read_bytes, write_private
 from host_program.system.output import Failure
@@ -58,17 +58,25 @@ def read(host: Host, keys: list[str], consequence: str) -> Credentials:
     """Read the files that the keys name; the problems include files that others can read."""
     found = Credentials({}, {}, set(), [])
     for key in filter(host.values.get, keys):
-        fault, warning = secret_files.file_fault(host, key), secret_files.file_warning(host, key)
-        if fault:
+        content = _content(host, key)
+        if content is None:
+            fault = secret_files.file_fault(host, key) or f"{host.values[key]} cannot be read"
             found.unusable.add(key)
             found.problems.append(str(host.problem(key, f"{fault}; {consequence}")))
         elif key in CERTIFICATES:
-            found.certificates[key] = secret_files.read_secret(host, key)
+            found.certificates[key] = content
         else:
-            found.words[key] = secret_files.read_word(host, key)
-        if warning:
+            found.words[key] = content.decode("ascii")
+        if warning := secret_files.file_warning(host, key):
             found.problems.append(str(host.problem(key, warning)))
     return found
+
+
+def _content(host: Host, key: str) -> bytes | None:
+    try:
+        return None if host.values[key] == WRONG else secret_files.read_secret(host, key)
+    except OSError:
+        return None
 
 
 def registrator_token(host: Host, found: Credentials) -> Iterator[Change]:

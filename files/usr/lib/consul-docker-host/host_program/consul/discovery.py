@@ -1,61 +1,41 @@
-"""Find the endpoint of the agent's API: plain HTTP at any address and port, a Unix socket, or HTTPS."""
+"""List the endpoints at which the agent's API may answer: plain HTTP, a Unix socket, or HTTPS."""
 
 from __future__ import annotations
 
 import os
-import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
-from host_program.consul import account, api
-from host_program.consul.api import Answer, Place, Secure
-from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul import account
+from host_program.consul.config import agent_config, endpoints
 from host_program.consul.config.agent_config import EVERYWHERE, LOOPBACK
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
 from host_program.settings import Host
 from host_program.system import sockets
+from host_program.system.http import Address, Secure, target_of, with_port
 
-# What a server that expects TLS answers to a request without it.
-BAD_REQUEST = api.BAD_REQUEST
-# From this status on, an answer may be of an agent that is overloaded or fails; 404 is that of another program.
-FAILING = 429
 # The port that Consul's documentation suggests for HTTPS.
 USUAL_HTTPS = 8501
 
 
-def find(host: Host) -> Place | None:
-    """Return where the API answers: at our address, or where the configuration puts it; None if it does not."""
-    return locate(host, effective.read(host))[0]
+def usual(host: Host) -> tuple[str, int]:
+    """Return the usual address and port of the local agent's API: ours, or another one of this host that it listens at.
 
-
-def locate(
-    host: Host,
-    config: Effective,
-    *,
-    seconds: float = api.SECONDS,
-    least: float = 1.0,
-    but: Iterable[Place | None] = (),
-) -> tuple[Place | None, Answer]:
-    """Return the first endpoint that answers, ``but`` none of these, and the agent's description of itself.
-
-    All endpoints share the ``seconds``, because a Consul that hangs does so at all; each gets at ``least`` so long.
+    A pre-existing agent listens at our address only after a restart.
     """
-    end = time.monotonic() + seconds
-    asked = set(but)
-    failing: tuple[Place | None, Answer] = (None, Answer(0, None))
-    for place in _places(host, config):
-        if place in asked:
-            continue
-        asked.add(place)
-        answer = api.ask(host, "agent/self", at=place, seconds=max(end - time.monotonic(), least))
-        if answer.is_ok or answer.is_refused:
-            return place, answer
-        if failing[0] is None and answer.status >= FAILING:
-            failing = place, answer
-    return failing
+    port = host.built_in.http_port
+    return other_address(host, port) or host.built_in.address, port
 
 
-def _places(host: Host, config: Effective) -> Iterator[Place]:
+def other_address(host: Host, port: int) -> str:
+    """Return an address of this host at which a program listens at the port, if it does not do so at ours; else ''."""
+    listening = sockets.addresses(host, port)
+    if not listening or listening & {host.built_in.address, *EVERYWHERE}:
+        return ""
+    return min(listening, key=lambda each: (each != "127.0.0.1", each))
+
+
+def candidates(host: Host, config: Effective) -> Iterator[Address]:
     """Yield the endpoints of the configuration, then the usual ones, where an agent with older settings may answer.
 
     The usual port comes first only if Consul is to have it, because otherwise any program may listen there.
@@ -64,21 +44,21 @@ def _places(host: Host, config: Effective) -> Iterator[Place]:
     http = endpoints.http(host, config)
     if http.has_tcp and http.port == host.built_in.http_port:
         yield ours
-        yield api.endpoint(host)
+        yield usual(host)
     yield from _configured(host, config)
     yield ours
-    yield api.endpoint(host)
+    yield usual(host)
     command = config.theirs.command
     if command is not None and command.problem:
         # A script that starts Consul most likely names the usual directory.
-        usual = agent_config.read_command(host, None)
-        yield from _configured(host, Effective(usual, usual, has_ours=False))
+        default = agent_config.read_command(host, None)
+        yield from _configured(host, Effective(default, default, has_ours=False))
     if command is None or config.theirs.faults:
         for port in (USUAL_HTTPS, host.built_in.http_port):
             yield from (Secure(address, port, "", "", "", "") for address in _listening(host, port))
 
 
-def _configured(host: Host, config: Effective) -> Iterator[Place]:
+def _configured(host: Host, config: Effective) -> Iterator[Address]:
     http, https = endpoints.apis(host, config)
     yield from ((address, http.port) for address in _addresses(host, http))
     yield from (_path(host, config, each) for each in http.sockets)
@@ -126,10 +106,9 @@ def _path(host: Host, config: Effective, name: object) -> str:
     return host.path(os.path.join(command.directory if command else "/", str(name))) if name else ""
 
 
-def shown(place: Place) -> str:
+def shown(at: Address) -> str:
     """Return an endpoint as CONSUL_HTTP_ADDR would name it."""
-    target = api.target_of(place)
+    target = target_of(at)
     if isinstance(target, str):
         return f"unix://{target}"
-    address = f"[{target[0]}]" if ":" in target[0] else target[0]
-    return f"{'https' if isinstance(place, Secure) else 'http'}://{address}:{target[1]}"
+    return f"{'https' if isinstance(at, Secure) else 'http'}://{with_port(*target)}"

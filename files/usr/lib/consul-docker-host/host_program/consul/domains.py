@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping
 
 from host_program import state
-from host_program.consul import account, api, layers
+from host_program.consul import account, discovery, layers
 from host_program.consul.config import effective, endpoints
 from host_program.consul.config.agent_config import LOOPBACK, AgentConfig
 from host_program.consul.config.effective import Effective
@@ -73,7 +73,7 @@ def _server(host: Host, effective_config: Effective) -> str:
         or bool(effective_config.theirs.faults)
         or state.OTHER_AGENT.exists(host)
     )
-    elsewhere = api.place_of(host, host.built_in.dns_port) if is_unknown else ""
+    elsewhere = discovery.other_address(host, host.built_in.dns_port) if is_unknown else ""
     if elsewhere:
         return f"{elsewhere}#{host.built_in.dns_port}"
     if endpoint.port == layers.DNSMASQ_PORT and not endpoint.serves(address, endpoint.port):

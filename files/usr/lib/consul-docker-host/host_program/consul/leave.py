@@ -8,9 +8,10 @@ from typing import Any
 from urllib.parse import quote
 
 from host_program.consul import admin_agent, blocked_units, quorum, subcommands
-from host_program.consul.api import OK, Answer
+from host_program.consul.api import Answer
 from host_program.settings import Host
 from host_program.system import systemd
+from host_program.system.http import OK, with_port
 from host_program.system.output import Failure, say, warn
 from host_program.system.process import pass_through
 
@@ -19,7 +20,7 @@ def leave(api: quorum.Api, arguments: Sequence[str], stock: admin_agent.RootAgen
     """Leave, by Consul's own command if the agent ``stock`` accepts it; raise Failure if the quorum would be lost."""
     unit = api.host.built_in.consul_unit
     if not subcommands.has_only_api_options(arguments[1:]):
-        raise Failure("consul leave takes only the options of the API, such as -token-file", admin_agent.USAGE)
+        raise Failure("consul leave takes only the options of the API, such as -token-file", subcommands.USAGE)
     itself, members = _describe(api), api.items("agent/members")
     name, own = itself.text("Config", "NodeName"), quorum.raft_address(itself.pick("Member"))
     others = [each for each in members if each.get("Name") != name and each.get("Status") == quorum.ALIVE]
@@ -53,7 +54,7 @@ def _describe(api: quorum.Api) -> Answer:
 
 def _by_second_agent(api: quorum.Api, name: str, own: str, others: list[Any]) -> int:
     """Remove a server from the Raft peers while it still votes, stop the agent, and mark it as left."""
-    join = [f"{subcommands.bracketed(each['Addr'])}:{each['Port']}" for each in others]
+    join = [with_port(each["Addr"], each["Port"]) for each in others]
     with admin_agent.running(api.host, join=join) as agent:
         second = api._replace(place=agent.socket)
         if own:

@@ -7,10 +7,10 @@ import time
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from host_program.consul import api as agent_api
-from host_program.consul.api import Answer, Place
-from host_program.consul.subcommands import bracketed
+from host_program.consul import api
+from host_program.consul.api import Answer
 from host_program.settings import Host
+from host_program.system.http import Address, with_port
 from host_program.system.output import Failure, shorten
 from host_program.system.process import patience
 
@@ -24,13 +24,13 @@ class Api(NamedTuple):
     """An agent's API, and the caller's token."""
 
     host: Host
-    place: Place
+    place: Address
     token: str
 
     def read(self, path: str) -> Answer:
         """Return the answer to the caller's token, or to the agent's own if that one is refused or missing."""
-        answer = agent_api.ask(self.host, path, token=self.token or None, at=self.place)
-        return agent_api.ask(self.host, path, at=self.place) if answer.is_refused and self.token else answer
+        answer = api.ask(self.host, path, token=self.token or None, at=self.place)
+        return api.ask(self.host, path, at=self.place) if answer.is_refused and self.token else answer
 
     def items(self, path: str) -> list[Any]:
         """Return the list at a path; empty if there is none."""
@@ -39,26 +39,26 @@ class Api(NamedTuple):
 
     def send(self, method: str, path: str) -> tuple[int, str]:
         """Send a change with the caller's token, and return the status and the body."""
-        status, body = agent_api.fetch(self.host, path, method=method, token=self.token, at=self.place, seconds=15)
+        status, body = api.fetch(self.host, path, method=method, token=self.token, at=self.place, seconds=15)
         return status, shorten(body.decode(errors="replace"))
 
 
 def raft_address(member: Any) -> str:
     """Return the address by which Raft knows a member; empty for a client."""
     tags = member.get("Tags") or {}
-    return f"{bracketed(member['Addr'])}:{tags.get('port')}" if tags.get("role") == "consul" else ""
+    return with_port(member["Addr"], tags.get("port")) if tags.get("role") == "consul" else ""
 
 
-def require_quorum_without(api: Api, own: str, members: list[Any]) -> None:
+def require_quorum_without(caller: Api, own: str, members: list[Any]) -> None:
     """Raise Failure unless the other voters have a quorum once the server at the address ``own`` is removed."""
-    stop = f"to stop it nevertheless: systemctl stop {api.host.built_in.consul_unit}"
-    servers = api.read("operator/raft/configuration?stale").pick("Servers")
+    stop = f"to stop it nevertheless: systemctl stop {caller.host.built_in.consul_unit}"
+    servers = caller.read("operator/raft/configuration?stale").pick("Servers")
     # The list of peers needs no token, but does not say who votes.
-    voters = [each["Address"] for each in servers if each["Voter"]] if servers else api.items("status/peers")
+    voters = [each["Address"] for each in servers if each["Voter"]] if servers else caller.items("status/peers")
     others = [str(each) for each in voters if each != own]
     if voters and not others:
         raise Failure(f"not leaving: this is the cluster's only voting server; add another one first; {stop}")
-    if not api.read("status/leader").text():
+    if not caller.read("status/leader").text():
         raise Failure(f"not leaving: the cluster has no leader that could remove this server; {stop}")
     gone = {raft_address(each) for each in members if each.get("Status") != ALIVE}
     gone -= {raft_address(each) for each in members if each.get("Status") == ALIVE}
@@ -80,7 +80,7 @@ def _is_listening(address: str) -> bool:
         return False
 
 
-def remove(api: Api, own: str) -> None:
+def remove(caller: Api, own: str) -> None:
     """Remove the server at the address ``own``, and wait until another one leads without it; raise Failure if not.
 
     The removal needs the present quorum, so the server must still run unless it was removed before.
@@ -89,16 +89,16 @@ def remove(api: Api, own: str) -> None:
     reason = "no leader was elected"
     has_transferred = False
     while time.monotonic() < end:
-        leader, peers = api.read("status/leader").text(), api.items("status/peers")
+        leader, peers = caller.read("status/leader").text(), caller.items("status/peers")
         if leader and leader != own and peers and own not in peers:
             return
         if leader == own and not has_transferred:
             # That saves an election. Where it fails, as in an old Consul, the leader removes itself.
             has_transferred = True
-            api.send("POST", "operator/raft/transfer-leader")
+            caller.send("POST", "operator/raft/transfer-leader")
         elif leader and own in peers:
-            status, reason = api.send("DELETE", f"operator/raft/peer?address={quote(own, safe='')}")
-            if status in agent_api.REFUSED:
+            status, reason = caller.send("DELETE", f"operator/raft/peer?address={quote(own, safe='')}")
+            if status in api.REFUSED:
                 reason += "; set CONSUL_HTTP_TOKEN to a token with operator:write"
                 break
         time.sleep(PAUSE)

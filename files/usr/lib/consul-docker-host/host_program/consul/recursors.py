@@ -15,6 +15,7 @@ from host_program.dns import dnsmasq_conf
 from host_program.dns.dnsmasq_conf import Option
 from host_program.settings import Host, is_address
 from host_program.system.files import read_text
+from host_program.system.http import with_port
 
 NAMESERVER = re.compile(r"^(?:# consul-docker-host: )?[ \t]*nameserver[ \t]+(\S+)", re.MULTILINE)
 # The second one has the servers behind systemd-resolved's own address.
@@ -58,7 +59,7 @@ def upstreams(host: Host, options: Sequence[Option]) -> list[str]:
         files = [option.value for option in options if option.key == "resolv-file"]
         servers += next(filter(None, (_servers_in(host, path) for path in (*files, *RESOLV_CONFS))), [])
     remote = [(address, port) for address, port in servers if address and not is_local(host, address)]
-    return list(dict.fromkeys(f"[{at}]:{port}" if ":" in at else f"{at}:{port}" for at, port in remote))
+    return list(dict.fromkeys(with_port(at, port) for at, port in remote))
 
 
 def is_local(host: Host, address: str) -> bool:

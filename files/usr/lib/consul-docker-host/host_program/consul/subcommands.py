@@ -6,13 +6,15 @@ import os
 from collections.abc import Sequence
 
 from host_program.consul import discovery
-from host_program.consul.api import TOKEN_LIMIT, Place, Secure
 from host_program.consul.config import endpoints
 from host_program.consul.config.effective import Effective
 from host_program.settings import Host
 from host_program.system.files import read_text
+from host_program.system.http import Address, Secure
 from host_program.system.sockets import is_local
 
+USAGE = 3
+TOKEN_LIMIT = 65536
 # The longest key with which a command begins counts. None: it reads only files.
 ENDPOINTS: dict[str, str | None] = {
     "acl": "/v1/acl/token",
@@ -110,7 +112,7 @@ def is_other_agent(host: Host, effective_config: Effective, address: str) -> boo
     return not any(each == host.built_in.address or is_local(each) for each in found)
 
 
-def variables(place: Place) -> dict[str, str]:
+def variables(place: Address) -> dict[str, str]:
     """Return the variables with which Consul's command reaches an endpoint."""
     address = discovery.shown(place).removeprefix("http://")
     if not isinstance(place, Secure):
@@ -118,7 +120,7 @@ def variables(place: Place) -> dict[str, str]:
     found = {
         "CONSUL_HTTP_ADDR": address,
         "CONSUL_HTTP_SSL": "true",
-        # The certificate of auto_encrypt has no CA in a file. agent_place.find has checked the listener's user instead.
+        # The certificate of auto_encrypt has no CA in a file. api.find has checked the listener's user instead.
         "CONSUL_HTTP_SSL_VERIFY": "" if place.ca_file or place.ca_path else "false",
         # Every certificate of `consul tls cert create` and of auto_encrypt has this name.
         "CONSUL_TLS_SERVER_NAME": "localhost",
@@ -128,8 +130,3 @@ def variables(place: Place) -> dict[str, str]:
         "CONSUL_CLIENT_KEY": place.key_file,
     }
     return {name: value for name, value in found.items() if value}
-
-
-def bracketed(address: str) -> str:
-    """Return an address as it is written before a port."""
-    return f"[{address}]" if ":" in address else address

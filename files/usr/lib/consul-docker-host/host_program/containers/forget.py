@@ -7,10 +7,12 @@ import re
 from typing import Any
 from urllib.parse import quote
 
-from host_program.consul import discovery
-from host_program.consul.api import Place, ask, read_token
+from host_program import state
+from host_program.consul import api
+from host_program.consul.api import ask, read_token
 from host_program.containers.registrar.contract import CONTAINER
-from host_program.settings import OTHER_REGISTRAR, Host
+from host_program.settings import Host
+from host_program.system.http import Address
 from host_program.system.output import Failure
 from host_program.system.process_table import other_registrars
 from host_program.system.threads import for_each
@@ -28,10 +30,10 @@ def main(host: Host, arguments: list[str]) -> int:
     del arguments
     # Another Registrator gives its services the same IDs, and may never register them again.
     has_other = any(each.name == "registrator" for each in other_registrars(host))
-    if has_other or os.path.exists(host.path(OTHER_REGISTRAR)) or not host.built_in.registrator:
+    if has_other or state.OTHER_REGISTRAR.exists(host) or not host.built_in.registrator:
         return 0
     token = read_token(host, "REGISTRATOR_TOKEN_FILE") or read_token(host, "AGENT_TOKEN_FILE")
-    place = discovery.find(host)
+    place = api.find(host)
     deregister(host, registered(host, token, place), token, place)
     kept = len(registered(host, token, place))
     if kept:
@@ -43,7 +45,7 @@ def main(host: Host, arguments: list[str]) -> int:
     return 0
 
 
-def registered(host: Host, token: str, place: Place | None) -> list[str]:
+def registered(host: Host, token: str, place: Address | None) -> list[str]:
     """Return the IDs of the services that were registered for containers of this host."""
     services = ask(host, "agent/services", token=token, at=place).value
     entries = services if isinstance(services, dict) else {}
@@ -58,7 +60,7 @@ def is_of_container(ident: str, entry: Any) -> bool:
     return is_marked or (ident.startswith(prefix) and ID.fullmatch(ident[len(prefix) :]) is not None)
 
 
-def deregister(host: Host, names: list[str], token: str, place: Place | None) -> None:
+def deregister(host: Host, names: list[str], token: str, place: Address | None) -> None:
     """Remove the services from the agent; return when all requests are answered or have timed out."""
     for_each(
         lambda name: ask(host, f"agent/service/deregister/{quote(name, safe='')}", method="PUT", token=token, at=place),

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import json
 import os
-import socket
-import time
 from collections.abc import Sequence
 from typing import Any
 
+from host_program.system import http
 from host_program.system.files import Prefixed
 from host_program.system.output import clean
 from host_program.system.process import TIMED_OUT, have, run
@@ -17,7 +16,7 @@ from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit, show
 SECONDS = 5.0
 SOCKET = "/run/docker.sock"
 BRIDGE_NAME = "com.docker.network.bridge.name"
-ANSWER_LIMIT = 16 * 1024 * 1024
+REGISTRATOR_CONTAINER = "consul-docker-host-registrator"
 # Docker's message for a container that does not exist, in lower case.
 NO_CONTAINER = "no such container"
 
@@ -82,23 +81,15 @@ def bridge_names(host: Prefixed) -> set[str] | None:
     return {clean(str(each[BRIDGE_NAME])) for each in options if BRIDGE_NAME in each}
 
 
+def request(path: str) -> bytes:
+    """Return the request for a path of the engine's API."""
+    return http.request("GET", path.replace('"', "%22"), {"Host": "docker"})
+
+
 def ask_socket(host: Prefixed, path: str, *, seconds: float) -> Any:
     """Return the JSON that Docker's API answers; None if it does not answer in time."""
-    request = f"GET {path} HTTP/1.0\r\nHost: docker\r\n\r\n".replace('"', "%22").encode("ascii")
-    end = time.monotonic() + seconds
-    answer = bytearray()
     try:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
-            link.settimeout(seconds)
-            link.connect(host.path(SOCKET))
-            link.sendall(request)
-            while len(answer) < ANSWER_LIMIT:
-                link.settimeout(max(end - time.monotonic(), 0.001))
-                part = link.recv(65536)
-                if not part:
-                    break
-                answer += part
-        head, _, body = bytes(answer).partition(b"\r\n\r\n")
-        return json.loads(body) if head.split(None, 2)[1] == b"200" else None
-    except (OSError, ValueError, IndexError, RecursionError):
+        status, body = http.parse(http.exchange(host.path(SOCKET), request(path), seconds))
+        return json.loads(body) if status == http.OK else None
+    except (OSError, ValueError, RecursionError):
         return None

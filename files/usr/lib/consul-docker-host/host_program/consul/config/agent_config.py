@@ -29,6 +29,7 @@ from host_program.settings import Host
 from host_program.system.files import open_regular
 from host_program.system.output import shorten
 
+# What others use of the unit and of secrets is offered here as well.
 __all__ = [
     "DIRECTORY",
     "ENGINES",

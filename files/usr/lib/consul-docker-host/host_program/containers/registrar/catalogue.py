@@ -6,12 +6,13 @@ import json
 from typing import Any, cast
 from urllib.parse import quote
 
-from host_program.consul import discovery
-from host_program.consul.api import OK, Answer, Place, ask, fetch, read_token
+from host_program.consul import api
+from host_program.consul.api import Answer, ask, fetch, read_token
 from host_program.containers.forget import is_of_container
 from host_program.containers.registrar import RefusedError, UnansweredError, synced
 from host_program.containers.registrar.contract import CHECKS, CONTAINER, Service, fold
 from host_program.settings import Host
+from host_program.system.http import OK, Address
 from host_program.system.output import shorten
 from host_program.system.threads import for_each
 
@@ -57,7 +58,7 @@ class Catalogue:
         # The agent writes a service into the catalogue with the token that it was registered with, and does not show
         # which one that is. These services were registered with the present one.
         self._current: set[str] = set()
-        self._place: Place | None = None
+        self._place: Address | None = None
 
     def read(self) -> None:
         """Read what the agent has; raise UnansweredError if it does not answer or refuses our token."""
@@ -71,7 +72,7 @@ class Catalogue:
             raise
         except UnansweredError:
             # The agent may listen elsewhere since its restart.
-            place = discovery.find(self.host)
+            place = api.find(self.host)
             if place in {None, self._place}:
                 raise
             self._place = place

@@ -7,25 +7,22 @@ import json
 import os
 import re
 import signal
-import socket
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator
-from contextlib import closing
 from datetime import datetime
 from itertools import chain
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
-from host_program.consul.api import ANSWER_LIMIT, OK
 from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
-from host_program.system.docker import may_ask
+from host_program.system.docker import may_ask, request
+from host_program.system.http import ANSWER_LIMIT, END_OF_HEAD, NOT_FOUND, OK, connect, parse, receive
 from host_program.system.process import have, patience
 from host_program.system.threads import for_each
 
 SOCKETS = ("/run/docker.sock", "/run/podman/podman.sock")
 SECONDS = 5.0
-MISSING = 404
 AT_ONCE = 8
 BURST_SECONDS = 60.0
 T = TypeVar("T")
@@ -100,7 +97,7 @@ def read_list(parts: Iterable[bytes]) -> Iterator[dict[str, Any]]:
     The engine lists the labels of each container as well, which may be megabytes, so only one of them is kept, and one
     that is too long is left out.
     """
-    decode, parse = codecs.getincrementaldecoder("utf-8")("replace").decode, json.JSONDecoder().raw_decode
+    decode, take = codecs.getincrementaldecoder("utf-8")("replace").decode, json.JSONDecoder().raw_decode
     text, awaited, is_skipped = "", 0, False
     for part in chain(parts, (b"",)):
         text += decode(part)
@@ -117,7 +114,7 @@ def read_list(parts: Iterable[bytes]) -> Iterator[dict[str, Any]]:
             separator = SEPARATOR.match(text, position)
             position = separator.end() if separator else position
             try:
-                value, position = parse(text, position)
+                value, position = take(text, position)
             except ValueError:
                 break
             if isinstance(value, dict):
@@ -198,9 +195,9 @@ def _number(name: str) -> int:
 
 def events(host: Host) -> Iterator[Event]:
     """Yield the events of containers until the engine ends the connection; raise OSError if there is none."""
-    with closing(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)) as link:
-        link.connect(find_socket(host))
-        link.sendall(f"GET {EVENTS} HTTP/1.0\r\nHost: docker\r\n\r\n".encode("ascii"))
+    with connect(find_socket(host), time.monotonic() + BURST_SECONDS) as link:
+        link.settimeout(None)
+        link.sendall(request(EVENTS))
         with link.makefile("rb") as stream:
             for line in stream:
                 # The end of the answer's head.
@@ -229,8 +226,8 @@ def _get(host: Host, path: str, read: Callable[[Iterable[bytes]], T]) -> T | Non
     begin = time.monotonic()
     try:
         parts = _exchange(host, path, begin + SECONDS * patience())
-        status = int(next(parts, b"").split(None, 2)[1])
-        if status in {OK, MISSING}:
+        status = parse(next(parts, b""))[0]
+        if status in {OK, NOT_FOUND}:
             return read(parts) if status == OK else None
         reason = f"answers with HTTP {status}"
     except (OSError, ValueError, IndexError, KeyError, RecursionError):
@@ -241,39 +238,10 @@ def _get(host: Host, path: str, read: Callable[[Iterable[bytes]], T]) -> T | Non
 def _exchange(host: Host, path: str, end: float) -> Iterator[bytes]:
     """Yield the head of the engine's answer, and then the rest in parts; raise OSError if it takes too long."""
     head = b""
-    parts = receive(find_socket(host), f"GET {path} HTTP/1.0\r\nHost: docker\r\n\r\n".encode("ascii"), end)
+    parts = receive(find_socket(host), request(path), end)
     for part in parts:
-        head, has_end, rest = (head + part).partition(b"\r\n\r\n")
+        head, has_end, rest = (head + part).partition(END_OF_HEAD)
         if has_end:
             yield head
             yield rest
             yield from parts
-
-
-def receive(place: str, request: bytes, end: float) -> Iterator[bytes]:
-    """Send a request to the socket and yield the answer in parts; raise OSError if it takes too long."""
-    with closing(_connect(place, end)) as link:
-        link.sendall(request)
-        while True:
-            link.settimeout(max(end - time.monotonic(), 0.001))
-            part = link.recv(65536)
-            if not part:
-                return
-            yield part
-
-
-def _connect(place: str, end: float) -> socket.socket:
-    while True:
-        link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        try:
-            link.settimeout(max(end - time.monotonic(), 0.001))
-            link.connect(place)
-        except OSError as error:
-            link.close()
-            # A busy engine accepts connections late, and a Unix socket does not wait for that:
-            # https://man7.org/linux/man-pages/man2/connect.2.html (EAGAIN)
-            if not isinstance(error, BlockingIOError) or time.monotonic() > end:
-                raise
-            time.sleep(0.02)
-        else:
-            return link

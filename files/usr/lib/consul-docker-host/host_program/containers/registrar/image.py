@@ -9,16 +9,16 @@ from __future__ import annotations
 import contextlib
 import time
 
+from host_program import state
 from host_program.containers.registrar import UnansweredError, engine
 from host_program.containers.registrar.main import Registrar
-from host_program.health.probes.docker import REGISTRATOR
-from host_program.settings import RUN, Host
-from host_program.system.files import read_text, write_private
+from host_program.settings import Host
+from host_program.system.docker import REGISTRATOR_CONTAINER
+from host_program.system.files import write_private
 from host_program.system.output import say, shorten
 
 # It takes no longer (s), even while hundreds of containers start.
 PATIENCE = 20.0
-PLACE = f"{RUN}/registrator-missed"
 
 
 def missed(host: Host) -> tuple[str, ...]:
@@ -28,7 +28,7 @@ def missed(host: Host) -> tuple[str, ...]:
     due = time.time() - PATIENCE
     in_time = [seen for seen in registrar.seen.values() if 0 < engine.nanoseconds(seen.started) / 10**9 < due]
     # A new one has not compared everything yet.
-    if not any(seen.name == REGISTRATOR for seen in in_time):
+    if not any(seen.name == REGISTRATOR_CONTAINER for seen in in_time):
         return ()
     registered = registrar.catalogue.services
     # One service shows that it has heard of a container; it does not have all that the package's own program has.
@@ -44,9 +44,9 @@ def decide(host: Host, arguments: list[str]) -> int:
         names = " ".join(missed(host))
     except UnansweredError:
         return 1
-    if not names or names == read_text(host.path(PLACE)):
+    if not names or names == state.REGISTRATOR_MISSED.read(host):
         return 1
     with contextlib.suppress(OSError):
-        write_private(host.path(PLACE), names.encode(), group=-1)
+        write_private(host.path(state.REGISTRATOR_MISSED), names.encode(), group=-1)
     say(shorten(f"Registrator is restarted, because it has not registered: {names}"))
     return 0

@@ -7,10 +7,11 @@ from collections.abc import Collection
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from host_program.consul.api import Place, ask, read_token
+from host_program.consul.api import ask, read_token
 from host_program.containers.forget import is_of_container
 from host_program.containers.registrar.contract import Service
 from host_program.settings import Host
+from host_program.system.http import Address
 
 # It takes one that may read both the node and the service, which the registrar's own policy does not allow.
 TOKENS = ("AGENT_TOKEN_FILE", "DNS_TOKEN_FILE", "REGISTRATOR_TOKEN_FILE")
@@ -30,7 +31,7 @@ class Synced(NamedTuple):
         return False if service.ident in self.readable else None
 
 
-def read(host: Host, place: Place | None, idents: Collection[str]) -> Synced:
+def read(host: Host, place: Address | None, idents: Collection[str]) -> Synced:
     """Read the catalogue with one token after the other, until one may read the agent's services with these IDs."""
     tokens = list(dict.fromkeys(read_token(host, key) for key in TOKENS))
     names = (ask(host, "agent/self", token=token, at=place).text("Config", "NodeName") for token in tokens)

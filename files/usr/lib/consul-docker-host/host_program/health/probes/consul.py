@@ -8,8 +8,9 @@ import re
 import time
 from typing import NamedTuple
 
+from host_program import state
 from host_program.consul import account, api, discovery, domains, private_api, upstream_fallback
-from host_program.consul.api import Answer, Place, Secure
+from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
@@ -22,6 +23,7 @@ from host_program.system import dns_client as dns
 from host_program.system import docker, json_files, process_table
 from host_program.system.dns_client import Reply
 from host_program.system.files import read_text
+from host_program.system.http import Address, Secure
 from host_program.system.output import shorten
 from host_program.system.process import TIMED_OUT, have, run
 from host_program.system.process_table import Process
@@ -50,7 +52,7 @@ class Agent(NamedTuple):
     itself: Answer
     leader: str
     services: tuple[tuple[str, str, str], ...]
-    place: Place | None = None
+    place: Address | None = None
     stranger: str = ""
 
     @property
@@ -173,7 +175,7 @@ def own_name(host: Host, agent: Agent, effective_config: Effective) -> str:
 
 def ask_agent(host: Host, http: Endpoint, config: Effective | None = None) -> Agent:
     """Ask the agent about itself and, if it answers, about leader and services: at our address, or where it listens."""
-    place, itself = discovery.locate(host, config or effective.read(host))
+    place, itself = api.locate(host, config or effective.read(host))
     elsewhere = None if place == (host.built_in.address, host.built_in.http_port) else place
     if itself.is_ok or itself.is_refused:
         return Agent(itself, api.ask(host, "status/leader", at=place).text(), _services(host, place), elsewhere)
@@ -185,7 +187,7 @@ def has_usual_port(host: Host, http: Endpoint) -> bool:
     return http.has_tcp and http.port == host.built_in.http_port
 
 
-def _services(host: Host, at: Place | None) -> tuple[tuple[str, str, str], ...]:
+def _services(host: Host, at: Address | None) -> tuple[tuple[str, str, str], ...]:
     value = api.ask(host, "agent/services", at=at).value
     services = value.values() if isinstance(value, dict) else ()
     return tuple(
@@ -260,7 +262,7 @@ def look(
         foreign=foreign,
         has_site_names=upstream_fallback.are_used(host),
         is_private=private_api.is_kept(host, effective_config.theirs) and (unit.is_live or not foreign),
-        is_moved=os.path.exists(host.path(api.MOVED)),
+        is_moved=state.API_MOVED.exists(host),
     )
 
 

@@ -19,7 +19,7 @@ from host_program.system.threads import Future
 SECONDS = 8.0
 # At most this many containers are asked, one of each bridge network, because each bridge can be blocked separately.
 ASKED_LIMIT = 5
-REGISTRATOR = "consul-docker-host-registrator"
+REGISTRATOR = docker.REGISTRATOR_CONTAINER
 # The file that Docker writes for a container is short, but the container can write to it.
 RESOLV_CONF_LIMIT = 65536
 VERSION = re.compile(r"(\d{1,9})\.(\d{1,9})\.(\d{1,9})", re.ASCII)

@@ -1,0 +1,159 @@
+"""Run a command of Consul: by Consul's own program if the host's agent accepts it, else for root by admin_agent.py."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Any
+
+from host_program import state
+from host_program.consul import access, account, admin_agent, api, discovery, private_api, quorum, subcommands
+from host_program.consul.admin_agent import RootAgent, program, run_consul
+from host_program.consul.config import agent_config, effective
+from host_program.consul.leave import leave
+from host_program.settings import APPLY, FILE, Host
+from host_program.system import sockets
+from host_program.system.files import read_text
+from host_program.system.http import OK, Address, target_of
+from host_program.system.output import Failure, shorten
+from host_program.system.process import pass_through
+
+# The commands that concern the agent itself, so that its unit can stand in for the API.
+OF_UNIT = {"leave", "monitor", "reload"}
+# The changes of a keyring, each with the method of the API.
+CHANGES = {"-install": "POST", "-use": "PUT", "-remove": "DELETE"}
+# Of the captures of `consul debug`, the agent does not answer the log.
+CAPTURES = ("agent", "host", "members", "metrics", "pprof")
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Run a command of Consul."""
+    if not arguments:
+        raise Failure("consul takes a command of Consul, such as: consul keyring -list", subcommands.USAGE)
+    config, name = effective.read(host), subcommands.name_of(arguments)
+    chosen = subcommands.option(arguments, "http-addr") or os.environ.get("CONSUL_HTTP_ADDR", "")
+    if subcommands.is_other_agent(host, config, chosen):
+        return run_consul(program(host), *arguments, environment=os.environ)
+    found = api.find(host)
+    place = found or (host.built_in.address, host.built_in.http_port)
+    # A pre-existing Consul may run as any user.
+    if not (name and state.EXISTING_CONSUL.exists(host)):
+        # The search does not find another user's program, because the agent's token is not sent there.
+        refuse_stranger(host, found or discovery.usual(host))
+    caller = quorum.Api(host, place, subcommands.token(arguments))
+    variables = {} if chosen else subcommands.variables(place)
+    own = RootAgent("", program(host), {**variables, **os.environ}, place)
+    if not name and arguments[0] != "debug":
+        return own.run(*arguments)
+    itself = caller.read("agent/self")
+    blocked = access.blocked_by(itself, config)
+    if arguments[0] == "debug":
+        is_chosen = any(each.lstrip("-").startswith("capture") for each in arguments)
+        is_limited = not is_chosen and subcommands.is_blocked(["monitor"], blocked)
+        return own.run(*arguments, *(f"-capture={each}" for each in CAPTURES if is_limited))
+    # Root controls the unit, and needs no token for that.
+    lacks_token = name in OF_UNIT and os.geteuid() == 0 and _lacks_token(caller)
+    is_refused = lacks_token or subcommands.is_blocked(arguments, blocked)
+    if is_refused and os.geteuid() != 0:
+        raise Failure(f"consul {name} needs root, because the agent blocks it: sudo consul-docker-host consul ...")
+    if name == "leave":
+        return leave(caller, arguments, stock=None if is_refused else own)
+    if is_refused:
+        return run_refused(host, arguments)
+    return change_keyring(host, own, arguments, is_second=False) if name == "keyring" else own.run(*arguments)
+
+
+def run_refused(host: Host, arguments: list[str]) -> int:
+    """Run a command that this host's agent refuses: by its unit, or by the second agent."""
+    refuse_settings(host, arguments)
+    verb, unit = arguments[0], host.built_in.consul_unit
+    if verb == "monitor":
+        follow = ("journalctl", "--follow", "--lines=0", "--output=short", f"--unit={unit}")
+        return pass_through(*follow, environment=os.environ)
+    if verb == "reload":
+        return pass_through("systemctl", "reload", unit, environment=os.environ)
+    with admin_agent.running(host) as agent:
+        return change_keyring(host, agent, arguments) if verb == "keyring" else agent.run(*arguments)
+
+
+def _lacks_token(caller: quorum.Api) -> bool:
+    return not caller.token and api.ask(caller.host, "agent/self", token="", at=caller.place).is_refused
+
+
+def refuse_stranger(host: Host, place: Address) -> None:
+    """Raise Failure if a local user's program listens at our address, or at the endpoint that answers."""
+    shown, user = f"{host.built_in.address}:{host.built_in.http_port}", account.stranger(host)
+    target = target_of(place)
+    owner = sockets.owner(target, host.root) if isinstance(target, tuple) else None
+    if not user and owner is not None and owner not in account.trusted(host) and not state.EXISTING_CONSUL.exists(host):
+        shown, user = f"{place[0]}:{place[1]}", f"user {owner}"
+    if user:
+        held = f"{shown} is held by a program of {user}, which would receive your token"
+        raise Failure(f"Consul does not run on this host, and {held}: end it first")
+
+
+def refuse_settings(host: Host, arguments: list[str]) -> None:
+    """Raise Failure if the second agent cannot stand in for this host's, naming the setting that helps."""
+    full = f"{private_api.unblocking(host, agent_config.read(host))}, then: {APPLY}"
+    if arguments[:2] == ["acl", "set-agent-token"]:
+        raise Failure(f"the agent takes no token from its API: name its file in {FILE}: AGENT_TOKEN_FILE=, then apply")
+    if arguments[:2] == ["connect", "proxy"]:
+        raise Failure(
+            f"the agent blocks the certificates of the service mesh: use ACLs that deny by default, or {full}"
+        )
+    if arguments[0] in {"join", "force-leave"} and {"-wan", "--wan", "-wan=true"}.intersection(arguments):
+        other = "set retry_join_wan in a file of /etc/consul.d, or " if arguments[0] == "join" else ""
+        raise Failure(f"the agent blocks {arguments[0]} -wan: {other}{full}")
+    if arguments[0] != "join":
+        return
+    # The second agent reaches a cluster only through this host's.
+    leader = api.ask(host, "status/leader")
+    if leader.is_ok and not leader.value:
+        servers = " ".join(each for each in arguments[1:] if not each.startswith("-"))
+        raise Failure(f"this host has not joined: set RETRY_JOIN='{servers}' in {FILE}, then: consul-docker-host apply")
+
+
+def change_keyring(host: Host, agent: RootAgent, arguments: list[str], *, is_second: bool = True) -> int:
+    """Run `consul keyring`, or read the key from a file: everybody can read the arguments of Consul's own command."""
+    if is_second:
+        share_keys(host, agent)
+    action, *words = arguments[1:] or [""]
+    if action not in CHANGES or len(words) != 1 or not words[0].startswith("@"):
+        return agent.run(*arguments)
+    path = words[0][1:]
+    key = read_text(path, limit=4096).strip()
+    if not key:
+        raise Failure(f"{path} contains no key")
+    status, answer = send_to_keyring(host, agent, CHANGES[action], key)
+    if status != OK:
+        raise Failure(f"the cluster refused the key in {path}: {shorten(answer.decode(errors='replace'))}")
+    return 0
+
+
+def send_to_keyring(host: Host, agent: RootAgent, method: str, key: str = "") -> tuple[int, bytes]:
+    """Send a gossip key to every member of the cluster, or ask for their keys; return the status and the answer."""
+    token = subcommands.token(())
+    content = json.dumps({"Key": key}).encode() if key else b""
+    options: dict[str, Any] = {"token": token, "content": content, "seconds": 60, "at": agent.place}
+    return api.fetch(host, "operator/keyring", method=method, **options)
+
+
+def share_keys(host: Host, agent: RootAgent) -> None:
+    """Give the agent every gossip key of the cluster, because each member must have a key that is used or removed.
+
+    It starts with the key of this host's file alone. A key that a member has already changes nothing there.
+    """
+    try:
+        pools = json.loads(send_to_keyring(host, agent, "GET")[1])
+        pool = next(each for each in pools if not each["WAN"])
+        keys, primary, number = dict(pool["Keys"]), dict(pool["PrimaryKeys"]), int(pool["NumNodes"])
+    except (ValueError, KeyError, TypeError, StopIteration):
+        # The command itself reports why the keys cannot be read.
+        return
+    for key, count in keys.items():
+        if count < number:
+            send_to_keyring(host, agent, "POST", key)
+    # All others send with the same key, and only this agent does not.
+    for key, count in primary.items():
+        if count == number - 1 > 0:
+            send_to_keyring(host, agent, "PUT", key)
