@@ -8,7 +8,7 @@ import os
 from host_program import restarts, state
 from host_program.consul import autojoin, credentials, secret_files, storage
 from host_program.consul.render import plan
-from host_program.settings import APPLY, LIBRARY, Host, load_host
+from host_program.settings import APPLY, Host, load_host
 from host_program.system import systemd
 from host_program.system.changes import REPORTED, execute
 from host_program.system.files import locked, read_text
@@ -57,7 +57,9 @@ def render(host: Host, arguments: list[str]) -> int:
 
 def _update_guard(host: Host) -> None:
     """Let the guard open or close the cloud's metadata service; it reads the files that were rendered for Consul."""
-    run(f"{host.path(LIBRARY)}/guard", "heal", seconds=15)
+    from host_program.firewall import monitor  # noqa: PLC0415 - most starts of Consul ask no cloud
+
+    monitor.reconcile(host)
 
 
 def _reserve_ports(host: Host) -> None:
