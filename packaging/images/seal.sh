@@ -9,8 +9,9 @@ rm -rf /var/cache/apt/* /var/lib/apt/lists/* /var/cache/ldconfig/aux-cache \
     /var/cache/debconf/*-old /var/lib/dpkg/*-old
 # This copy of the last rendering contains secrets and certificates.
 rm -rf /var/lib/consul-docker-host/rendered
-rm -f /var/lib/consul-docker-host/consul.address /var/lib/consul-docker-host/guard.nft
-# The DNS servers of the build machine.
+# What a boot falls back to is true of the build machine alone.
+rm -f /var/lib/consul-docker-host/consul.address /var/lib/consul-docker-host/settings.env \
+    /var/lib/consul-docker-host/guard.nft
 rm -rf /var/lib/consul-docker-host/dns
 # That of the agent in a container, which the test of the build machine has used.
 rm -rf /var/lib/consul-docker-host/consul/*

@@ -167,12 +167,6 @@ class FakeHost(Machine):
             pytest.fail("a fake does not know what it was asked (tests/host/questions.py):\n" + "\n".join(unknown))
 
 
-def sourced(host: FakeHost) -> str:
-    """Return a line of shell that has read the library of the host's scripts."""
-    scripts = host.root / SCRIPTS
-    return f"set -eu; . {scripts}/base.sh; . {scripts}/settings.sh; . {scripts}/units.sh"
-
-
 @pytest.fixture(scope="session")
 def rendered(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return render(tmp_path_factory.mktemp("rendered") / "tree")

@@ -14,7 +14,7 @@ UNKNOWN = "unknown-questions"
 
 STATES = "--property=Id --property=LoadState --property=ActiveState --property=SubState"
 STATES += " --property=ActiveEnterTimestampMonotonic --property=StateChangeTimestampMonotonic"
-STATES += " --property=InvocationID --property=NRestarts"
+STATES += " --property=InvocationID --property=NRestarts --property=NeedDaemonReload"
 JOURNAL = "-q -o cat -n 30 _SYSTEMD_UNIT={unit} + UNIT={unit} _UID=0 + SYSLOG_IDENTIFIER={name} _UID=0"
 UNITS = (
     "agent",
@@ -137,7 +137,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "--no-block reload NetworkManager.service",
         "--no-block reload consul.service",
         "--no-block reload systemd-resolved.service",
-        "--no-block start consul-docker-host-held.service",
+        *(f"--no-block start consul-docker-host-{name}.service" for name in ("held", "late", "restart")),
         "--no-block start consul-docker-host.target",
         "--no-block try-restart *.service",
         "--quiet is-active *.service",
@@ -157,7 +157,9 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "show -p ExecStart registrator.service",
         "show -p Job dnsmasq.service",
         "show -p LoadState docker.service snap.docker.dockerd.service",
-        "show -p MainPID --value dnsmasq.service",
+        "show -p MainPID dnsmasq.service",
+        "show-environment",
+        "show --property=Job --value consul.service",
         f"show {STATES} *.service",
         "stop dnsmasq.service",
         "try-restart dnsmasq.service",

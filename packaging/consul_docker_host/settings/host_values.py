@@ -55,7 +55,7 @@ def _key(name: str) -> HostKey:
 
 def _normalised(key: HostKey, value: str, address: str) -> str:
     rules = host_module("settings.values")
-    value = rules.normalise(rules.Key(key.kind, key.required, key.choices), value, [address, "127.0.0.1", "::1"])
+    value = str(rules.normalise(rules.Key(key.kind, key.required, key.choices), value, [address, "127.0.0.1", "::1"]))
     # User data is not secret, so it must not have a cloud's password.
     for entry in value.split(";") if key.kind == "join" else ():
         if "provider=" in entry:

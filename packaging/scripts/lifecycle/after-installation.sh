@@ -43,6 +43,21 @@ extend_policy() {
     fi
 }
 
+# stop_former_units: a unit that this version no longer has would run until the next boot.
+# registrator.service is the first release's; an administrator's own unit of that name has a file.
+stop_former_units() {
+    former=$(
+        systemctl list-units --all --plain --no-legend 'consul-docker-host*' registrator.service \
+            2>/dev/null | awk '$2 == "not-found" { print $1 }'
+    )
+    [ -n "$former" ] || return 0
+    # shellcheck disable=SC2086
+    {
+        systemctl stop $former
+        systemctl reset-failed $former
+    } 2>/dev/null || :
+}
+
 # take_effect installed|upgraded: start or restart units as needed, without waiting for Consul; a
 # disabled target stays disabled
 take_effect() {
@@ -54,7 +69,8 @@ take_effect() {
     esac
     systemctl daemon-reload >/dev/null 2>&1 || true
     if [ "$1" = upgraded ]; then
-        /usr/share/consul-docker-host/upgrade || true
+        stop_former_units
+        /usr/lib/consul-docker-host/apply --upgrade || true
     else
         consul-docker-host cut-off --first 2>/dev/null || true
         # The report is about the host before anything is applied.
@@ -62,7 +78,7 @@ take_effect() {
         /usr/lib/consul-docker-host/apply --package || true
     fi
     consul-docker-host block-list 2>/dev/null || true
-    # A running watch still runs the script of the former version.
+    # A running watch still runs the code of the former version.
     systemctl --no-block try-restart consul-docker-host-watch.service >/dev/null 2>&1 || true
     systemctl --no-block reload NetworkManager.service >/dev/null 2>&1 || true
 }

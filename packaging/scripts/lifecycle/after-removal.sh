@@ -40,8 +40,9 @@ forget_policy() {
 
 remove_leftovers() {
     forget_policy
-    # This copy of Consul's configuration contains its secrets.
-    rm -rf "$root/var/lib/consul-docker-host/rendered"
+    # These copies of the configuration contain secrets.
+    rm -rf "$root/var/lib/consul-docker-host/rendered" \
+        "$root/var/lib/consul-docker-host/settings.env"
     # The next installation finds out again how dnsmasq runs without us.
     rm -rf "$root/var/lib/consul-docker-host/dns"
     rm -f "$root/var/lib/consul-docker-host/dnsmasq-everywhere" \

@@ -13,7 +13,7 @@ import yaml
 
 from consul_docker_host.package.scripts import with_shared
 from host_program.cli.commands import COMMANDS
-from tests.host.conftest import COMMAND, REPOSITORY, SCRIPTS, FakeHost, needs_root, render, sourced
+from tests.host.conftest import COMMAND, REPOSITORY, SCRIPTS, FakeHost, needs_root, render
 from tests.host.inplace import calls_of, run_consul, run_in_place
 
 SOURCES = REPOSITORY / "packaging" / "scripts"
@@ -100,13 +100,6 @@ def test_an_incomplete_installation_is_one_line(host: FakeHost, name: str) -> No
     output = host.call(COMMAND, "docker-dns", "status", code=3).stderr
     assert len(output.splitlines()) == 1
     assert "installation is incomplete" in output
-
-
-def test_wrong_settings_are_printed_for_scripts(host: FakeHost) -> None:
-    assert host.call(COMMAND, "problems").stderr == ""
-    host.configure("ROLE=sever\nX\n")
-    output = host.call(COMMAND, "problems", code=1).stderr.splitlines()
-    assert [line.rpartition("consul-docker-host:")[2].partition(" ")[0] for line in output] == ["1:", "2:"]
 
 
 def test_env_can_be_evaluated(host: FakeHost) -> None:
@@ -312,27 +305,3 @@ def test_networkmanager_learns_of_the_removal_where_it_runs(
     run_in_place(host, f"sh {complete} {argument}")
     reloads = calls_of(record, "reload")
     assert reloads == ["--no-block reload NetworkManager.service"] * is_running
-
-
-def test_a_consul_has_one_fingerprint_whichever_script_takes_it(host: FakeHost) -> None:
-    """Without `set -e`, as at the start of Consul, a missing file ended nothing; with it, as in apply, it did."""
-    host.write("etc/consul.d/consul.hcl", 'data_dir = "/opt/consul"\n')
-    host.write("run/consul-docker-host/base.d/host.json", "{}\n")
-    begin = sourced(host)
-
-    recorded = host.run(f"{begin}; started consul 2>/dev/null || :; ! is_stale consul && echo fresh").stdout
-
-    assert recorded == "fresh\n"
-    now = host.run(f"{begin}; now=$(fingerprint consul); echo $now").stdout
-    assert now == host.read("run/consul-docker-host/consul.started")
-
-
-def test_a_consul_that_never_started_with_our_files_is_not_reloaded(host: FakeHost) -> None:
-    """The administrator's own Consul, which is left alone, reads no token of ours."""
-    host.replace("systemctl", ":")
-    host.write("run/consul-docker-host/consul.d/token-agent.json", "{}\n")
-    begin = f"{sourced(host)}; load_config; is_active() {{ :; }}"
-    ask = "reload_consul && echo reloaded || echo left"
-    assert host.run(f"{begin}; {ask}").stdout == "left\n"
-    token = f"{host.root}/run/consul-docker-host/consul.d/token-agent.json"
-    assert host.run(f"{begin}; started consul; {ask}; echo '{{ }}' >{token}; {ask}").stdout == "left\nreloaded\n"

@@ -16,10 +16,9 @@ from urllib.parse import unquote
 
 import pytest
 
-from consul_docker_host.testbed.speed import is_within
 from host_program.settings import load_host
 from host_program.system.process_table import other_registrars
-from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, needs_root, sourced
+from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, needs_root
 from tests.host.inplace import calls_of, run_in_place
 
 IMAGE = "REGISTRATOR_ENGINE=image\n"
@@ -253,7 +252,7 @@ def test_only_what_reaches_the_engine_keeps_ours_off(
     for path, text in {"1/mountinfo": HOST_MOUNTS, "77/mountinfo": mounts, "77/status": status}.items():
         host.write(f"proc/{path}", text)
     os.chown(host.write("run/docker.sock", ""), 0, 990)
-    library = f"{sourced(host)}; . {host.root}/{SCRIPTS}/registrars.sh"
+    library = f"set -eu; . {host.root}/{SCRIPTS}/base.sh; . {host.root}/{SCRIPTS}/registrars.sh"
     found = host.run(f"{library}; other_registrar registrator nomad").stdout
     assert found == (f"{words[0]}\n" if is_rival else "")
     monkeypatch.setenv("CONSUL_DOCKER_HOST_ROOT", str(host.root))
@@ -395,64 +394,3 @@ def test_a_new_version_of_the_script_makes_a_new_container(host: FakeHost) -> No
         host, f"consul-docker-host apply; consul-docker-host apply; {change}; {mount}; consul-docker-host apply"
     )
     assert len([call for call in calls_of(record, "try-restart") if call.endswith("registrator.service")]) == 2
-
-
-UPGRADE = """
-consul-docker-host apply
-cat >/run/start <<'END'
-exec dnsmasq -C /dev/null --no-resolv --no-hosts --bind-dynamic --listen-address=169.254.1.1 --pid-file=/run/dnsmasq.pid
-END
-sh /run/start
-trap 'kill $(cat /run/dnsmasq.pid)' EXIT
-"""
-# A restart that takes a while, and that begins after the request.
-SLOW_RESTART = """case "$*" in
-    is-active*) echo active ;;
-    *try-restart*dnsmasq.service)
-        : >/run/job
-        (sleep 0.2; kill $(cat /run/dnsmasq.pid); sleep 0.8; sh /run/start; rm /run/job) & ;;
-    *show*Job*) if [ -e /run/job ]; then echo Job=7; fi ;;
-esac"""
-
-
-@pytest.mark.slow
-@needs_root
-def test_an_upgrade_that_restarts_nothing_says_so(host: FakeHost) -> None:
-    host.fake("systemctl", "case $1 in is-active) echo active ;; esac")
-    ours = "--ns $$ --nslist mnt -fxc '/bin/sh /usr/share/consul-docker-host/upgrade'"  # others may be at it elsewhere
-    left = f"sleep 0.3; ls /run/consul-docker-host; pgrep {ours}"
-    output = run_in_place(host, f"{UPGRADE} /usr/share/consul-docker-host/upgrade; {left} || :").stdout.splitlines()
-    assert "consul-docker-host: DNS kept answering" in output
-    assert output[-1] == "0", "the questions have ended"
-    assert not [line for line in output if "dns-probes" in line]
-
-
-@pytest.mark.slow
-@needs_root
-def test_an_upgrade_says_how_long_dns_was_away(host: FakeHost) -> None:
-    host.fake("systemctl", SLOW_RESTART)
-    change = "echo UPSTREAMS=192.0.2.1 >>/etc/default/consul-docker-host"
-    output = run_in_place(host, f"{UPGRADE} {change}; /usr/share/consul-docker-host/upgrade").stdout.splitlines()[-1]
-    seconds = float(output.removeprefix("consul-docker-host: DNS was unavailable for ").removesuffix(" s"))
-    assert seconds >= 0.7
-    assert is_within(seconds, 3)
-
-
-@pytest.mark.slow
-@needs_root
-def test_an_upgrade_waits_five_seconds_at_most(host: FakeHost) -> None:
-    host.fake(
-        "systemctl",
-        'case "$*" in is-active*) echo active ;; *try-restart*dnsmasq*) kill $(cat /run/dnsmasq.pid) ;; esac',
-    )
-    change = "echo UPSTREAMS=192.0.2.1 >>/etc/default/consul-docker-host"
-    begin = time.monotonic()
-    output = run_in_place(host, f"{UPGRADE} {change}; /usr/share/consul-docker-host/upgrade; trap - EXIT").stdout
-    assert output.splitlines()[-1].startswith("consul-docker-host: DNS does not answer since the upgrade")
-    assert is_within(time.monotonic() - begin, 20)
-
-
-@needs_root
-def test_an_upgrade_where_dns_is_off_says_nothing_of_it(host: FakeHost) -> None:
-    host.fake("systemctl")
-    assert run_in_place(host, "/usr/share/consul-docker-host/upgrade").stdout == ""

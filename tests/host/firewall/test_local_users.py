@@ -7,7 +7,6 @@ import os
 import stat
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -15,15 +14,14 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.testbed.speed import scaled
-from tests.host.conftest import SCRIPTS, FakeHost, needs_root, sourced
+from host_program.system import files
+from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, needs_root
 from tests.host.inplace import run_consul, run_in_place
 from tests.host.shell.test_maintainer_scripts import function
 
 RUN = "run/consul-docker-host"
 PRIVATE = "Zm9yZ2VkLXNlY3JldA"
 GENERATOR = "usr/lib/systemd/system-generators/consul-docker-host"
-# Each wait for a lock ends; the tests shorten it.
-SHORT = 'sed -i "s/flock -w 20/flock -w 1/"'
 
 
 def mode(path: Path) -> int:
@@ -42,46 +40,20 @@ def held(*paths: Path) -> Iterator[None]:
         yield
 
 
-def test_no_other_user_can_open_a_lock(host: FakeHost) -> None:
-    host.fake("systemctl")
-    host.script("render", "consul", "--render")
-    host.script("dnsmasq", "--now")
-    host.run(f"{sourced(host)}; is_running() {{ :; }}; restart_stale registrator || :")
-    locks = {path.name: mode(path) for path in (host.root / RUN).iterdir() if path.name.endswith("lock")}
-    assert locks == {"dnsmasq.lock": 0o600, "lock": 0o600, "render.lock": 0o600}
+def test_no_other_user_can_open_a_lock_or_read_a_checksum_of_a_secret(host: FakeHost) -> None:
+    host.script("render", "consul")
+    host.script("dnsmasq")
+    host.call(COMMAND, "registrator-token")
+    modes = {path.name: mode(path) for path in (host.root / RUN).iterdir() if path.suffix in {".lock", ".started"}}
+    started = (f"{name}.started" for name in ("consul", "consul-ours", "consul-reload", "dnsmasq", "registrator"))
+    assert modes == dict.fromkeys(("dnsmasq.lock", "render.lock", *started), 0o600)
 
 
-@pytest.mark.slow
-def test_a_held_lock_ends_no_command_and_is_closed_to_others(host: FakeHost) -> None:
+def test_a_held_lock_ends_no_command_and_is_closed_to_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Files of a former version are open to everybody, so another user may hold their locks already."""
-    host.replace("systemctl", ":")
-    names = ("dnsmasq.lock", "lock", "render.lock")
-    # Consul runs with former tokens.
-    host.write(f"{RUN}/consul.started", "")
-    for name in ("units.sh", "files.sh", "base.sh", "render", "dnsmasq"):
-        host.run(f"{SHORT} {SCRIPTS}/{name}")
-    started = time.monotonic()
-    with held(*(host.root / RUN / name for name in names)):
-        host.script("render", "consul", "--render")
-        host.script("dnsmasq", "--now")
-        host.run(
-            f"{sourced(host)}; is_running() {{ :; }}; is_active() {{ :; }}; restart_stale registrator; reload_consul"
-        )
-        assert [mode(host.root / RUN / name) for name in names] == [0o600] * 3
-    assert time.monotonic() - started < 30
-    assert (host.root / RUN / "registrator.started").exists(), "the program is restarted all the same"
-
-
-def test_no_other_user_reads_a_checksum_of_a_secret(host: FakeHost) -> None:
-    host.write("etc/consul.d/encrypt.hcl", f'encrypt = "{PRIVATE}"\n')
-    # As a former version of the package left it.
-    host.write(f"{RUN}/consul.started", "1 2\n").chmod(0o644)
-    host.run(f"{sourced(host)}; started consul; started registrator; started dnsmasq")
-    modes = {path.name: mode(path) for path in (host.root / RUN).glob("*.started")}
-    assert set(modes.values()) == {0o600}
-    assert set(modes) == {
-        f"{name}.started" for name in ("consul", "consul-ours", "consul-reload", "dnsmasq", "registrator")
-    }
+    monkeypatch.setattr(files, "LOCK_SECONDS", 0.1)
+    with held(tmp_path / "lock"), files.locked(str(tmp_path / "lock")):
+        assert mode(tmp_path / "lock") == 0o600
 
 
 def test_a_secret_in_retry_join_is_in_no_list_of_processes(host: FakeHost) -> None:
@@ -92,7 +64,7 @@ def test_a_secret_in_retry_join_is_in_no_list_of_processes(host: FakeHost) -> No
     auto_join = f"provider=aws tag_key=consul secret_access_key={PRIVATE}"
     host.configure(f'RETRY_JOIN="{auto_join}"\nHOST_IP=10.0.0.5\n')
     host.script("render", "consul", "--render")
-    host.run(f"{sourced(host)}; load_config; echo ${{#RETRY_JOIN}}")
+    assert PRIVATE in host.run(f". {SCRIPTS}/base.sh; . {SCRIPTS}/settings.sh; load_config; echo $RETRY_JOIN").stdout
     assert PRIVATE not in "".join(path.read_text() for path in calls if path.exists())
 
 
@@ -148,7 +120,8 @@ def test_no_file_that_never_ends_ends_a_command(host: FakeHost, kind: str) -> No
         f"{SCRIPTS}/dnsmasq --now",
         f"{SCRIPTS}/environment check",
         f"{SCRIPTS}/environment apply",
-        f"sh -c '{sourced(host)}; started consul; started dnsmasq'",
+        f"{SCRIPTS}/render consul",
+        f"{SCRIPTS}/dnsmasq",
         "usr/bin/consul-docker-host plan",
         "usr/bin/consul-docker-host config",
     )
@@ -162,27 +135,18 @@ def test_no_file_that_never_ends_ends_a_command(host: FakeHost, kind: str) -> No
     assert host.script("guard", "rules").stdout.endswith("}\n")
 
 
-# The program with which each command reads Consul's files.
-READERS = {
-    f"{GENERATOR} normal normal normal": "grep",
-    f"sh -c 'set -eu; . {SCRIPTS}/base.sh; . {SCRIPTS}/settings.sh; . {SCRIPTS}/units.sh; started consul'": "cat",
-}
-
-
-@pytest.mark.parametrize("command", READERS, ids=["generator", "start"])
-def test_a_pipe_that_takes_a_files_place_meanwhile_ends_no_command(host: FakeHost, command: str) -> None:
+def test_a_pipe_that_takes_a_files_place_meanwhile_does_not_stop_the_generator(host: FakeHost) -> None:
     """Consul's user owns the directory, sees each look at a file there (inotify), and may exchange it before the next.
 
     systemd would drop what all generators have made.
     """
     trapped = host.write("etc/consul.d/site.hcl", "server = true\n")
     (host.root / "normal").mkdir()
-    name = READERS[command]
     exchange = f"case $* in *site.hcl*) rm -f {trapped}; mkfifo {trapped} ;; esac"
-    host.replace(name, f'{exchange}\nexec /bin/{name} "$@"')
+    host.replace("grep", f'{exchange}\nexec /bin/grep "$@"')
     host.replace("ip", "exit 0")
-    host.run(f"sed -i 's/timeout 10 /timeout 1 /' {GENERATOR} {SCRIPTS}/base.sh")
-    done = host.run(f"timeout -k 1 {scaled(8):.0f} {command}", check=False)
+    host.run(f"sed -i 's/timeout 10 /timeout 1 /' {GENERATOR}")
+    done = host.run(f"timeout -k 1 {scaled(8):.0f} {GENERATOR} normal normal normal", check=False)
     assert done.returncode not in {124, 137}
     assert trapped.is_fifo()
 

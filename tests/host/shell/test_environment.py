@@ -21,6 +21,10 @@ ORIGINALS = {
 }
 
 
+def listen(host: FakeHost, sockets: str) -> None:
+    host.replace("ss", f"cat {host.write('sockets', sockets)}")
+
+
 @pytest.mark.parametrize("original", ORIGINALS.values(), ids=ORIGINALS.keys())
 def test_apply_and_remove_give_the_same_bytes(host: FakeHost, original: bytes) -> None:
     path = host.write(FILE, original)
@@ -39,7 +43,9 @@ def test_apply_and_remove_give_the_same_bytes(host: FakeHost, original: bytes) -
 @pytest.mark.parametrize("original", ORIGINALS.values(), ids=ORIGINALS.keys())
 def test_a_second_apply_changes_nothing(host: FakeHost, original: bytes) -> None:
     path = host.write(FILE, original)
+    host.script("environment", "check", code=1)
     host.script("environment", "apply")
+    host.script("environment", "check")
     once, inode = path.read_bytes(), path.stat().st_ino
 
     host.script("environment", "apply")
@@ -146,14 +152,16 @@ LISTENING = {
 def test_programs_find_a_consul_that_does_not_listen_at_our_address(host: FakeHost, sockets: str) -> None:
     """Nomad, Vault and Consul's own command ask 127.0.0.1 if nothing else is set."""
     host.write("var/lib/consul-docker-host/living-consul", "")
-    host.write("run/consul-docker-host/listening", sockets)
+    listen(host, sockets)
     mark, mask = (host.root / path for path in ("var/lib/consul-docker-host/api-elsewhere", MASK))
 
     host.script("environment", "apply")
 
     assert ("CONSUL_HTTP_ADDR=" in host.read(FILE)) is LISTENING[sockets]
     assert mark.exists() is mask.is_symlink() is not LISTENING[sockets]
-    host.write("run/consul-docker-host/listening", "LISTEN 0 4096 169.254.1.1:8500 0.0.0.0:*\n")
+    host.script("environment", "check")
+    listen(host, "LISTEN 0 4096 169.254.1.1:8500 0.0.0.0:*\n")
+    host.script("environment", "check", code=0 if LISTENING[sockets] else 1)
     host.script("environment", "apply")
     assert "CONSUL_HTTP_ADDR=" in host.read(FILE)
     assert not mark.exists()
@@ -243,7 +251,7 @@ def test_programs_are_not_sent_to_a_port_with_another_service(
         host.write("var/lib/consul-docker-host/living-consul", "")
     for path, content in living(text):
         host.write(path, content)
-    host.write("run/consul-docker-host/listening", "LISTEN 0 0 0.0.0.0:8500 0.0.0.0:*\n")
+    listen(host, "LISTEN 0 0 0.0.0.0:8500 0.0.0.0:*\n")
     host.script("render", "consul", "--now")
     host.script("environment", "apply")
     assert ("CONSUL_HTTP_ADDR" in host.read(FILE)) is (not obstacle)

@@ -90,47 +90,33 @@ def files_below(folder: Path) -> dict[str, tuple[bytes, int]]:
 
 @needs_root
 @pytest.mark.parametrize("kind", KINDS)
-def test_what_a_boot_depends_on_never_asks_for_python(host: FakeHost, take_python: Take, kind: str) -> None:
-    path = take_python(kind)
-    library = f"/{SCRIPTS}"
-    steps = f"""
-export PATH={path}
-{library}/link up
-{library}/link check
-{library}/guard up
-{library}/guard check
-{library}/environment apply
-{library}/resolver apply
-grep -c CONSUL_ /etc/environment
-cat /run/consul-docker-host/dnsmasq.env
-"""
-    host.write("etc/resolv.conf", "nameserver 192.0.2.1\n")
-    host.fake("systemctl", "exit 3")
-    output = run_in_place(host, f"set -e\n{steps}").stdout.splitlines()
-    assert output[-2] == "2"
-    assert output[-1].startswith('CONSUL_DOCKER_HOST_DNSMASQ="')
-    assert not (host.fakes / "python3.calls").exists()
-
-
-@needs_root
-@pytest.mark.parametrize("kind", KINDS)
-def test_apply_does_the_rest_and_names_python_in_one_line(host: FakeHost, take_python: Take, kind: str) -> None:
+def test_apply_starts_the_units_which_fall_back_and_names_python_in_one_line(
+    host: FakeHost, take_python: Take, kind: str
+) -> None:
     path = take_python(kind)
     host.write("etc/resolv.conf", "nameserver 192.0.2.1\n")
     record = host.fake("systemctl", "case $1 in is-active) echo inactive; exit 3 ;; esac")
-    library = f"/{SCRIPTS}"
-    done = run_in_place(
-        host,
-        f"export PATH={path}; /{COMMAND} apply; echo $?; {library}/link check; {library}/guard check; "
-        "cat /etc/environment /etc/resolv.conf; ls /run/consul-docker-host",
-    )
+    steps = f"""
+export PATH={path}
+/{COMMAND} apply || echo exit $?
+set -e
+cd /{SCRIPTS}
+{{ ./link check; ./guard up; ./dnsmasq; }} 2>/dev/null
+nft list table ip consul_docker_host
+cat /etc/environment /run/consul-docker-host/dnsmasq.env /run/consul-docker-host/resolv.conf
+"""
+    done = run_in_place(host, steps)
     (line,) = done.stderr.splitlines()
     assert line.startswith("consul-docker-host: python3 ")
-    assert line.endswith("; until then Consul, Registrator and daemon.json keep their settings")
-    assert "1\n" in done.stdout
-    assert "CONSUL_HTTP_ADDR=169.254.1.1:8500\n" in done.stdout
-    assert "nameserver 169.254.1.1 # consul-docker-host\n" in done.stdout
-    assert "dnsmasq.env\n" in done.stdout
+    assert line.endswith("; until then changed settings are not applied")
+    assert done.stdout.startswith("exit 1\n")
+    for text in (
+        'iifname "docker0"',
+        "CONSUL_HTTP_ADDR=169.254.1.1:8500\n",
+        "--listen-address=169.254.1.1",
+        "192.0.2.1",
+    ):
+        assert text in done.stdout
     assert "--no-block start consul-docker-host.target" in record.read_text()
 
 

@@ -68,7 +68,7 @@ Secrets are printed by their names alone.""",
     ),
     "plan": Command(
         target="cli.plan:main",
-        summary="Print what was on this host, what is added, and what is kept",
+        summary="Print what is on this host, and what apply would change",
         words=(Word("--json", "Print the plan as JSON"), Word("--brief", "Print only a few lines")),
         details="""
 It changes nothing.""",
@@ -91,11 +91,12 @@ with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""",
         usage="[--no-apply] KEY...",
     ),
     "apply": Command(
-        target="",
+        target="cli.apply:main",
         summary="Apply /etc/default/consul-docker-host, and restart what changed",
         words=(Word("--render", "Only write the files below /run"),),
-        hidden=("--package",),
+        hidden=("--package", "--upgrade"),
         details="""
+It returns when a restarted Consul answers again, or after 60 s.
 Docker is never restarted.""",
     ),
     "consul": Command(
@@ -168,10 +169,10 @@ INTERNAL = {
     "guard": Command("cli.firewall:guard", parses=True),
     "resolver": Command("cli.dns:resolver", parses=True),
     "watch": Command("cli.firewall:watch"),
-    "problems": Command("cli.internal:report_problems"),
     "restart-consul": Command("cli.consul:restart", hidden=("--give-back", "--rolling"), is_word_needed=True),
-    "registrar": Command("containers.registrar.main:main"),
+    "registrar": Command("cli.internal:run_registrar"),
     "registrator-missed": Command("containers.registrar.image:decide"),
     "registrator-token": Command("cli.consul:registrator_token"),
     "render-consul": Command("cli.consul:render", hidden=("--now", "--render")),
+    "shell-settings": Command("cli.internal:print_settings"),
 }

@@ -94,4 +94,5 @@ def registrator_token(host: Host, arguments: list[str]) -> int:
     for line in found.problems:
         report(line)
     execute(credentials.registrator_token(host, found))
+    restarts.record(host, restarts.registrar(host))
     return 0

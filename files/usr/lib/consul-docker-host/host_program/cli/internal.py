@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from host_program import restarts
 from host_program.settings import Host
-from host_program.system.output import report, say
+from host_program.settings.shell import as_assignments
+from host_program.system.output import say
 
 
 def print_advertised_address(host: Host, arguments: list[str]) -> int:
@@ -20,9 +22,16 @@ def print_advertised_address(host: Host, arguments: list[str]) -> int:
     return 0
 
 
-def report_problems(host: Host, arguments: list[str]) -> int:
-    """Report each wrong line of the settings file; exit with 1 if there is one."""
+def print_settings(host: Host, arguments: list[str]) -> int:
+    """Print the host's own settings for settings.sh."""
     del arguments
-    for problem in host.problems:
-        report(str(problem))
-    return 1 if host.problems else 0
+    say(*as_assignments(host))
+    return 0
+
+
+def run_registrar(host: Host, arguments: list[str]) -> int:
+    """Run the package's own registrar."""
+    from host_program.containers.registrar.main import main  # noqa: PLC0415
+
+    restarts.record(host, restarts.registrar(host))
+    return main(host, arguments)

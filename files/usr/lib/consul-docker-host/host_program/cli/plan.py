@@ -1,408 +1,44 @@
-"""Print what is found on this host, what the package adds to it, and what it does not change and why.
-
-Nothing is changed, and nothing needs a running Consul. Every question has a short time limit.
-"""
+"""The command "plan": print what is on this host, what the package adds and keeps, and what apply would change."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
-from typing import Any, NamedTuple
+from collections.abc import Sequence
 
-from host_program.consul import api, discovery, private_api, upstream_fallback
-from host_program.consul import layers as consul_layers
-from host_program.consul.api import Answer
-from host_program.consul.config import agent_config, effective, endpoints
-from host_program.consul.config.agent_config import PACKAGED_UNIT
-from host_program.consul.config.effective import Effective
-from host_program.health.checks.address import conflict
-from host_program.health.probes import names, network, ports
-from host_program.health.probes.network import Network
-from host_program.health.probes.ports import Listener
-from host_program.settings import APPLY, ELSEWHERE, FILE, LIBRARY, OTHER_AGENT, OTHER_REGISTRAR, Host
-from host_program.system import dns_client, output, process_table
-from host_program.system import systemd as units
-from host_program.system.files import read_text
+from host_program.consul.config import agent_config
+from host_program.health import adoption, survey
+from host_program.health.adoption import TELLING, Adoption, Item
+from host_program.health.survey import ENGINES, FIREWALLS, Facts
+from host_program.reconcile import Reconciliation
+from host_program.settings import APPLY, Host
+from host_program.system import output
+from host_program.system.changes import Change
 from host_program.system.output import shorten
-from host_program.system.process import have, run
-from host_program.system.process_table import Process
-from host_program.system.systemd import DNSMASQ, DOCKER, REGISTRATOR, SNAP_DOCKER, Unit
-from host_program.system.threads import Future
-
-SECONDS = 0.7
-FIREWALLS = ("ufw.service", "firewalld.service", "nftables.service", "netfilter-persistent.service")
-ENGINES = (DOCKER, SNAP_DOCKER, "podman.socket", "containerd.service")
-# What of Consul's configuration decides who this host is, and where it is reached.
-TELLING = (
-    "datacenter",
-    "server",
-    "bootstrap",
-    "bootstrap_expect",
-    "node_name",
-    "bind_addr",
-    "advertise_addr",
-    "domain",
-    "client_addr",
-    "addresses.http",
-    "addresses.https",
-    "addresses.dns",
-    "ports.http",
-    "ports.https",
-    "ports.dns",
-    "data_dir",
-    "retry_join",
-    "encrypt",
-    "recursors",
-)
-RUNNING = {"active", "activating", "reloading", "deactivating"}
-EVERYWHERE = {"0.0.0.0", "*", "::"}  # noqa: S104 - nothing is bound
-
-
-class Facts(NamedTuple):
-    """What was found out about a host."""
-
-    host: Host
-    effective: Effective
-    units: dict[str, Unit]
-    agent: Answer
-    leader: str
-    processes: list[Process]
-    listeners: list[Listener]
-    network: Network
-    resolver: str
-    upstreams: tuple[str, ...]
-    bridges: tuple[str, ...]
-    blocked: tuple[str, ...]
-    has_dnsmasq: bool
-    has_podman: bool
-    has_other_agent: bool
-    other_registrar: str
-    limits: dict[str, str]
-
-    @property
-    def consul_unit(self) -> Unit:
-        """The state of Consul's unit."""
-        return self.units.get(self.host.built_in.consul_unit, Unit(self.host.built_in.consul_unit))
-
-    def active(self, *unit_names: str) -> list[str]:
-        """Return the names of those units that are active."""
-        return [name for name in unit_names if name in self.units and self.units[name].active == "active"]
-
-
-class Item(NamedTuple):
-    """A line of the plan: its subject and text; ``remedy`` is how to go on where something is not changed."""
-
-    subject: str
-    text: str
-    remedy: str = ""
-    is_done: bool = False
-
-
-class Plan(NamedTuple):
-    """What is found, what is added, and what is not changed."""
-
-    found: tuple[Item, ...]
-    added: tuple[Item, ...]
-    unchanged: tuple[Item, ...]
-
-    @property
-    def next(self) -> str:
-        """The one command to go on; empty if everything is done."""
-        return "" if all(item.is_done for item in self.added) else APPLY
+from host_program.system.systemd import DNSMASQ
 
 
 def main(host: Host, arguments: list[str]) -> int:
     """Print the plan as text, as JSON, or in a few lines for a package manager's output."""
-    facts = look(host)
-    plan = make(facts)
-    if arguments == ["--json"]:
-        output.say_json(as_json(facts, plan))
-    elif arguments:
+    facts = survey.look(host)
+    plan = adoption.make(facts)
+    if arguments == ["--brief"]:
         output.say(*as_brief(plan))
+        return 0
+    is_root = bool(host.root) or os.geteuid() == 0
+    changes = list(Reconciliation(host, is_dry=True).changes()) if is_root else None
+    if arguments:
+        output.say_json(as_json(facts, plan, changes))
     else:
-        output.say(*as_text(plan))
+        output.say(*as_text(plan, changes))
     return 0
 
 
-def look(host: Host) -> Facts:
-    """Find out everything, in parallel."""
-    later_effective = Future(lambda: effective.read(host))
-    later_units = Future(lambda: units.show(host.built_in.consul_unit, DNSMASQ, REGISTRATOR, *FIREWALLS, *ENGINES))
-    later_agent = Future(lambda: _ask_agent(host, later_effective.get()))
-    later_listeners = Future(lambda: ports.on_port_53(host))
-    later_network = Future(lambda: network.look(host))
-    later_resolver = Future(lambda: run(f"{host.path(LIBRARY)}/resolver", "path", seconds=SECONDS).out)
-    later_upstreams = Future(lambda: _ask_dnsmasq(host, later_network.get()))
-    later_blocked = Future(lambda: run(f"{host.path(LIBRARY)}/guard", "blocked", seconds=SECONDS).out)
-    later_bridges = Future(lambda: run("ip", "-o", "link", "show", "type", "bridge", seconds=SECONDS).out)
-    agent, leader = later_agent.get()
-    return Facts(
-        host=host,
-        effective=later_effective.get(),
-        units=later_units.get(),
-        agent=agent,
-        leader=leader,
-        processes=process_table.agents(host),
-        listeners=later_listeners.get(),
-        network=later_network.get(),
-        resolver=later_resolver.get().strip(),
-        upstreams=_upstreams(host, later_upstreams.get()),
-        bridges=_bridges(host, later_bridges.get()),
-        blocked=tuple(
-            words[1]
-            for words in map(str.split, later_blocked.get().splitlines())
-            if len(words) == 2 and words[0] != "missing"
-        ),
-        has_dnsmasq=have("dnsmasq"),
-        has_podman=have("podman"),
-        has_other_agent=os.path.exists(host.path(OTHER_AGENT)),
-        other_registrar=read_text(host.path(OTHER_REGISTRAR)).strip(),
-        limits=names.limits(host),
-    )
+def next_command(plan: Adoption, changes: Sequence[Change] | None = None) -> str:
+    """Return the one command to go on; empty if everything is done."""
+    return APPLY if changes or not all(item.is_done for item in plan.added) else ""
 
 
-def _bridges(host: Host, links: str) -> tuple[str, ...]:
-    """Return the names of the bridges; without a kernel module for dummies, our own interface is one."""
-    names_of_links = [line.split(":")[1].strip() for line in links.splitlines() if line.count(":") > 1]
-    return tuple(name for name in names_of_links if name != host.built_in.interface)
-
-
-def _ask_agent(host: Host, effective_config: Effective) -> tuple[Answer, str]:
-    place, itself = discovery.locate(host, effective_config, seconds=SECONDS, least=0.1)
-    return itself, api.ask(host, "status/leader", at=place, seconds=SECONDS).text() if place else ""
-
-
-def _upstreams(host: Host, servers: tuple[str, ...]) -> tuple[str, ...]:
-    """Return dnsmasq's servers for outside names; where dnsmasq does not answer yet, those of resolv.conf."""
-    ours = f"{host.built_in.address}#"
-    outside = tuple(server.removesuffix("#53") for server in servers if not server.startswith(ours))
-    return outside or names.servers_of_resolv_conf(host)
-
-
-def _ask_dnsmasq(host: Host, network: Network) -> tuple[str, ...]:
-    """Ask dnsmasq for its servers; while no interface has our address, the question would leave the host."""
-    return dns_client.ask_dnsmasq_for_servers(host.built_in.address, seconds=SECONDS) if network.holders else ()
-
-
-def make(facts: Facts) -> Plan:
-    """Decide what is added and what is not changed."""
-    return Plan(
-        found=(*_found_consul(facts), *_found_dns(facts), *_found_network(facts)),
-        added=(*_added_consul(facts), *_added_others(facts)),
-        unchanged=(*_unchanged_consul(facts), *_unchanged_others(facts)),
-    )
-
-
-def _found_consul(facts: Facts) -> Iterator[Item]:
-    command, unit = facts.effective.theirs.command, facts.consul_unit
-    if unit.is_masked:
-        yield Item("consul", f"{unit.name} is masked")
-    elif command is None:
-        yield Item("consul", f"there is no {unit.name}")
-    elif unit.is_known and unit.active not in RUNNING:
-        yield Item("consul", f"{unit.name} is {unit.active}, and would run: {command.shown} ({command.place})")
-    else:
-        yield Item("consul", f"{unit.name} starts {command.shown} ({command.place})")
-    for process in facts.processes:
-        if process.unit != unit.name:
-            yield Item("consul", f"an agent runs in {process.shown}")
-    yield Item("consul", _state(facts))
-    theirs = facts.effective.theirs
-    for key in TELLING:
-        if key in theirs.values:
-            yield Item("consul", effective.assignment(key, theirs.values[key]))
-    for fault in theirs.faults:
-        if command is None or not command.problem:
-            yield Item("consul", f"not read: {fault}")
-
-
-def _state(facts: Facts) -> str:
-    agent = facts.agent
-    if agent.is_ok:
-        role = "server" if agent.pick("Config", "Server") else "client"
-        name, datacenter = agent.text("Config", "NodeName"), agent.text("Config", "Datacenter")
-        leader = f"leader {facts.leader}" if facts.leader else "no leader known"
-        return f"runs as {name}, {role} in {datacenter}, {leader}"
-    if agent.status:
-        return "runs; it requires a token for more (ACL)"
-    if facts.processes:
-        return "runs, but its API does not answer"
-    return f"{facts.consul_unit.active or 'not running'}"
-
-
-def _found_dns(facts: Facts) -> Iterator[Item]:
-    for listener in facts.listeners:
-        owner = listener.program or "a program that only root can see"
-        unit = f" ({listener.unit})" if listener.unit else ""
-        yield Item("port 53", f"{listener.address} is held by {owner}{unit}")
-    if not facts.listeners:
-        yield Item("port 53", "nothing listens")
-    if facts.resolver:
-        yield Item("resolver", facts.resolver)
-    yield Item("upstreams", " ".join(facts.upstreams) or "none is known")
-
-
-def _found_network(facts: Facts) -> Iterator[Item]:
-    firewalls = " ".join(name.removesuffix(".service") for name in facts.active(*FIREWALLS))
-    yield Item("firewalls", firewalls or "none is active")
-    engines = facts.active(*ENGINES)
-    podman = ["podman"] if facts.has_podman and "podman.socket" not in engines else []
-    yield Item("engines", " ".join([*engines, *podman]) or "none runs")
-    yield Item("bridges", " ".join(facts.bridges) or "there is none")
-
-
-def is_changeable(facts: Facts) -> bool:
-    """Return whether Consul's command line can get our directories."""
-    command = facts.effective.theirs.command
-    is_ours = not facts.consul_unit.is_masked and not facts.has_other_agent and not _foreign(facts)
-    return command is not None and not command.limit and is_ours
-
-
-def _foreign(facts: Facts) -> list[Process]:
-    """Return the agents that another unit, or a container that is not ours, runs."""
-    ours = facts.consul_unit.name
-    return [process for process in facts.processes if process.unit != ours and ours == PACKAGED_UNIT]
-
-
-def _added_consul(facts: Facts) -> Iterator[Item]:
-    if not is_changeable(facts) or facts.effective.theirs.faults:
-        return
-    host, theirs = facts.host, facts.effective.theirs
-    layers = consul_layers.decide(host, theirs)
-    below = _flatten(layers.below)
-    above = _flatten(layers.above)
-    running = facts.effective.config.values
-    for key, value in sorted(above.items()):
-        name = effective.settings_key(key)
-        source = host.source(name) if name in host.lines else "theirs and ours"
-        text = f"{key} = {_shown(key, value)} ({source})"
-        yield Item("consul", text, is_done=key in running and facts.effective.has_ours)
-    for key, value in sorted(below.items()):
-        if key not in theirs.values and key not in above:
-            is_done = key in running and facts.effective.has_ours
-            yield Item("consul", f"{key} = {_shown(key, value)} (built in)", is_done=is_done)
-
-
-def _shown(key: str, value: Any) -> str:
-    """Return a value for people, without secrets."""
-    return effective.shown_value(agent_config.without_secrets(key, value))
-
-
-def _flatten(documents: dict[str, Any], prefix: str = "") -> dict[str, Any]:
-    """Return the values of all documents by their dotted keys."""
-    values: dict[str, Any] = {}
-
-    def add(document: dict[str, Any], path: str) -> None:
-        for name, value in document.items():
-            if isinstance(value, dict):
-                add(value, f"{path}{name}.")
-            else:
-                values[f"{path}{name}"] = value
-
-    for document in documents.values():
-        add(document, prefix)
-    return values
-
-
-def _added_others(facts: Facts) -> Iterator[Item]:
-    host, built_in = facts.host, facts.host.built_in
-    is_there = built_in.interface in facts.network.holders
-    yield Item("address", f"{built_in.address} on {built_in.interface}", is_done=is_there)
-    if not _dnsmasq_limit(facts):
-        text = f"answers at {built_in.address}:53, Consul's names and the others"
-        yield Item("dnsmasq", text, is_done=_is_answering(facts))
-    if built_in.guard:
-        yield Item("guard", f"only this host and its containers reach {built_in.address}", is_done=is_there)
-    unit = facts.units.get(REGISTRATOR, Unit(REGISTRATOR))
-    if built_in.registrator and facts.active(DOCKER, SNAP_DOCKER) and not facts.other_registrar:
-        text = "registers containers with published ports in Consul"
-        yield Item("registrator", text, is_done=unit.active in RUNNING)
-    if built_in.environment and not any(os.path.exists(host.path(each)) for each in (ELSEWHERE, api.MOVED)):
-        text = f"CONSUL_HTTP_ADDR={built_in.address}:{built_in.http_port} in /etc/environment"
-        yield Item("environment", text, is_done=names.has_variable(host))
-
-
-def _is_answering(facts: Facts) -> bool:
-    """Return whether dnsmasq listens at our address, or at all addresses."""
-    ours = facts.host.built_in.address
-    return any(
-        (each.address == ours and each.program in {"dnsmasq", ""})
-        or (each.address in EVERYWHERE and each.program == "dnsmasq")
-        for each in facts.listeners
-    )
-
-
-def _dnsmasq_limit(facts: Facts) -> str:
-    """Return why dnsmasq does not answer at our address whatever this package does; empty if it does."""
-    override = "" if _is_answering(facts) else facts.limits.get("command", "")
-    return facts.limits.get("off") or facts.limits.get("port") or _holder_of_ours(facts) or override
-
-
-def _holder_of_ours(facts: Facts) -> str:
-    """Return who listens where dnsmasq would answer; empty if nobody does."""
-    for listener in facts.listeners:
-        is_ours = listener.program in {"dnsmasq", ""} and listener.unit in {"", DNSMASQ}
-        if listener.address in {facts.host.built_in.address, *EVERYWHERE} and not is_ours:
-            return f"{listener.program or listener.unit} listens at {listener.address}:53"
-    return ""
-
-
-def _unchanged_consul(facts: Facts) -> Iterator[Item]:
-    theirs, unit = facts.effective.theirs, facts.consul_unit
-    command = theirs.command
-    if unit.is_masked:
-        yield Item("consul", f"{unit.name} is masked, so Consul is not started", f"systemctl unmask {unit.name}")
-    elif command is not None and command.limit:
-        yield Item("consul", f"is not changed: {command.place} {command.limit}", endpoints.invitation(facts.host))
-    if private_api.is_kept(facts.host, theirs) and not _foreign(facts):
-        yield Item("consul", f"keeps its API private: {private_api.explain(facts.host, theirs)}")
-    if facts.has_other_agent and not _foreign(facts):
-        text = f"another unit runs Consul, so {unit.name} is not started beside it ({OTHER_AGENT})"
-        yield Item("consul", text, f"to use {unit.name} instead, remove that file, then: {APPLY}")
-    for process in _foreign(facts):
-        text = f"the agent in {process.shown} is not changed: another unit than {unit.name} runs it"
-        yield Item("consul", text, endpoints.invitation(facts.host))
-    if command is None or not command.problem:
-        for fault in theirs.faults:
-            yield Item("consul", f"keeps all its values, because {fault}", f"fix that file, then: {APPLY}")
-    if facts.processes and not facts.agent.status and not theirs.faults:
-        # A Consul that hangs must not be taken for one that is stopped.
-        yield Item("consul", "its API does not answer, so its role is not known", f"journalctl -u {unit.name}")
-
-
-def _unchanged_others(facts: Facts) -> Iterator[Item]:
-    if not facts.has_dnsmasq:
-        yield Item("dnsmasq", "is not installed", "install dnsmasq; it then starts by itself")
-    if _dnsmasq_limit(facts):
-        text = f"does not answer at {facts.host.built_in.address}:53: {_dnsmasq_limit(facts)}"
-        yield Item("dnsmasq", text, "consul-docker-host check reports how to change that")
-    if upstream_fallback.are_used(facts.host):
-        text = "the site's name servers answer Consul's names until this host has joined"
-        remedy = "" if facts.effective.get("retry_join") else f"set RETRY_JOIN= in {FILE}, then: {APPLY}"
-        yield Item("dnsmasq", text, remedy)
-    if names.UNFIT in facts.resolver:
-        remedy = names.unfit_remedy(facts.host, facts.limits)
-        yield Item("resolver", facts.resolver, "consul-docker-host check" if remedy.startswith("fix ") else remedy)
-    if facts.other_registrar and facts.host.built_in.registrator:
-        text = f"{facts.other_registrar} registers this host's containers, so ours is not started beside it"
-        yield Item("registrator", text, _registrator_remedy(facts.other_registrar))
-    ours = facts.host.built_in.address
-    for listener in facts.listeners:
-        if listener.program not in {"dnsmasq", ""} and listener.address != ours:
-            yield Item("port 53", f"{listener.program} keeps {listener.address}")
-    if conflicting := conflict(ours, facts.network):
-        yield Item("address", conflicting.text, conflicting.remedy)
-    for name in facts.blocked:
-        yield Item("bridges", f"{name} is not let in", f"set BRIDGES='{name}' in {FILE}, then: {APPLY}")
-
-
-def _registrator_remedy(other: str) -> str:
-    if other == "nomad":
-        return f"to register the others as well, remove {OTHER_REGISTRAR}, then: systemctl start {REGISTRATOR}"
-    return f"to use ours, end that one, then: {APPLY}"
-
-
-def as_text(plan: Plan) -> list[str]:
+def as_text(plan: Adoption, changes: Sequence[Change] | None) -> list[str]:
     """Return the plan for people."""
     lines = ["Found:", *(_line(item) for item in plan.found), "", "Added:"]
     lines += [f"{_line(item)}{'' if item.is_done else '  (not yet)'}" for item in plan.added]
@@ -412,14 +48,19 @@ def as_text(plan: Plan) -> list[str]:
             lines.append(_line(item))
             if item.remedy:
                 lines.append(f"{'':14}-> {output.clean(item.remedy)}")
-    return [*lines, "", f"To go on: {plan.next}"] if plan.next else lines
+    if changes is None:
+        lines += ["", "Only root can list the changes of apply."]
+    elif changes:
+        lines += ["", "Changes of apply:", *(_line(change) for change in changes)]
+    command = next_command(plan, changes)
+    return [*lines, "", f"To go on: {command}"] if command else lines
 
 
-def _line(item: Item) -> str:
+def _line(item: Item | Change) -> str:
     return f"  {item.subject:11} {output.clean(item.text)}"
 
 
-def as_brief(plan: Plan) -> list[str]:
+def as_brief(plan: Adoption) -> list[str]:
     """Return a few lines for the output of a package manager; none where nothing was there before."""
     owners = [item.text for item in plan.found if item.subject == "port 53"]
     # dnsmasq is what this package depends on.
@@ -435,12 +76,12 @@ def as_brief(plan: Plan) -> list[str]:
         f"not changed: {item.subject} {item.text}{f' -> {item.remedy}' if item.remedy else ''}"
         for item in plan.unchanged
     ]
-    if plan.next and plan.unchanged:
-        lines.append(f"see: consul-docker-host plan; to go on: {plan.next}")
+    if next_command(plan) and plan.unchanged:
+        lines.append(f"see: consul-docker-host plan; to go on: {APPLY}")
     return [f"consul-docker-host: {output.clean(line)}" for line in lines]
 
 
-def as_json(facts: Facts, plan: Plan) -> dict[str, object]:
+def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None) -> dict[str, object]:
     """Return the plan as tests/host/plan.schema.json describes it."""
     theirs, agent = facts.effective.theirs, facts.agent
     command = theirs.command
@@ -475,5 +116,6 @@ def as_json(facts: Facts, plan: Plan) -> dict[str, object]:
         "bridges": [{"name": name, "is_let_in": name not in facts.blocked} for name in facts.bridges],
         "added": [{"subject": each.subject, "text": each.text, "is_done": each.is_done} for each in plan.added],
         "not_changed": [{"subject": each.subject, "text": each.text, "remedy": each.remedy} for each in plan.unchanged],
-        "next": plan.next,
+        "changes": changes and [{"subject": each.subject, "text": each.text} for each in changes],
+        "next": next_command(plan, changes),
     }

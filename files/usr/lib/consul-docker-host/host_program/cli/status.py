@@ -11,7 +11,8 @@ from host_program.consul import api as agent_api
 from host_program.consul import block_list
 from host_program.consul.api import Answer
 from host_program.containers import docker_dns, podman_dns
-from host_program.settings import FILE, LIBRARY, Host
+from host_program.dns import plan as dns_plan
+from host_program.settings import FILE, Host
 from host_program.system import dns_client, output, systemd
 from host_program.system.process import run
 from host_program.system.systemd import Unit
@@ -129,7 +130,7 @@ def cache(host: Host) -> Rows:
 
 def resolver(host: Host) -> Rows:
     """Yield how the host and its containers resolve names."""
-    yield "resolver", run(f"{host.path(LIBRARY)}/resolver", "path").out.strip()
+    yield "resolver", dns_plan.explain(host)
     yield "docker-dns", "on" if docker_dns.status(host) else "off"
     if podman_dns.status(host):
         yield "podman-dns", "on"

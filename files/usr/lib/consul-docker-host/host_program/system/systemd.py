@@ -24,6 +24,7 @@ PROPERTIES = (
     "StateChangeTimestampMonotonic",
     "InvocationID",
     "NRestarts",
+    "NeedDaemonReload",
 )
 UP = ("active", "activating", "reloading")
 # A program that answers nothing yet is taken for starting as long as this after its unit's last change.
@@ -45,6 +46,7 @@ class Unit(NamedTuple):
     changed: int = 0
     invocation: str = ""
     restarts: int = 0
+    needs_reload: bool = False
 
     @property
     def is_known(self) -> bool:
@@ -110,9 +112,9 @@ def is_up(name: str) -> bool:
     return run("systemctl", "is-active", name, seconds=30).out.strip() in UP
 
 
-def show(*names: str) -> dict[str, Unit]:
+def show(*names: str, seconds: float = 5.0) -> dict[str, Unit]:
     """Return the units by name, in systemd's order; empty if systemd does not answer."""
-    output = run("systemctl", "show", *(f"--property={name}" for name in PROPERTIES), *names).out
+    output = run("systemctl", "show", *(f"--property={name}" for name in PROPERTIES), *names, seconds=seconds).out
     units = {}
     for block in output.split("\n\n"):
         values = dict(line.partition("=")[::2] for line in block.splitlines())
@@ -126,6 +128,7 @@ def show(*names: str) -> dict[str, Unit]:
                 changed=_number(values.get("StateChangeTimestampMonotonic", "")),
                 invocation=values.get("InvocationID", ""),
                 restarts=_number(values.get("NRestarts", "")),
+                needs_reload=values.get("NeedDaemonReload") == "yes",
             )
     return units
 

@@ -20,7 +20,6 @@ from host_program.system.threads import Future
 
 # pam_env accepts lines as for a shell: https://man7.org/linux/man-pages/man8/pam_env.8.html
 VARIABLE = re.compile(r"^[ \t]*(?:export[ \t]+)?CONSUL_HTTP_ADDR=", re.MULTILINE)
-UNFIT = "it is not changed, because "
 
 
 class Dnsmasq(NamedTuple):

@@ -1,0 +1,30 @@
+"""The command "apply": execute the changes of reconcile.py, and wait for Consul. The script "apply" starts it."""
+
+from __future__ import annotations
+
+from host_program.consul.restart import wait_until_ready
+from host_program.reconcile import Mode, Reconciliation
+from host_program.settings import Host
+from host_program.system import changes
+from host_program.system.output import PROGRAM, report, warn
+from host_program.system.process import patience
+
+WAIT_SECONDS = 60
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Apply the settings; return 0, or REPORTED if a setting is wrong or a change has failed."""
+    if arguments == ["--upgrade"]:
+        from host_program.cli import upgrade  # noqa: PLC0415 - only the package manager needs it
+
+        with upgrade.reporting_downtime(host):
+            return main(host, [Mode.PACKAGE.value])
+    reconciliation = Reconciliation(host, Mode("".join(arguments)))
+    is_ok = changes.execute(reconciliation.changes())
+    for problem in reconciliation.problems:
+        report(problem)
+    # A package manager never waits for Consul.
+    is_awaited = reconciliation.is_consul_started and reconciliation.mode is Mode.ADMINISTRATOR
+    if is_awaited and not wait_until_ready(reconciliation.host, WAIT_SECONDS * patience()):
+        warn(f"Consul is not ready yet; see {PROGRAM} check")
+    return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
