@@ -130,6 +130,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         f"-Hlntup --cgroup {LISTENERS}",
         "-Hlntup --cgroup sport = :53",
         "-Hlntup sport = :53",
+        "-Hlnt sport = :8500 or sport = :8600",
         "-Hlun",
         "-Hlun sport = :53",
     ),

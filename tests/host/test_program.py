@@ -52,11 +52,11 @@ def test_a_module_needs_no_more_than_the_oldest_python(module: Path) -> None:
 
 def test_every_command_that_a_script_calls_is_accepted() -> None:
     known = COMMANDS | INTERNAL
-    call = re.compile(rf"(?:\bprogram|consul-docker-host\"?) ({'|'.join(known)})((?: -*[a-z]+(?:-[a-z]+)*)*)")
+    call = re.compile(rf"(?:\bprogram|\battempt|consul-docker-host\"?) ({'|'.join(known)})((?: -*[a-z]+(?:-[a-z]+)*)*)")
     folders = (PROGRAM, REPOSITORY / "files/usr/lib/systemd", REPOSITORY / "packaging/scripts")
     scripts = [path for folder in folders for path in folder.rglob("*") if path.is_file() and path.suffix != ".py"]
     calls = {match.groups() for path in scripts for match in call.finditer(path.read_text(encoding="utf-8"))}
-    assert ("docker-dns", " on") in calls
+    assert ("guard", "") in calls
     for name, words in calls:
         options = [word for word in words.split() if word.startswith("--")]
         if not known[name].parses:

@@ -37,19 +37,9 @@ def host_variables(settings: Settings) -> dict[str, str]:
     return found
 
 
-def host_rules() -> dict[str, str]:
-    """Return what the host's scripts know of each key."""
-    keys = tomllib.loads(HOST_KEYS.read_text(encoding="utf-8"))["keys"]
-    rules = []
-    for key in keys:
-        need = "required" if key.get("required") else "optional"
-        rules.append(" ".join([key["name"], key["kind"], need, *key.get("choices", [])]))
-    return {"KEYS": "\n" + "\n".join(rules) + "\n"}
-
-
 def built_in_variables(settings: Settings) -> dict[str, str]:
     """Return all that usr/lib/consul-docker-host/defaults must set."""
-    return host_variables(settings) | scalars(settings) | host_rules()
+    return host_variables(settings) | scalars(settings)
 
 
 def scalars(settings: Settings) -> dict[str, str]:

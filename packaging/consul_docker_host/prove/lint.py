@@ -125,8 +125,9 @@ def memory_name(work: Workspace) -> str:
 
 
 def ask(argv: list[str], work: Workspace) -> Result:
-    """Run one linter; import-linter finds the builder through PYTHONPATH."""
-    return run(argv, cwd=work.root, env={"PYTHONPATH": str(work.packaging)}, timeout=LINT_SECONDS, check=False)
+    """Run one linter; import-linter finds the builder and the host's program through PYTHONPATH."""
+    path = f"{work.packaging}:{work.root / 'files/usr/lib/consul-docker-host'}"
+    return run(argv, cwd=work.root, env={"PYTHONPATH": path}, timeout=LINT_SECONDS, check=False)
 
 
 def ask_shellcheck(scripts: list[str], work: Workspace) -> Result:

@@ -265,7 +265,8 @@ def test_a_change_between_two_applies_is_taken_up(host: FakeHost) -> None:
 def test_a_restart_that_could_not_be_asked_for_is_asked_for_again(host: FakeHost) -> None:
     record = host.fake("systemctl", 'case "$*" in is-active*) echo active ;; *try-restart*consul*) exit 1 ;; esac')
     run_consul(host)
-    run_in_place(host, "consul-docker-host apply; consul-docker-host apply")
+    done = run_in_place(host, "consul-docker-host apply; consul-docker-host apply", code=1)
+    assert "cannot restart consul" in done.stderr
     assert restarts(record, "consul.service") == 2
 
 

@@ -295,6 +295,7 @@ def test_registrator_keeps_its_token_without_python(host: FakeHost, take_python:
     host.configure("REGISTRATOR_ENGINE=image\nHOST_IP=10.1.2.3\nREGISTRATOR_TOKEN_FILE=/etc/token\n")
     host.fake("systemctl")
     calls = host.fake("docker")
+    host.script("render", "consul")
     host.script("registrator", "run")
     run(host, take_python("missing"), f"{SCRIPTS}/registrator", "run")
     last = calls.read_text().splitlines()[-1]

@@ -18,8 +18,7 @@ from host_program.containers import docker_dns
 from host_program.dns import plan as dns_plan
 from host_program.firewall import firewall_block
 from host_program.firewall import plan as firewall_plan
-from host_program.settings import Host, load_host
-from host_program.settings.shell import as_assignments
+from host_program.settings import Host, load_host, shell
 from host_program.system import changes, process_table, scripts, systemd
 from host_program.system.changes import Change
 from host_program.system.files import locked, read_text
@@ -95,10 +94,7 @@ class Reconciliation:
                 yield from (change for change in dnsmasq.changes if not change.path.startswith(state.DNS_SAVED))
                 return
             yield from dnsmasq.changes
-        # RETRY_JOIN may have the credentials of a cloud.
-        saved = "".join(f"{line}\n" for line in as_assignments(self.host)).encode()
-        if not self.host.unprotected:
-            yield from changes.write(self.host, "settings", state.SAVED_SETTINGS, saved, mode=0o600)
+        yield from shell.save(self.host)
         # A registrar that is stopped now has no claim to the containers any more.
         if is_forgotten and state.OTHER_REGISTRAR.exists(self.host) and not process_table.other_registrars(self.host):
             yield from changes.remove(self.host, "registrator", state.OTHER_REGISTRAR)

@@ -65,12 +65,12 @@ def registrar(host: Host) -> Inputs:
     if host.values["REGISTRATOR_ENGINE"] == "native":
         # It reads the tokens again by itself, but not the names of their files.
         keys += ["REGISTRATOR_TOKEN_FILE", "AGENT_TOKEN_FILE"]
-        patterns = (f"{LIBRARY}/host_program/*.py", f"{LIBRARY}/host_program/**/*.py")
+        read = f"{LIBRARY}/host_program/**/*.py"
     else:
         keys.append("REGISTRATOR_IMAGE")
-        patterns = (f"{LIBRARY}/registrator", state.REGISTRATOR_TOKEN)
+        read = state.REGISTRATOR_TOKEN
     text = "\n".join((host.built_in.registrator_flags, *(host.values[key] for key in keys)))
-    return Inputs("registrator", systemd.REGISTRATOR, state.REGISTRAR_STARTED, patterns, text)
+    return Inputs("registrator", systemd.REGISTRATOR, state.REGISTRAR_STARTED, (f"{LIBRARY}/registrator", read), text)
 
 
 def checksum(content: bytes) -> str:

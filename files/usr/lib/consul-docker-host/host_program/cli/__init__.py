@@ -91,7 +91,6 @@ def print_help(host: Host) -> None:
     """Print the list of commands."""
     say(
         f"Usage: {PROGRAM} COMMAND",
-        "",
         f"Consul and DNS at {host.built_in.address} for this host and its containers",
         "",
         "Commands:",
@@ -100,8 +99,7 @@ def print_help(host: Host) -> None:
         "Options:",
         *explain(OPTIONS),
         "",
-        f"Run '{PROGRAM} COMMAND --help' for more on a command.",
-        f"Manual: man {PROGRAM}",
+        f"More: {PROGRAM} COMMAND --help, and man {PROGRAM}",
     )
 
 

@@ -5,10 +5,11 @@ from __future__ import annotations
 import contextlib
 from typing import NamedTuple
 
-from host_program.settings import RUN, Host
+from host_program import state
+from host_program.settings import Host
 from host_program.system.files import read_text, write_private
 
-PLACE = f"{RUN}/registrar.prom"
+PLACE = state.REGISTRAR_METRICS
 
 
 class Metrics(NamedTuple):

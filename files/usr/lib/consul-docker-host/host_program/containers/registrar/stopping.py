@@ -8,11 +8,12 @@ import time
 from collections.abc import Container
 from typing import Any
 
-from host_program.settings import RUN, Host
+from host_program import state
+from host_program.settings import Host
 from host_program.system.files import read_text, write_private
 
 # "services", "check" and the next start of the registrar read it.
-PLACE = f"{RUN}/registrar-stopping.json"
+PLACE = state.REGISTRAR_STOPPING
 # The timeout of "docker stop -t" is in no event or description. A container that runs this long (s) after the signal is
 # taken to have ignored one of "docker kill".
 SECONDS = 600.0

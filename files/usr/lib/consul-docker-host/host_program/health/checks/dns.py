@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from typing import Any
 
+from host_program import state
 from host_program.consul import recursors
 from host_program.consul.config import endpoints
 from host_program.consul.config.effective import BUILT_IN
 from host_program.health.finding import Finding, broken, ok, starting, stopping, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.consul import dns_port
-from host_program.settings import APPLY, FILE, STATE
+from host_program.settings import APPLY, FILE
 
 # The rights that DNS needs.
 POLICY = "/usr/share/consul-docker-host/policies/dns.hcl"
@@ -87,7 +87,7 @@ def _recursors(facts: Facts) -> Iterator[Finding]:
 
 
 def _addresses_of_dnsmasq(facts: Facts) -> set[str]:
-    is_at_loopback = not os.path.exists(facts.host.path(f"{STATE}/loopback-server"))
+    is_at_loopback = not state.LOOPBACK_SERVER.exists(facts.host)
     return {facts.host.built_in.address, *(("127.0.0.1",) if is_at_loopback else ())}
 
 

@@ -18,7 +18,7 @@ from host_program.consul.layers import DNSMASQ_PORT
 from host_program.consul.validation import validate
 from host_program.health.probes import join
 from host_program.health.probes.join import JoinError
-from host_program.settings import RUN, WAITING_RESTART, Host
+from host_program.settings import WAITING_RESTART, Host
 from host_program.system import dns_client as dns
 from host_program.system import docker, json_files, process_table
 from host_program.system.dns_client import Reply
@@ -280,10 +280,10 @@ def is_changed(host: Host, effective_config: Effective) -> bool:
     The inode's change time is compared, because nobody can set it back.
     """
     try:
-        started = os.stat(host.path(f"{RUN}/consul.started")).st_ctime_ns
+        started = os.stat(host.path(state.CONSUL_STARTED)).st_ctime_ns
     except OSError:
         return True
-    places = [host.path(each) for each in (*agent_config.paths(effective_config.theirs), f"{RUN}/consul.d")]
+    places = [host.path(each) for each in (*agent_config.paths(effective_config.theirs), state.CONSUL_ABOVE)]
     files = [
         path
         for place in places
