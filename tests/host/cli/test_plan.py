@@ -141,11 +141,12 @@ def test_a_consul_that_hangs_costs_less_than_a_second(
 
     monkeypatch.setattr(api, "exchange", hang)
     start = time.monotonic()
-    found = plan()
+    # The form for a package manager; the list of changes waits for the agent as apply does.
+    found = plan("--brief")
     assert waited
     assert sum(waited) < 1
     assert time.monotonic() - start < 4
-    assert texts(found["not_changed"], "consul") == ["its API does not answer, so its role is not known"]
+    assert [line for line in found if "not changed: consul its API does not answer, so its role is not known" in line]
 
 
 def test_a_running_consul_is_named_with_its_cluster(living: HealthyHost, plan: Run) -> None:
