@@ -28,10 +28,7 @@ SECONDS = 60.0
 FORGET = "systemctl stop consul; rm -rf /opt/consul/*; systemctl start consul"
 # What differs between a host and the examples of the page: addresses, files of other people, and values.
 OWN = re.compile(r"\d+(?:\.\d+){3}|(?<=\.d/)[\w.-]+|(?<==)[\w-]+")
-SET = re.compile(
-    r"(?:set|correct) (?P<key>[A-Z_]+)=(?P<value>\S*)(?: to [^/]+?)?"
-    r" in (?P<file>/\S+?)(?: to [^,]+)?, then: (?P<then>[^;]+)"
-)
+SET = re.compile(rf"{NAME} set (?P<key>[A-Z_]+)=(?P<value>[^ ;]+)")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,14 +42,14 @@ class Fault:
 
 def changed(key: str, value: str) -> str:
     """Return the command that changes a line of the settings file and applies it to a host without a memory."""
-    return f"sed -i '/^{key}=/d' {SETTINGS}; echo {key}={value} >>{SETTINGS}; {NAME} apply; {FORGET}"
+    return f"{NAME} set {key}={value}; {FORGET}"
 
 
 FAULTS = {
     "no server is named": Fault(
         link="joined",
         text="no server is configured",
-        damage=f"sed -i /^RETRY_JOIN=/d {SETTINGS}; {NAME} apply; {FORGET}",
+        damage=f"{NAME} unset RETRY_JOIN; {FORGET}",
     ),
     "a wrong server": Fault(link="joined", text="not joined: ", damage=changed("RETRY_JOIN", "NOBODY")),
     "another datacenter": Fault(link="joined", text="wrong datacenter", damage=changed("DATACENTER", "eu-9")),
@@ -62,7 +59,7 @@ FAULTS = {
     "no gossip key": Fault(
         link="joined",
         text="Remote state is encrypted",
-        damage=f"sed -i /^GOSSIP_KEY_FILE=/d {SETTINGS}; {NAME} apply; {FORGET}",
+        damage=f"{NAME} unset GOSSIP_KEY_FILE; {FORGET}",
     ),
     "a typing mistake": Fault(
         link="settings",
@@ -81,7 +78,7 @@ FAULTS = {
     "a dead name server": Fault(
         link="upstreams",
         text="outside names are not answered",
-        damage=f"echo UPSTREAMS=NOBODY >>{SETTINGS}; {NAME} apply",
+        damage=f"{NAME} set UPSTREAMS=NOBODY",
     ),
 }
 
@@ -135,9 +132,9 @@ def follow(host: Host, line: Mapping[str, str], values: Mapping[str, str]) -> No
     """Do what a line of `check` asks for, with what it names; ``values`` are those that the reader knows."""
     text, remedy = line["text"], line["remedy"]
     if found := SET.search(remedy):
-        value = found["value"] or values[found["key"]]
-        host.run(f"sed -i '/^{found['key']}=/d' {found['file']}; echo '{found['key']}={value}' >>{found['file']}")
-        host.run(found["then"])
+        # A word in upper case stands for what the reader knows.
+        value = values[found["key"]] if found["value"].isupper() else found["value"]
+        host.run([NAME, "set", f"{found['key']}={value}"])
     elif found := re.search(r"did you mean (\w+)\?\), then: (.+)", remedy):
         file, number = text.split(":")[:2]
         host.run(f"sed -i '{number}s/^[^=]*/{found[1]}/' {file}; {found[2]}")
