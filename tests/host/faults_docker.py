@@ -178,7 +178,7 @@ FAULTS = {
         link="resolver",
         state="warn",
         text="because dnsmasq asks systemd-resolved, which would ask dnsmasq (server=127.0.0.53 in /x:1)",
-        remedy="remove that line, set UPSTREAMS=",
+        remedy="remove that line, then: consul-docker-host set UPSTREAMS=",
         answers=(("getent", ""), ("active", "active\n")),
         files=(
             ("etc/resolv.conf", "nameserver 10.0.0.2\n"),
@@ -423,15 +423,15 @@ FAULTS = {
         link="registrator",
         state="warn",
         text="Consul requires a token: containers are not registered",
-        remedy="set REGISTRATOR_TOKEN_FILE= in /etc/default/consul-docker-host to a file with a token of the policy "
-        "/usr/share/consul-docker-host/policies/registrator.hcl, then: consul-docker-host apply",
+        remedy="consul-docker-host set REGISTRATOR_TOKEN_FILE=FILE (a token of the policy "
+        "/usr/share/consul-docker-host/policies/registrator.hcl)",
         answers=(("agent.services", ""), ("agent.checks", ""), ("http_code", "403")),
     ),
     "a misspelt option of the registrar": Fault(
         link="registrator",
         state="warn",
         text="/etc/default/consul-docker-host:1: REGISTRATOR_OPTIONS: -explict is not an option",
-        remedy="correct or remove it, then: consul-docker-host apply",
+        remedy="correct or remove it: consul-docker-host set REGISTRATOR_OPTIONS=",
         files=settings("REGISTRATOR_OPTIONS=-explict\n"),
     ),
     "the agent cannot remove a service from the catalogue": Fault(

@@ -106,7 +106,7 @@ FAULTS = {
         link="api",
         state="warn",
         text=f"answers at http://{ADDRESS}:8555, where Registrator's image does not find it",
-        remedy="set REGISTRATOR_ENGINE=native in",
+        remedy="consul-docker-host set REGISTRATOR_ENGINE=native",
         files=(
             *living(f'client_addr = "{ADDRESS}"\n', f"/usr/bin/consul agent {LAYERS} -http-port=8555"),
             *settings("REGISTRATOR_ENGINE=image\n"),
@@ -136,7 +136,7 @@ FAULTS = {
         link="api",
         state="warn",
         text=f"answers at http://{ADDRESS}:8500, but describes itself only to those who have a token",
-        remedy="set AGENT_TOKEN_FILE= in /etc/default/consul-docker-host to a file with the token of acl.tokens.agent "
+        remedy="consul-docker-host set AGENT_TOKEN_FILE=FILE (the token of acl.tokens.agent "
         "in /etc/consul.d/site.hcl:5",
         files=living(ACL.replace("}", 'tokens { agent = "b" }\n}')),
         answers=(("agent.self", ""), ("http_code", "403")),
@@ -183,7 +183,7 @@ FAULTS = {
         link="dns",
         state="warn",
         text="Consul's DNS answers at port 8600, but does not know consul.service.consul",
-        remedy="set DNS_TOKEN_FILE= in /etc/default/consul-docker-host to the file of a token, which DNS needs with "
+        remedy="consul-docker-host set DNS_TOKEN_FILE=FILE (DNS needs a token with "
         'acl.default_policy = "deny" in /etc/consul.d/site.hcl:3',
         files=living(ACL),
         answers=NO_RIGHTS,
@@ -295,7 +295,7 @@ FAULTS = {
         link="api",
         state="warn",
         text="containers can read the gossip key",
-        remedy="set CONSUL_ACCESS=dns in",
+        remedy="consul-docker-host set CONSUL_ACCESS=dns",
         files=living("", "/usr/bin/docker run --net=host consul agent -client=0.0.0.0"),
         answers=(("agent.self", DATA["agent.self"][:-1] + ', "DebugConfig": {"HTTPBlockEndpoints": []}}'),),
     ),
@@ -330,7 +330,7 @@ FAULTS = {
     "a server is down": not_joined(
         "Failed to join 10.0.0.9:8301: dial tcp 10.0.0.9:8301: connect: connection refused",
         "10.0.0.9:8301: connection refused",
-        "no Consul listens there: start it on that host, or correct RETRY_JOIN= in /etc/default/consul-docker-host",
+        "no Consul listens there: start it on that host, or correct RETRY_JOIN: consul-docker-host set RETRY_JOIN=",
     ),
     "a wrong address": not_joined(
         "Failed to join 10.0.0.9:8301: dial tcp 10.0.0.9:8301: i/o timeout",
@@ -354,19 +354,19 @@ FAULTS = {
     "no gossip key": not_joined(
         "Failed to join 10.0.0.9:8301: Remote state is encrypted and encryption is not configured",
         "10.0.0.9:8301: Remote state is encrypted",
-        "set GOSSIP_KEY_FILE= to the file of the cluster's gossip key",
+        "consul-docker-host set GOSSIP_KEY_FILE=FILE (the cluster's gossip key)",
     ),
     "another datacenter": not_joined(
         "Failed to join 10.0.0.9:8301: Member 'srv' part of wrong datacenter 'eu-1'",
         "10.0.0.9:8301: Member 'srv' part of wrong datacenter 'eu-1'",
-        "set DATACENTER=eu-1 in /etc/default/consul-docker-host",
+        "consul-docker-host set DATACENTER=eu-1",
         own="RETRY_JOIN=10.0.0.9\nDATACENTER=dc1\n",
     ),
     "another host has the same name": Fault(
         link="joined",
         state="broken",
         text="the node at 10.0.0.11:8301 has this host's name",
-        remedy="set NODE_NAME= to another name",
+        remedy="consul-docker-host set NODE_NAME=NAME (another name)",
         answers=(
             *NOT_JOINED,
             (

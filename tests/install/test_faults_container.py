@@ -122,10 +122,8 @@ def test_a_bridge_that_the_guard_refuses_is_named_with_the_setting_that_lets_it_
         server.wait_until(lambda: lines(server)["container"]["state"] == "broken", 10)
         found = lines(server)
         assert (found["guard"]["state"], found["guard"]["text"].split()[0]) == ("warn", "docker0")
-        setting = found["container"]["remedy"].partition(" in ")[0].removeprefix("set ")
-        assert setting == "BRIDGES='docker0'"
-        server.put(path, f"{before}{setting}\n")
-        server.run([NAME, "apply"])
+        assert found["container"]["remedy"] == f"{NAME} set BRIDGES='docker0'"
+        server.run(found["container"]["remedy"])
         assert {lines(server)[name]["state"] for name in ("container", "guard")} == {"ok"}
     finally:
         server.put(path, before)

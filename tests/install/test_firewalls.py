@@ -129,7 +129,7 @@ def test_a_bridge_that_nobody_names_is_blocked_and_named_with_the_setting(host: 
     assert (found["guard"]["state"], found["guard"]["text"].split()[0]) == ("warn", "appnet")
     assert "the guard blocks its bridge appnet" in found["container"]["text"]
     for name in ("guard", "container"):
-        assert found[name]["remedy"].startswith("set BRIDGES='appnet' in ")
+        assert found[name]["remedy"] == f"{NAME} set BRIDGES='appnet'"
 
 
 def test_a_bridge_that_dockers_file_names_is_let_in(host: Host) -> None:

@@ -200,7 +200,7 @@ def test_the_check_names_what_containers_can_take_and_the_line_that_closes_it(
     (found,) = [link for link in report["links"] if link["name"] == "api"]
     assert found["state"] == "warn"
     assert "containers can read the gossip key" in found["text"]
-    assert "set CONSUL_ACCESS=open in /etc/default/consul-docker-host" in found["remedy"]
+    assert "consul-docker-host set CONSUL_ACCESS=open" in found["remedy"]
 
 
 @pytest.fixture

@@ -217,7 +217,7 @@ def test_the_remedy_for_an_api_that_root_cannot_use_opens_it_to_nobody_else(exis
 def test_a_token_is_sent_by_https_only_to_consuls_user(existing):
     """Without ca_file nothing else tells the agent from another user's program at its port."""
     start(existing, SERVER + HTTPS + ACL + TLS.replace('ca_file = "ca.pem"', ""))
-    assert existing.check()["api"]["remedy"].startswith("set AGENT_TOKEN_FILE=")
+    assert existing.check()["api"]["remedy"].startswith("consul-docker-host set AGENT_TOKEN_FILE=")
     existing.put("/etc/token", TOKEN)
     existing.put(SETTINGS, "AGENT_TOKEN_FILE=/etc/token\n")
     assert existing.check()["api"]["text"].startswith("answers at https://127.0.0.1:8501, advertises")

@@ -10,7 +10,7 @@ from host_program.consul.config import endpoints
 from host_program.health.checks import consul
 from host_program.health.finding import OK, Finding, broken, ok, warn
 from host_program.health.probes import Facts
-from host_program.settings import APPLY, FILE, OTHER_REGISTRAR, WRONG
+from host_program.settings import FILE, OTHER_REGISTRAR, SET, WRONG
 from host_program.system import systemd
 
 
@@ -55,9 +55,9 @@ def _answering(facts: Facts, at: str) -> Finding:
         return ok(f"{text}; containers can {', '.join(given_away)}, as {choice} allows")
     settings = f"systemctl restart {host.built_in.consul_unit}"
     if facts.consul.is_unchanged:
-        settings = f"set CONSUL_ACCESS=dns in {FILE}, which leaves them names only, then: consul-docker-host apply"
+        settings = f"{SET} CONSUL_ACCESS=dns; that leaves them names only"
     elif "CONSUL_ACCESS" not in host.lines:
-        settings = f"set CONSUL_ACCESS=open in {FILE}, which blocks these, or dns, then: consul-docker-host apply"
+        settings = f"{SET} CONSUL_ACCESS=open; that blocks these, and the level dns allows names only"
     return warn(f"{text}; containers can {', '.join(given_away)}", settings)
 
 
@@ -108,7 +108,7 @@ def _for_image(facts: Facts, finding: Finding) -> Finding:
         return finding
     return warn(
         f"answers at {facts.consul.agent.shown_place}, where Registrator's image does not find it",
-        f"set REGISTRATOR_ENGINE=native in {FILE}, then: {APPLY}",
+        f"{SET} REGISTRATOR_ENGINE=native",
     )
 
 
@@ -148,13 +148,12 @@ def _refused(facts: Facts, at: str) -> Finding:
     if place in {"", WRONG} and key:
         return warn(
             f"answers at {at}, but describes itself only to those who have a token (ACL)",
-            f"set AGENT_TOKEN_FILE= in {FILE} to a file with the token of {key} in {theirs.source(key)}, then:"
-            " consul-docker-host apply",
+            f"{SET} AGENT_TOKEN_FILE=FILE (the token of {key} in {theirs.source(key)})",
         )
     if place in {"", WRONG}:
         return broken(
             "the cluster requires a token for the agent (ACL)",
-            f"set AGENT_TOKEN_FILE= in {FILE} to a file with its token, then: consul-docker-host apply",
+            f"{SET} AGENT_TOKEN_FILE=FILE (the agent's token)",
         )
     if not facts.is_root and not os.access(facts.host.path(place), os.R_OK):
         return warn("only root can read the agent's token", "sudo consul-docker-host check")

@@ -11,12 +11,12 @@ from host_program.health.checks import reasons
 from host_program.health.finding import OK, WARN, Finding, broken, ok, starting, stopping, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.consul import PACKAGED_UNIT
-from host_program.settings import APPLY, FILE
+from host_program.settings import APPLY, SET
 from host_program.system.process_table import Process
 
 INSTALL = "install consul from HashiCorp's repository"
 FIX = "fix that file"
-SET_ADDRESS = f"set HOST_IP= in {FILE}, then: consul-docker-host apply"
+SET_ADDRESS = f"{SET} HOST_IP=ADDRESS"
 # Consul's words if it has to choose among the addresses of several network cards, or finds none that is private.
 NO_ADDRESS = re.compile(r"No default interface|(?:Multiple|No) private IPv4 address")
 # Consul itself only proposes to delete all data, which a single server has alone.
@@ -37,7 +37,7 @@ def check(facts: Facts) -> Iterator[Finding]:
         if access.are_acls_ignored(facts.host, facts.consul.agent.itself):
             yield warn(
                 "ACLs deny by default here, but the servers have none, so every request is allowed",
-                f"set ACL=deny in {FILE} on the servers, or ACL=off here, then: {APPLY}",
+                f"on the servers: {SET} ACL=deny; or here: {SET} ACL=off",
             )
     else:
         yield _silent(facts)
@@ -64,9 +64,9 @@ def _instead(facts: Facts, command: str) -> str:
         setting = "skip_leave_on_interrupt = false" if is_interrupt else "leave_on_terminate = true"
         return f"remove that line, and set {setting} in Consul's configuration, which makes it leave at each stop"
     if command == "join":
-        return f"remove that line, and set RETRY_JOIN= in {FILE}, or retry_join_wan in Consul's configuration"
+        return f"remove that line, and run {SET} RETRY_JOIN=ADDRESSES, or set retry_join_wan in Consul's configuration"
     if command == "acl set-agent-token":
-        return f"remove that line, and set AGENT_TOKEN_FILE= in {FILE}"
+        return f"remove that line, and run {SET} AGENT_TOKEN_FILE=FILE"
     if command == "connect proxy":
         return "use ACLs that deny by default"
     return f"run it as root, as consul-docker-host consul {command}"

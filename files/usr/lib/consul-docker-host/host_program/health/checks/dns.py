@@ -12,7 +12,7 @@ from host_program.consul.config.effective import BUILT_IN
 from host_program.health.finding import Finding, broken, ok, starting, stopping, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.consul import dns_port
-from host_program.settings import APPLY, FILE
+from host_program.settings import APPLY, FILE, SET
 
 # The rights that DNS needs.
 POLICY = "/usr/share/consul-docker-host/policies/dns.hcl"
@@ -121,11 +121,11 @@ def nameless(facts: Facts) -> str:
     is_denied = policy == "deny" or host.values["ACL"] == "deny"
     if is_denied and not token and not host.values["DNS_TOKEN_FILE"]:
         place = effective.place("acl.default_policy") or "ACL=deny"
-        return f"set DNS_TOKEN_FILE= in {FILE} to the file of a token, which DNS needs with {place}, then: {APPLY}"
+        return f"{SET} DNS_TOKEN_FILE=FILE (DNS needs a token with {place})"
     if is_denied and facts.consul.agent.leader:
         place = f"{token} in {effective.config.source(token)}" if token else f"DNS_TOKEN_FILE= in {FILE}"
         return f"give the token of {place} the rules of {POLICY}"
     if facts.consul.agent.leader:
         log = f"journalctl -u {host.built_in.consul_unit}"
-        return f"see {log}, or if the cluster's servers have ACLs, set DNS_TOKEN_FILE= in {FILE}, then: {APPLY}"
+        return f"see {log}, or if the cluster's servers have ACLs: {SET} DNS_TOKEN_FILE=FILE"
     return 'fix "joined" first'

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.network import Guard
-from host_program.settings import FILE, Host
+from host_program.settings import FILE, SET, Host
 from host_program.system import systemd
 
 RESTART = "systemctl restart consul-docker-host-guard"
@@ -86,4 +86,4 @@ def servers(host: Host, guard: Guard) -> str:
 def allow(host: Host, bridges: tuple[str, ...]) -> str:
     """Return the remedy that allows the bridges."""
     names = " ".join([*host.values["BRIDGES"].split(), *bridges])
-    return f"set BRIDGES='{names}' in {FILE}, then: consul-docker-host apply"
+    return f"{SET} BRIDGES='{names}'"

@@ -10,10 +10,9 @@ from host_program.health.checks import consul
 from host_program.health.finding import STARTING, Finding, broken, ok, warn
 from host_program.health.probes import Facts, join
 from host_program.health.probes.join import JoinError
-from host_program.settings import FILE, Host
+from host_program.settings import SET, UNSET, Host
 
 OPEN_GOSSIP = "; warning: gossip is not encrypted, so whoever reaches its port can join the cluster (GOSSIP_KEY_FILE=)"
-APPLY = "then: consul-docker-host apply"
 # A server that waits for others cannot know whether they are late or do not exist.
 FORMING_SECONDS = 300
 
@@ -59,7 +58,7 @@ def _leaderless(facts: Facts, error: JoinError | None) -> Finding:
         remedy = f"if its cluster had other servers, start them; or see journalctl -u {facts.host.built_in.consul_unit}"
         return warn("no leader yet: a server that is alone elects itself within a minute", remedy)
     servers = f"{expected} servers elect one" if expected else "the servers elect one"
-    remedy = f"set RETRY_JOIN= to the addresses of all servers in {FILE} on each of them, {APPLY}"
+    remedy = f"on each server: {SET} RETRY_JOIN=ADDRESSES (those of all servers)"
     if _servers(facts):
         remedy = "start the other servers; all of them need the same BOOTSTRAP_EXPECT= (Consul's bootstrap_expect)"
     return warn(f"no leader yet: {servers} when they know each other{last}", remedy)
@@ -74,8 +73,8 @@ def _client(facts: Facts) -> Finding:
         )
     if not _servers(facts):
         until = "; until then the site's name servers answer Consul's names" if facts.consul.has_site_names else ""
-        wanted = "RETRY_JOIN= to the cluster's servers (in a new cluster: ROLE=server and BOOTSTRAP_EXPECT=1)"
-        return warn(f"not joined: no server is configured{until}", f"set {wanted} in {FILE}, {APPLY}")
+        remedy = f"{SET} RETRY_JOIN=ADDRESSES (the cluster's servers); for a new cluster: {SET} ROLE=server"
+        return warn(f"not joined: no server is configured{until}", f"{remedy} BOOTSTRAP_EXPECT=1")
     return _without_answer(facts)
 
 
@@ -140,12 +139,10 @@ def _place(host: Host, effective: Effective, key: str, name: str, wanted: str = 
     if source and name not in host.lines:
         set_value = f"set {key} in {source} to {wanted}" if wanted else f"{key} in {source}"
         return f"{set_value}, then: systemctl restart {host.built_in.consul_unit}"
+    placeholder = {"RETRY_JOIN": "ADDRESSES", "GOSSIP_KEY_FILE": "FILE"}.get(name, "NAME")
     if not wanted:
-        return f"{name}= in {FILE}, {APPLY}"
-    value = f"{name}={wanted}" if " " not in wanted else f"{name}= to {wanted}"
-    if name == "GOSSIP_KEY_FILE":
-        value = f"{name}= to the file of {wanted}"
-    return f"set {value} in {FILE}, {APPLY}"
+        return f"{name}: {UNSET} {name}" if key == "encrypt" else f"{name}: {SET} {name}={placeholder}"
+    return f"{SET} {name}={placeholder} ({wanted})" if " " in wanted else f"{SET} {name}={wanted}"
 
 
 def _port(target: str) -> str:

@@ -11,7 +11,7 @@ from host_program.health.finding import Finding, broken, ok, starting, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.docker import REGISTRATOR
 from host_program.health.probes.published import Published
-from host_program.settings import APPLY, FILE, OTHER_REGISTRAR
+from host_program.settings import APPLY, OTHER_REGISTRAR, SET
 from host_program.system import systemd
 from host_program.system.output import shorten
 
@@ -90,7 +90,7 @@ def _compared(facts: Facts) -> Finding:
     if published is None or not facts.consul.agent.is_answering:
         return ok("runs")
     if published.is_refused:
-        remedy = f"set REGISTRATOR_TOKEN_FILE= in {FILE} to a file with a token of the policy {POLICY}, then: {APPLY}"
+        remedy = f"{SET} REGISTRATOR_TOKEN_FILE=FILE (a token of the policy {POLICY})"
         return warn(f"{published.fault}: containers are not registered", remedy)
     if published.fault and not facts.docker.is_answering:
         # The link "docker" reports a Docker that is stopped, and a host may have Podman for other purposes.
@@ -103,7 +103,7 @@ def _compared(facts: Facts) -> Finding:
 def _differing(facts: Facts, published: Published) -> Finding | None:
     """Return what the agent or the cluster's catalogue has otherwise than the containers; None if nothing."""
     if published.options:
-        return warn(shorten(published.options[0]), f"correct or remove it, then: {APPLY}")
+        return warn(shorten(published.options[0]), f"correct or remove it: {SET} REGISTRATOR_OPTIONS=OPTIONS")
     if published.wrong:
         right = max(published.total - len(published.wrong), 0)
         text = f"{right} of {published.total} services are right in Consul, not these: "
@@ -115,13 +115,13 @@ def _differing(facts: Facts, published: Published) -> Finding | None:
     if published.unsynced:
         return warn(
             f"the agent has services that the catalogue and DNS lack: {shorten(' '.join(published.unsynced))}",
-            f"with ACLs, set REGISTRATOR_TOKEN_FILE= in {FILE} to a file with a token of the policy {POLICY}; "
+            f"with ACLs: {SET} REGISTRATOR_TOKEN_FILE=FILE (a token of the policy {POLICY}); "
             f"then: systemctl restart {systemd.REGISTRATOR}",
         )
     return warn(
         f"the catalogue and DNS have services whose containers have ended: {shorten(' '.join(published.stale))}",
-        f"with ACLs, set AGENT_TOKEN_FILE= in {FILE} to a file with a token of the policy {AGENT_POLICY}, then: "
-        f"{APPLY}; the agent removes them at its next sync",
+        f"with ACLs: {SET} AGENT_TOKEN_FILE=FILE (a token of the policy {AGENT_POLICY}); "
+        "the agent removes them at its next sync",
     )
 
 
@@ -161,5 +161,5 @@ def _missing(facts: Facts) -> Finding:
 
 def _lost_remedy(facts: Facts) -> str:
     if (facts.host.values["HOST_IP"] or facts.consul.agent.advertised).startswith("127."):
-        return f"set HOST_IP= in {FILE} to this host's own address, then: consul-docker-host apply"
+        return f"{SET} HOST_IP=ADDRESS (this host's own)"
     return f"stop the other Registrator, which registered it, then: systemctl restart {systemd.REGISTRATOR}"

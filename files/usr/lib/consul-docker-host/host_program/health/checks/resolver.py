@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from host_program.dns.mode import Mode, Owner
 from host_program.health.finding import Finding, ok, warn
 from host_program.health.probes import Facts, names
-from host_program.settings import APPLY, FILE
+from host_program.settings import APPLY, SET
 
 # How a program that insists on its own resolv.conf leaves it to the host. Its server goes on answering for its names.
 INSISTING = {
@@ -48,8 +48,8 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif decision.mode is Mode.RESOLVCONF:
         yield warn(
             f"{facts.consul_name} is not found: {way}, but resolvconf prefers the servers of an interface",
-            f"if a VPN sets exclusive servers (wg-quick: DNS=), set {address} there, and its servers as UPSTREAMS= "
-            f"in {FILE}, then: consul-docker-host apply",
+            f"if a VPN sets exclusive servers (wg-quick: DNS=), set {address} there, then: "
+            f"{SET} UPSTREAMS=ADDRESSES (its servers)",
         )
     else:
         yield warn(

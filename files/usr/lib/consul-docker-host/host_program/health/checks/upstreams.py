@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from host_program.dns import dnsmasq_conf
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
-from host_program.settings import FILE
+from host_program.settings import SET
 from host_program.system.dns_client import REFUSED, SERVER_FAILURE
 
 # What a server answers that does not know the root.
 NO_ROOT = {SERVER_FAILURE: "SERVFAIL", REFUSED: "REFUSED"}
-NAME_OTHERS = f"set UPSTREAMS= in {FILE} to the servers of your network, then: consul-docker-host apply"
+NAME_OTHERS = f"{SET} UPSTREAMS=ADDRESSES (the servers of your network)"
 
 
 def check(facts: Facts) -> Iterator[Finding]:

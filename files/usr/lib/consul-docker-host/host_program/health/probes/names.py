@@ -11,7 +11,7 @@ from host_program.dns import blockers, dnsmasq_conf, mode, plan, resolv_conf
 from host_program.dns.dnsmasq_conf import ARGUMENTS, Option
 from host_program.dns.port53 import STUBS
 from host_program.firewall import firewall_block
-from host_program.settings import APPLY, FILE, Host
+from host_program.settings import APPLY, SET, Host
 from host_program.system import dns_client
 from host_program.system.dns_client import Reply
 from host_program.system.files import read_text
@@ -134,11 +134,11 @@ def unfit_remedy(host: Host, limits: dict[str, str]) -> str:
     if limits.keys() & {"off", "port", "held", "command"}:
         return 'fix "dnsmasq" first'
     if "servers" in limits:
-        return f"set UPSTREAMS= in {FILE}, then: consul-docker-host apply"
+        return f"{SET} UPSTREAMS=ADDRESSES"
     if limits.keys() & {"pods", "firewall", "lan"}:
         return _remedy_for_containers(host, limits)
     if "loop" in limits:
-        return f"remove that line, set UPSTREAMS= in {FILE} to the servers of your network, then: {APPLY}"
+        return f"remove that line, then: {SET} UPSTREAMS=ADDRESSES (the servers of your network)"
     line = f"nameserver {host.built_in.address}"
     alternative = f"if this host needs none of these answers, put {line} first in /etc/resolv.conf"
     return f"remove that line, then: consul-docker-host apply; or, {alternative}"
