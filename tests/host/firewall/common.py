@@ -7,6 +7,8 @@ import subprocess
 from tests.host.wires import Network, ip
 
 GUARD = "usr/lib/consul-docker-host/guard"
+# /proc/net/tcp of a host on which root listens at port 8300.
+LISTENER = "sl local remote st\n0: 00000000:206C 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 1 1\n"
 BRIDGE = "br-0123456789ab"
 
 

@@ -8,12 +8,12 @@ from typing import NamedTuple
 import pytest
 
 from tests.host.conftest import SCRIPTS, FakeHost, needs_root
+from tests.host.firewall.common import LISTENER
 from tests.host.wires import ip, make_network
 
 GOLDEN = Path(__file__).with_name("golden")
 SETTINGS = "etc/default/consul-docker-host"
 STATE = "var/lib/consul-docker-host"
-LISTENER = "sl local remote st\n0: 00000000:206C 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 1 1\n"
 
 
 class Case(NamedTuple):

@@ -15,11 +15,10 @@ import pytest
 
 from consul_docker_host.testbed.speed import scaled
 from tests.host.conftest import HOST_PATH, SCRIPTS, FakeHost, needs_root
-from tests.host.firewall.common import BRIDGE, GUARD
+from tests.host.firewall.common import BRIDGE, GUARD, LISTENER
 from tests.host.wires import Network, ip
 
 pytestmark = needs_root
-REPORT = "address replace 169.254.1.1/32 dev dummy0"
 
 
 def wait_until(condition: Callable[[], object]) -> None:
@@ -34,6 +33,11 @@ def calls(host: FakeHost, program: str) -> list[str]:
     return record.read_text().splitlines() if record.exists() else []
 
 
+def reports(host: FakeHost) -> int:
+    """Return how often the kernel has reported our address."""
+    return host.read("addresses").count("dummy0    inet 169.254.1.1/32 scope global")
+
+
 @contextlib.contextmanager
 def watching(host: FakeHost, network: Network, *, has_python: bool = True) -> Iterator[Path]:
     """Run the watch with an `ip` and an `nft` that record their calls; give its log."""
@@ -45,13 +49,16 @@ def watching(host: FakeHost, network: Network, *, has_python: bool = True) -> It
     argv = ["nsenter", f"--net=/run/netns/{network.host}", str(host.root / SCRIPTS / "watch")]
     with (
         log.open("w") as file,
+        (host.root / "addresses").open("w") as addresses,
+        subprocess.Popen([*argv[:2], "ip", "monitor", "address"], stdout=addresses) as monitor,
         subprocess.Popen(argv, env=environment, stdout=file, stderr=file, start_new_session=True) as process,
     ):
         try:
-            wait_until(lambda: not has_python or REPORT in calls(host, "ip"))
+            wait_until(lambda: not has_python or reports(host))
             yield log
         finally:
             os.killpg(process.pid, signal.SIGKILL)
+            monitor.kill()
 
 
 def do(network: Network, *commands: str) -> None:
@@ -80,11 +87,11 @@ def test_the_first_and_the_last_container_of_a_bridge_cost_no_look(
         time.sleep(0.5)
         do(network, f"link set inner netns {network.container}")
         ip("link", "set", "inner", "up", netns=network.container)
-        wait_until(lambda: calls(host, "ip").count(REPORT) == 2)
+        wait_until(lambda: reports(host) == 2)
         do(network, "link delete veth1")
-        wait_until(lambda: calls(host, "ip").count(REPORT) == 3)
+        wait_until(lambda: reports(host) == 3)
         time.sleep(0.5)
-        assert (calls(host, "ip"), calls(host, "nft")) == ([*before[0], REPORT, REPORT], before[1])
+        assert (calls(host, "ip"), calls(host, "nft")) == before
         assert log.read_text() == ""
     host.call(GUARD, "check", netns=network.host)
 
@@ -107,6 +114,17 @@ def test_a_new_network_is_admitted_until_it_leads_out(
         do(network, uplinks[-1])
         wait_until(lambda: f'iifname "{BRIDGE}" drop' in host.read("run/consul-docker-host/guard.nft"))
         assert "restored" not in log.read_text()
+
+
+def test_a_container_that_publishes_a_port_of_the_cluster_is_noticed_at_its_start(
+    host: FakeHost, network: Network
+) -> None:
+    do(network, "link add docker0 up type bridge")
+    host.call(GUARD, "up", netns=network.host)
+    with watching(host, network):
+        host.write("proc/net/tcp", LISTENER)
+        do(network, f"link add veth1 up master docker0 type veth peer name inner netns {network.container}")
+        wait_until(lambda: "chain cluster" not in host.read("run/consul-docker-host/guard.nft"))
 
 
 @pytest.mark.parametrize("python", ["", "exit 1", "exec sleep 60"], ids=["works", "fails", "hangs"])
@@ -150,6 +168,6 @@ def test_after_an_upgrade_the_new_modules_decide(host: FakeHost, network: Networ
         shutil.copy(host.root / SCRIPTS / "defaults.json", host.root / "new")
         (host.root / "new").rename(host.root / SCRIPTS / "defaults.json")
         host.call(GUARD, "up", netns=network.host)
-        wait_until(lambda: calls(host, "ip").count(REPORT) == 2)
+        wait_until(lambda: reports(host) == 2)
         assert log.read_text() == ""
     assert "count over 15" in host.read("run/consul-docker-host/guard.nft")

@@ -19,6 +19,8 @@ NFTABLES_GROUP = 1 << 6
 NEW_LINK, DELETE_LINK, NEW_ADDRESS, DELETE_ADDRESS, NEW_ROUTE, DELETE_ROUTE = 16, 17, 20, 21, 24, 25
 IFLA_IFNAME, IFLA_LINK, IFLA_MASTER, IFLA_LINKINFO, IFLA_LINK_NETNSID, IFLA_INFO_KIND = 3, 5, 10, 18, 37, 1
 IFA_LOCAL, RTA_OIF = 2, 4
+# NLM_F_REQUEST and NLM_F_REPLACE.
+REPLACE_REQUEST = 0x1 | 0x100
 # A sender that never pauses must not keep the watch from its work.
 READ_LIMIT = 2000
 
@@ -81,6 +83,13 @@ class Subscription:
                         events.add(data)
             except OSError as error:  # noqa: PERF203 - there are two sockets
                 events.is_incomplete |= error.errno != errno.EAGAIN
+
+
+def replace_address(index: int, address: str) -> None:
+    """Do what `ip address replace ADDRESS/32` does, which leaves an address as it is and reports it."""
+    body = struct.pack("4BI2H4s", socket.AF_INET, 32, 0, 0, index, 8, IFA_LOCAL, socket.inet_aton(address))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as link:
+        link.send(struct.pack("I2H2I", 16 + len(body), NEW_ADDRESS, REPLACE_REQUEST, 0, 0) + body)
 
 
 def _subscribe(protocol: int, groups: int) -> socket.socket:

@@ -13,7 +13,7 @@ from collections.abc import Callable
 
 from host_program import state
 from host_program.firewall import facts, nft, plan
-from host_program.firewall.events import Events, Subscription
+from host_program.firewall.events import Events, Subscription, replace_address
 from host_program.firewall.policy import decide
 from host_program.settings import LIBRARY, Host, load_host
 from host_program.system import changes
@@ -97,7 +97,7 @@ class Monitor:
     def needs_look(self, events: Events) -> bool:
         """Apply the notifications to the known interfaces, and return whether anything of ours may have to change."""
         interfaces, built_in = self.facts.network.interfaces, self.host.built_in
-        ours = {index for index, each in interfaces.items() if each.name == built_in.interface}
+        ours = self._ours()
         bridges = {index for index, each in interfaces.items() if each.kind == "bridge"}
         for index, interface in events.interfaces.items():
             if interface:
@@ -114,7 +114,10 @@ class Monitor:
         is_new = any(each and each.kind == "bridge" and at not in bridges for at, each in events.interfaces.items())
         if is_new or ours & events.interfaces.keys() or self.policy.bridges.unknown:
             return True
-        return decide(self.host, self.facts._replace(is_published=facts.is_published(self.host))) != self.policy
+        # To read the kernel's sockets is most of the cost, so it is done only for a container that starts.
+        if any(each and each.master and each.leads_away for each in events.interfaces.values()):
+            self.facts = self.facts._replace(is_published=facts.is_published(self.host))
+        return decide(self.host, self.facts) != self.policy
 
     def restore(self) -> None:
         """Load the last rules if they are gone, as after `nft flush ruleset`: the network reaches the address."""
@@ -129,8 +132,8 @@ class Monitor:
         If an interface vanishes while it lists them, such as that of a container, it stops there and answers nobody
         until the next report: iface_allowed() in src/network.c of https://thekelleys.org.uk/gitweb/?p=dnsmasq.git
         """
-        if self._has_address():
-            run("ip", "address", "replace", f"{self.host.built_in.address}/32", "dev", self.host.built_in.interface)
+        for index in self._ours() if self._has_address() else ():
+            replace_address(index, self.host.built_in.address)
 
     def back_off(self) -> None:
         """Pause after the fourth repair in a row."""
@@ -139,6 +142,9 @@ class Monitor:
             self._repeats = self._repeats + 1 if now - self._last_action < REPEAT_SECONDS else 0
             self._has_acted, self._last_action = False, now
             time.sleep(min(max(self._repeats - 3, 0), MAX_PAUSE))
+
+    def _ours(self) -> set[int]:
+        return {at for at, each in self.facts.network.interfaces.items() if each.name == self.host.built_in.interface}
 
     def _has_address(self) -> bool:
         return (self.host.built_in.interface, self.host.built_in.address) in self.facts.network.addresses
