@@ -131,3 +131,9 @@ def test_the_removal_needs_no_python(host: FakeHost) -> None:
     host.script("resolver", "undo")
     assert host.read(FILE) == layouts.MIXED["servers in turn"][FILE]
     assert not calls.exists()
+
+
+def test_an_image_under_construction_saves_nothing(host: FakeHost) -> None:
+    shutil.rmtree(host.root / "run/systemd/system")
+    run_once(host, {})
+    assert not (host.root / layouts.STATE / "dns").exists()

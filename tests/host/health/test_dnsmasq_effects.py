@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-
 import dns.exception
 import pytest
 
@@ -118,11 +116,7 @@ def answer(cluster, place, name, kind, size=1232):
 
 
 def start_with(cluster, options):
-    """Start dnsmasq with the options, or skip those that its version lacks."""
-    file = cluster.host.write("options", options)
-    test = subprocess.run(["dnsmasq", "--test", f"--conf-file={file}"], check=False, capture_output=True, text=True)
-    if "bad option" in test.stderr:
-        pytest.skip("this machine's dnsmasq is too old for these options")
+    """Start dnsmasq with the options, some of which need version 2.90."""
     cluster.start_dnsmasq(f"{options}\n")
 
 

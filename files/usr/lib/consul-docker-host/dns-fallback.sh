@@ -56,7 +56,10 @@ built_in_arguments() (
         '') ;;
         */bin/dnsmasq | */sbin/dnsmasq) shift && set -- $(say "$*" | sed 's/\$[^ ]*//g') ;;
         # Debian's and Ubuntu's units start a script, which ends with exec and the arguments.
-        *) set -- $(sed 's/exec ${DAEMON}/echo/' "$ROOT$1" | env -i PATH="$PATH" sh -s "${2:-}") ;;
+        *)
+            set -- $(grep -qsF 'exec ${DAEMON}' "$ROOT$1" &&
+                sed 's/exec ${DAEMON}/echo/' "$ROOT$1" | env -i PATH="$PATH" sh -s "${2:-}")
+            ;;
     esac
     set +f
     keys=$(texts "$ROOT/etc/dnsmasq.conf" "$ROOT"/etc/dnsmasq.d/* |
@@ -85,7 +88,7 @@ restore_dnsmasq() {
     for name in servers hosts local-names dnsmasq.limits; do
         [ -e "$RUN/$name" ] || [ ! -f "$SAVED/$name" ] || cat "$SAVED/$name" >"$RUN/$name" || :
     done
-    : >>"$RUN/servers"
+    true >>"$RUN/servers" || :
     if [ -s "$SAVED/dnsmasq.env" ]; then
         update "$RUN/dnsmasq.env" saved_arguments || :
     elif [ ! -s "$RUN/dnsmasq.env" ]; then

@@ -26,7 +26,7 @@ def put(host: Host, path: str, text: str | None) -> Iterator[Change]:
 
 
 def put_in_place(host: Host, path: str, text: str) -> Iterator[Change]:
-    """Do the same for a file that a path unit watches: systemd does not notice if another file replaces it."""
+    """Do the same without replacing the file, which a path unit would not notice, and which costs a restorecon."""
     content = text.encode(errors="surrogateescape")
 
     def write() -> None:
@@ -40,7 +40,9 @@ def put_in_place(host: Host, path: str, text: str) -> Iterator[Change]:
 
 def save(host: Host, path: str, text: str | None) -> Iterator[Change]:
     """Yield the change of a file's copy, which the shell scripts use while Python is broken (dns-fallback.sh)."""
-    return optional(put(host, f"{state.DNS_SAVED}/{os.path.basename(path)}", text))
+    # An image under construction would get the servers of the build machine.
+    if systemd.is_booted(host) and not state.REMOVED.exists(host):
+        yield from optional(put(host, f"{state.DNS_SAVED}/{os.path.basename(path)}", text))
 
 
 def optional(steps: Iterable[Change]) -> Iterator[Change]:

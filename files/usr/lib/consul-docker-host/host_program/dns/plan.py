@@ -81,7 +81,7 @@ def dnsmasq(
     marker = "" if arguments.local_networks_only else None
     changes += files.put(host, state.LOCAL_NETWORKS_ONLY, marker)
     changes += files.put(host, state.DNSMASQ_ARGUMENTS, dnsmasq_args.environment_file(arguments.words))
-    changes += files.put(host, state.DNSMASQ_COMPLETE, _upstream_file(host, observed.names))
+    changes += files.put_in_place(host, state.DNSMASQ_COMPLETE, _upstream_file(host, observed.names))
     changes += files.put_in_place(host, state.DNSMASQ_BLOCKERS, blockers.render(found))
     changes += files.save(host, state.LOCAL_NETWORKS_ONLY, marker)
     changes += files.save(host, state.DNSMASQ_BLOCKERS, blockers.render(found))
@@ -120,7 +120,7 @@ def resolver(host: Host, planned: DnsmasqPlan) -> ResolverPlan:
     elif found.decision.cause and found.seen.has_resolved:
         # A resolved that runs beside a plain file would ask no other server than ours.
         changes += resolved.withdraw(host)
-    changes += files.put(host, state.RESOLVER_MODE, f"{decided.value}\n")
+    changes += files.put_in_place(host, state.RESOLVER_MODE, f"{decided.value}\n")
     # Early in a boot the owner of the file may not be there yet.
     if decided is not Mode.WAIT:
         changes += files.save(host, state.RESOLVER_MODE, f"{decided.value}\n")

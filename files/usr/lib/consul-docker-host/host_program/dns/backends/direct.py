@@ -80,14 +80,16 @@ def changes(host: Host, resolver: Resolver) -> Iterator[Change]:
         text = None if not text and resolv_conf.NEW in (seen.text or "") else text
     if text == seen.text:
         return
+    servers = other_servers(host, resolver)
 
     def write() -> None:
-        if is_wanted and not state.UPSTREAM_SERVERS.exists(host):
-            raise Failure(f"{FILE} is unchanged, because dnsmasq would have no server for outside names")
         # If its owner has written the file meanwhile, that has started the resolver's unit.
-        if read_text(host.path(FILE)) == (seen.text or ""):
-            for change in files.put(host, FILE, text):
-                change.execute()
+        if read_text(host.path(FILE)) != (seen.text or ""):
+            return
+        if is_wanted and state.UPSTREAM_SERVERS.read(host) != servers:
+            raise Failure(f"{FILE} is unchanged, because dnsmasq does not have its servers")
+        for change in files.put(host, FILE, text):
+            change.execute()
 
     if is_wanted:
         done = f"resolver: {mode.explain(seen, resolver.decision)}"
