@@ -8,11 +8,12 @@ import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
 
+from host_program import state
 from host_program.consul import account
 from host_program.consul.account import Account
 from host_program.consul.config.agent_config import put
 from host_program.consul.config.flags import DEVELOPMENT, Flag, is_development
-from host_program.settings import RUN, Host
+from host_program.settings import Host
 from host_program.system.files import read_text
 from host_program.system.process import Done, run
 
@@ -46,7 +47,7 @@ def _formats(flags: Sequence[Flag]) -> list[str]:
 
 @contextlib.contextmanager
 def _flags_as_files(host: Host, flags: Sequence[Flag], reader: Account | None) -> Iterator[list[str]]:
-    """Give files with what the flags set, which outranks all other files; they may contain secrets.
+    """Give files with what the flags set, which overrides all other files; they may contain secrets.
 
     `consul validate` takes no flags of `consul agent`, and refuses files that need them, for example because the host
     has several private addresses: https://developer.hashicorp.com/consul/commands/validate
@@ -59,8 +60,8 @@ def _flags_as_files(host: Host, flags: Sequence[Flag], reader: Account | None) -
     import tempfile  # noqa: PLC0415
 
     try:
-        os.makedirs(host.path(RUN), exist_ok=True)
-        folder = tempfile.mkdtemp(prefix="flags-", dir=host.path(RUN))
+        os.makedirs(host.path(state.RUN), exist_ok=True)
+        folder = tempfile.mkdtemp(prefix="flags-", dir=host.path(state.RUN))
     except OSError:
         yield []
         return
@@ -86,7 +87,7 @@ def _write(folder: str, contents: dict[str, str], reader: Account | None) -> lis
 
 
 def _contents(flags: Sequence[Flag]) -> dict[str, str]:
-    """Return the content of each file by its name, in Consul's order: fragments of HCL outrank the other flags."""
+    """Return the content of each file by its name, in Consul's order: fragments of HCL override the other flags."""
     document: dict[str, object] = {}
     if is_development(flags):
         # Such an agent needs no data, but the validation does not know that it is one.

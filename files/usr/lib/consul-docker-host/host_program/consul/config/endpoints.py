@@ -8,7 +8,7 @@ from typing import NamedTuple
 from host_program.consul.config.agent_config import EVERYWHERE, LOOPBACK
 from host_program.consul.config.effective import OURS, Effective
 from host_program.settings import PORT_LIMIT, Host
-from host_program.system import sockets as listeners
+from host_program.system import sockets
 
 
 class Endpoint(NamedTuple):
@@ -113,8 +113,8 @@ def invitation(host: Host) -> str:
     API at the usual port is judged by its DNS.
     """
     ours = {host.built_in.address, *EVERYWHERE}
-    api = listeners.addresses(host, host.built_in.http_port)
-    has_dns = bool(listeners.addresses(host, host.built_in.dns_port) & ours)
+    api = sockets.addresses(host, host.built_in.http_port)
+    has_dns = bool(sockets.addresses(host, host.built_in.dns_port) & ours)
     if api & ours or (has_dns and not api):
         return ""
     where = "client_addr, which is 127.0.0.1 if nothing sets it"

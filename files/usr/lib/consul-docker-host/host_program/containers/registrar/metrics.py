@@ -9,8 +9,6 @@ from host_program import state
 from host_program.settings import Host
 from host_program.system.files import read_text, write_private
 
-PLACE = state.REGISTRAR_METRICS
-
 
 class Metrics(NamedTuple):
     """The values of one look at everything; their names and descriptions are in ``MEANINGS``."""
@@ -43,9 +41,9 @@ def write(host: Host, metrics: Metrics) -> None:
         full = f"consul_docker_host_registrar_{name}"
         text += [f"# HELP {full} {meaning}", f"# TYPE {full} {metric_type}", f"{full} {value}"]
     with contextlib.suppress(OSError):
-        write_private(host.path(PLACE), "\n".join([*text, ""]).encode("ascii"), group=-1, mode=0o644)
+        write_private(host.path(state.REGISTRAR_METRICS), "\n".join([*text, ""]).encode("ascii"), group=-1, mode=0o644)
 
 
 def read(host: Host) -> str:
     """Return what the registrar wrote last; empty if Registrator's image is at work, which has no such counts."""
-    return read_text(host.path(PLACE)) if host.values["REGISTRATOR_ENGINE"] == "native" else ""
+    return read_text(host.path(state.REGISTRAR_METRICS)) if host.values["REGISTRATOR_ENGINE"] == "native" else ""

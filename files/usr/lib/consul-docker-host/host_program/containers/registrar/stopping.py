@@ -12,8 +12,6 @@ from host_program import state
 from host_program.settings import Host
 from host_program.system.files import read_text, write_private
 
-# "services", "check" and the next start of the registrar read it.
-PLACE = state.REGISTRAR_STOPPING
 # The timeout of "docker stop -t" is in no event or description. A container that runs this long (s) after the signal is
 # taken to have ignored one of "docker kill".
 SECONDS = 600.0
@@ -23,7 +21,7 @@ class Stopping:
     """By container: the start of the run that is about to end, and when that is not expected any more."""
 
     def __init__(self, host: Host) -> None:
-        self._path = host.path(PLACE)
+        self._path = host.path(state.REGISTRAR_STOPPING)
         self._runs: dict[str, tuple[str, float]] = {}
         with contextlib.suppress(ValueError, TypeError, AttributeError):
             self._runs = {ident: (run, float(end)) for ident, (run, end) in json.loads(read_text(self._path)).items()}

@@ -18,9 +18,8 @@ from host_program.consul.layers import DNSMASQ_PORT
 from host_program.consul.validation import validate
 from host_program.health.probes import join
 from host_program.health.probes.join import JoinError
-from host_program.settings import WAITING_RESTART, Host
-from host_program.system import dns_client as dns
-from host_program.system import docker, json_files, process_table
+from host_program.settings import Host
+from host_program.system import dns_client, docker, json_files, process_table
 from host_program.system.dns_client import Reply
 from host_program.system.files import read_text
 from host_program.system.http import Address, Secure
@@ -209,14 +208,14 @@ def ask_names(host: Host, name: str, agent: Agent, unit: Unit, endpoint: Endpoin
     if endpoint.port == DNSMASQ_PORT and not endpoint.serves(host.built_in.address, endpoint.port):
         # dnsmasq would answer in Consul's place.
         return None
-    return dns.resolve(host.built_in.address, dns_port(host, endpoint), name)
+    return dns_client.resolve(host.built_in.address, dns_port(host, endpoint), name)
 
 
 def ask_names_elsewhere(name: str, agent: Agent, endpoint: Endpoint, *, ours: str) -> Reply | None:
     """Ask Consul's DNS for Consul where it listens according to its configuration, if that is not our address."""
     for address in endpoint.connectable if endpoint.port and agent.advertised else ():
         if address != ours:
-            reply = dns.resolve(address, endpoint.port, name)
+            reply = dns_client.resolve(address, endpoint.port, name)
             if reply:
                 return reply
     return None
@@ -268,7 +267,7 @@ def look(
 
 def _waiting(host: Host, unit: Unit) -> str:
     """Return why a restart waits, unless Consul has started since; a command that is not ours leaves the note."""
-    path = host.path(WAITING_RESTART)
+    path = host.path(state.CONSUL_RESTART)
     age = time.time() - _changed_at(path) / 1e9
     is_over = bool(unit.since) and time.monotonic() - unit.since / 1e6 < age
     return "" if is_over else shorten(read_text(path, 1000))
