@@ -45,7 +45,7 @@ MOVED = {
     "facts.processes": "system.process_table",
     "files": "system.files",
     "finding": "health.finding",
-    "forget": "containers.forget",
+    "forget": "containers.registrar.forget",
     "hcl": "consul.config.hcl",
     "iptables_rules": "firewall.trace.iptables_rules",
     "json_files": "system.json_files",

@@ -121,7 +121,7 @@ and stops it, unless the cluster would lose its quorum.""",
 It also shows what is not published, and why.""",
     ),
     "forget": Command(
-        target="containers.forget:main",
+        target="containers.registrar.forget:main",
         summary="Remove the services of a stopped registrar from Consul",
         details="""
 The registrar keeps its services in Consul when it is stopped, because the

@@ -8,9 +8,9 @@ from urllib.parse import quote
 
 from host_program.consul import api
 from host_program.consul.api import Answer, ask, fetch, read_token
-from host_program.containers.forget import is_of_container
 from host_program.containers.registrar import RefusedError, UnansweredError, synced
 from host_program.containers.registrar.contract import CHECKS, CONTAINER, Service, fold
+from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
 from host_program.system.http import OK, Address
 from host_program.system.output import shorten

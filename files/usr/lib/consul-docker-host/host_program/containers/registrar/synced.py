@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from host_program.consul.api import ask, read_token
-from host_program.containers.forget import is_of_container
 from host_program.containers.registrar.contract import Service
+from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
 from host_program.system.http import Address
 
