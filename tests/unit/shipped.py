@@ -18,6 +18,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.settings.host_keys import read_host_keys
 from consul_docker_host.settings.model import Registrator, Service, Settings
+from host_program.settings import load_host
 from tests.unit.kit import Directive, read_unit
 
 HOST_KEYS = ROOT / "packaging" / "host-keys.toml"
@@ -262,13 +263,11 @@ def host_answers(tree: Path, settings: Settings) -> dict[str, str]:
     path = tree / "etc/default/consul-docker-host"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text, encoding="utf-8")
-    library = tree / "usr/lib/consul-docker-host"
-    script = f'. "{library}/base.sh"; . "{library}/settings.sh"; ' + "; ".join(f"{key}=unset" for key in keys)
-    script += "; load_config; " + "; ".join(f'printf "%s\\0" "${key}"' for key in keys)
     assert defaults.is_file()
-    result = run(["sh", "-c", f"set -eu; {script}"], env={"CONSUL_DOCKER_HOST_ROOT": str(tree)})
-    assert result.stderr == "", "the host complains of a value that was built in"
-    return dict(zip(keys, result.stdout.split("\0"), strict=False))
+    host = load_host(str(tree))
+    assert not host.problems, "the host complains of a value that was built in"
+    assert host.lines.keys() == set(keys)
+    return host.values
 
 
 def text_of(plan: Plan, path: str) -> str:
