@@ -160,7 +160,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "show -p LoadState docker.service snap.docker.dockerd.service",
         "show -p MainPID dnsmasq.service",
         "show-environment",
-        "show --property=Job --value consul.service",
+        "show --property=Job --value *.service",
         f"show {STATES} *.service",
         "stop dnsmasq.service",
         "try-restart dnsmasq.service",
