@@ -64,16 +64,6 @@ is_address_up() {
     esac
 }
 
-# private_file NAME: create a file below /run that only root can open. Whoever can open a lock can
-# hold it, and a former version of the package left locks that everybody could open.
-private_file() {
-    if [ -f "$RUN/$1" ]; then
-        chmod 0600 "$RUN/$1" 2>/dev/null
-    else
-        (umask 077 && : >>"$RUN/$1") 2>/dev/null
-    fi
-}
-
 # set_now: set $now to the seconds since the boot, because the clock may be set back
 set_now() {
     read -r now _ </proc/uptime

@@ -16,20 +16,15 @@ may_ask_docker() {
 # On a host that is short of processor time, the client alone takes many seconds.
 has_docker() { may_ask_docker && timeout 20 docker version >/dev/null 2>&1; }
 
-# set_image REFERENCE: set $image to the name by which Docker has an image. A digest behind a tag is
-# for the download: Docker knows none of an image that was loaded from a file, as in a closed
-# network.
-set_image() {
+# has_image REFERENCE: Docker has the image, or has downloaded it now. Sets $image to the name by
+# which Docker has it. A digest behind a tag is for the download: Docker knows none of an image that
+# was loaded from a file, as in a closed network.
+has_image() {
     image=$1
     name=${1%@*}
     case ${name##*/} in
         *:*) image=$name ;;
     esac
-}
-
-# has_image REFERENCE: Docker has the image, or has downloaded it now
-has_image() {
-    set_image "$1"
     ! docker image inspect "$image" >/dev/null 2>&1 || return 0
     docker pull --quiet "$1" >/dev/null || return 1
     [ "$image" = "$1" ] || docker tag "${image%:*}@${1##*@}" "$image"
