@@ -43,25 +43,12 @@ class Rules(NamedTuple):
 def look(host: Host, *, is_host_answered: bool, are_containers_answered: bool, container: str) -> Firewall:
     """Look for the rules that drop what gets no answer; ``container`` is the address of such a container."""
     rules = _read(host)
-    address = host.built_in.address
     ports = (("udp", 53), ("tcp", host.built_in.http_port))
-    itself = Blocked()
+    itself = containers = Blocked()
     if not is_host_answered:
-        packets = [
-            Packet(hook, "lo", address, address, protocol, port)
-            for protocol, port in ports
-            for hook in (OUTPUT, PREROUTING, INPUT)
-        ]
-        itself = _blocked(host, rules, packets)
-    containers = Blocked()
+        itself = _blocked(host, rules, _of_host(host, *ports))
     if not are_containers_answered:
-        interface = _interface_to(container)
-        packets = [
-            Packet(hook, interface, container or "172.17.0.2", address, protocol, port)
-            for protocol, port in ports
-            for hook in (PREROUTING, INPUT)
-        ]
-        containers = _blocked(host, rules, packets)
+        containers = _blocked(host, rules, _of_container(host, container, *ports))
     return Firewall(itself, containers)
 
 
@@ -70,10 +57,9 @@ def look_for_silence(host: Host, *, has_containers: bool, is_any_asked: bool) ->
 
     If any of the servers may be asked, ours is the only one, and a rule that sends a reply does the same harm.
     """
-    address = host.built_in.address
-    groups = [[Packet(hook, "lo", address, address, "udp", 53) for hook in (OUTPUT, PREROUTING, INPUT)]]
+    groups = [_of_host(host, ("udp", 53))]
     if has_containers:
-        groups.append([Packet(hook, DEFAULT_BRIDGE, "172.17.0.2", address, "udp", 53) for hook in (PREROUTING, INPUT)])
+        groups.append(_of_container(host, "", ("udp", 53)))
     rules = _read(host)
     for packets in groups:
         blocked = _blocked(host, rules, packets, left_out=NEVER if is_any_asked else REPLYING)
@@ -94,9 +80,17 @@ def _read(host: Host) -> Rules:
     return Rules(iptables, nft_rules.parse(nft))
 
 
-def _interface_to(container: str) -> str:
+def _of_host(host: Host, *ports: tuple[str, int]) -> list[Packet]:
+    ours = host.built_in.address
+    return [Packet(hook, "lo", ours, ours, *port) for port in ports for hook in (OUTPUT, PREROUTING, INPUT)]
+
+
+def _of_container(host: Host, container: str, *ports: tuple[str, int]) -> list[Packet]:
+    """Return the packets from a container's address; without one, from the first container of Docker's bridge."""
     words = run("ip", "-4", "-o", "route", "get", container).out.split() if container else []
-    return words[words.index("dev") + 1] if "dev" in words[:-1] else DEFAULT_BRIDGE
+    interface = words[words.index("dev") + 1] if "dev" in words[:-1] else DEFAULT_BRIDGE
+    source, ours = container or "172.17.0.2", host.built_in.address
+    return [Packet(hook, interface, source, ours, *port) for port in ports for hook in (PREROUTING, INPUT)]
 
 
 def _blocked(host: Host, rules: Rules, packets: list[Packet], *, left_out: re.Pattern[str] | None = None) -> Blocked:
@@ -158,7 +152,8 @@ def _remedy(host: Host, rules: Rules, drop: Drop, interface: str) -> tuple[str, 
         return _firewalld_remedy(address, interface), ""
     if "ufw-user-input" in chains and drop.place[0] != "-t":
         return f"ufw allow {'out ' if drop.hook == OUTPUT else ''}to {address}", ""
-    return f"{drop.tool} {_insert(drop.place)} -d {address} -j ACCEPT", saved
+    *table, chain = drop.place
+    return " ".join((drop.tool, *table, "-I", chain, "-d", address, "-j", "ACCEPT")), saved
 
 
 def _has_table(host: Host, place: str, drop: Drop) -> bool:
@@ -167,10 +162,6 @@ def _has_table(host: Host, place: str, drop: Drop) -> bool:
     if drop.tool != nft_rules.TOOL:
         return bool(text.strip())
     return re.search(rf"\btable\s+{drop.place[0]}\s+{re.escape(drop.place[1])}\b", text) is not None
-
-
-def _insert(place: tuple[str, ...]) -> str:
-    return " ".join((*place[:-1], "-I", place[-1]))
 
 
 def _firewalld_remedy(address: str, interface: str) -> str:

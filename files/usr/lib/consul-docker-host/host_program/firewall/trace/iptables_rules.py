@@ -6,14 +6,24 @@ import shlex
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from host_program.firewall.trace.packet import INPUT, OUTPUT, PREROUTING, Drop, Match, Packet, both, is_named, is_within
+from host_program.firewall.trace.packet import (
+    DEPTH_LIMIT,
+    INPUT,
+    OUTPUT,
+    PREROUTING,
+    Drop,
+    Match,
+    Packet,
+    Verdict,
+    both,
+    is_named,
+    is_within,
+)
 
 TOOL = "iptables"
 # The tables that have a chain for the hook, in the kernel's order.
 TABLES = {INPUT: ("mangle", "filter"), OUTPUT: ("raw", "mangle", "filter"), PREROUTING: ("raw", "mangle")}
 DROPPING = {"DROP", "REJECT", "TARPIT"}
-# A user's chain cannot contain itself, so this limit is for a text that is not from iptables.
-DEPTH_LIMIT = 64
 
 
 class Rule(NamedTuple):
@@ -28,13 +38,6 @@ class Table(NamedTuple):
 
     policies: dict[str, str]
     rules: dict[str, list[Rule]]
-
-
-class Verdict(NamedTuple):
-    """What a chain does with the packet: it is accepted, or dropped, or neither."""
-
-    is_accepted: bool = False
-    drop: Drop | None = None
 
 
 def parse(text: str) -> dict[str, Table]:
@@ -65,12 +68,9 @@ def find_drop(tables: dict[str, Table], packet: Packet, tool: str = TOOL) -> Dro
             continue
         place = (hook,) if name == "filter" else ("-t", name, hook)
         walk = _Walk(tables[name], packet, tool, place)
+        policy = Drop(tool, packet.hook, place, hook, "policy DROP")
         verdict = walk.follow(hook, 0)
-        drop = verdict.drop
-        if not verdict.is_accepted and drop is None and tables[name].policies.get(hook) == "DROP":
-            drop = Drop(tool, packet.hook, place, hook, "policy DROP")
-        drop = drop or (None if verdict.is_accepted else walk.uncertain)
-        if drop:
+        if drop := verdict.outcome(policy if tables[name].policies.get(hook) == "DROP" else None, walk.uncertain):
             return drop
     return None
 

@@ -5,13 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from host_program.firewall.trace.packet import LOCAL, OUTPUT, Drop, Match, Packet, both, is_named, is_within
+from host_program.firewall.trace.packet import (
+    DEPTH_LIMIT,
+    LOCAL,
+    OUTPUT,
+    Drop,
+    Match,
+    Packet,
+    Verdict,
+    both,
+    is_named,
+    is_within,
+)
 
 TOOL = "nft"
 FAMILIES = {"ip", "inet"}
 # The guard's own table, which lets containers in; the link "guard" verifies it.
 OWN_TABLE = "consul_docker_host"
-DEPTH_LIMIT = 64
 PROTOCOLS = {"tcp": 6, "udp": 17}
 
 Key = tuple[str, str, str]
@@ -31,13 +41,6 @@ class Ruleset(NamedTuple):
 
     chains: dict[Key, Chain]
     elements: dict[Key, list[Any]]
-
-
-class Verdict(NamedTuple):
-    """What a chain does with the packet: it is accepted, or dropped, or neither."""
-
-    is_accepted: bool = False
-    drop: Drop | None = None
 
 
 def parse(value: Any) -> Ruleset:
@@ -74,12 +77,9 @@ def find_drops(ruleset: Ruleset, packet: Packet, *, skipped: frozenset[Key] = fr
         if key in skipped:
             continue
         walk = _Walk(ruleset, packet, key)
+        policy = Drop(TOOL, packet.hook, key, key[2], "policy drop") if ruleset.chains[key].policy == "drop" else None
         verdict = walk.follow(key, 0)
-        drop = verdict.drop
-        if not verdict.is_accepted and drop is None and ruleset.chains[key].policy == "drop":
-            drop = Drop(TOOL, packet.hook, key, key[2], "policy drop")
-        drop = drop or (None if verdict.is_accepted else walk.uncertain)
-        if drop:
+        if drop := verdict.outcome(policy, walk.uncertain):
             yield drop
 
 

@@ -11,6 +11,8 @@ Match = Optional[bool]
 INPUT, OUTPUT, PREROUTING = "input", "output", "prerouting"
 # The name by which a firewall knows an address of this host.
 LOCAL = "local"
+# A chain cannot contain itself, so this limit is for a text that is not from the kernel.
+DEPTH_LIMIT = 64
 
 
 class Packet(NamedTuple):
@@ -37,6 +39,17 @@ class Drop(NamedTuple):
     chain: str
     rule: str
     is_certain: bool = True
+
+
+class Verdict(NamedTuple):
+    """What a chain does with the packet: it is accepted, or dropped, or neither."""
+
+    is_accepted: bool = False
+    drop: Drop | None = None
+
+    def outcome(self, policy: Drop | None, uncertain: Drop | None) -> Drop | None:
+        """Return what drops the packet in a hook's own chain: a rule, else its policy, else an uncertain rule."""
+        return None if self.is_accepted else self.drop or policy or uncertain
 
 
 def both(first: Match, second: Match) -> Match:
