@@ -21,7 +21,7 @@ POLL_SECONDS = 2
 def dnsmasq(host: Host, arguments: list[str]) -> int:
     """Write dnsmasq's arguments: before its start, --now, or with --retry once our address is free; or its --hosts."""
     if arguments == ["--hosts"]:
-        return _exit_code(is_ok=execute(plan.hosts_copy(host, hosts.observe(host)[0])))
+        return 0 if execute(plan.hosts_copy(host, hosts.observe(host)[0])) else REPORTED
     if arguments == ["--retry"]:
         _wait_for_address(host)
         host = load_host(host.root)
@@ -37,7 +37,7 @@ def dnsmasq(host: Host, arguments: list[str]) -> int:
     elif not arguments and planned.holder and systemd.is_booted(host):
         # dnsmasq starts without the address.
         run("systemctl", "--no-block", "start", PORT_WAIT, seconds=30)
-    return _exit_code(is_ok=is_ok)
+    return 0 if is_ok else REPORTED
 
 
 def resolver(host: Host, arguments: list[str]) -> int:
@@ -56,7 +56,7 @@ def resolver(host: Host, arguments: list[str]) -> int:
         execute(plan.restart(host))
         if not is_ok or _watched(host) == before:
             break
-    return _exit_code(is_ok=is_ok)
+    return 0 if is_ok else REPORTED
 
 
 def _update(host: Host, *, is_starting: bool = False) -> tuple[plan.DnsmasqPlan, bool]:
@@ -91,7 +91,3 @@ def _watched(host: Host) -> list[str]:
     paths = (resolv_conf.FILE, resolv_conf.OF_RESOLVED, state.DNSMASQ_BLOCKERS, state.CONSUL_SERVERS)
     texts = [resolv_conf.unmarked(read_text(host.path(path))) for path in paths]
     return [*texts, os.path.realpath(host.path(resolv_conf.FILE))]
-
-
-def _exit_code(*, is_ok: bool) -> int:
-    return 0 if is_ok else REPORTED

@@ -25,7 +25,7 @@ from host_program.dns.dnsmasq_conf import Config, last
 from host_program.dns.port53 import EVERY, STUBS, Port53, is_enabled
 from host_program.settings import Host
 from host_program.system import systemd
-from host_program.system.files import read_bytes, read_text
+from host_program.system.files import matching, read_bytes, read_text
 
 FILTERS = ("bogus-priv", "domain-needed", "filter-A", "filter-AAAA", "filter-rr", "filterwin2k", "stop-dns-rebind")
 SWITCHED_OFF = "it was switched off, and would serve DHCP"
@@ -138,17 +138,13 @@ def _files_of_lan_containers(host: Host) -> Iterator[str]:
             yield path
     daemon = read_text(host.path(DAEMON_JSON))
     if '"bridge"' in daemon and (bridge := re.search(r'"bridge"\s*:\s*"([^"]+)"', daemon)):
-        for port in _paths(host, f"/sys/class/net/{glob.escape(bridge[1])}/brif/*"):
+        for port in matching(host, f"/sys/class/net/{glob.escape(bridge[1])}/brif/*"):
             # A network card has a device; a bond or VLAN has other interfaces below it.
             interface = f"/sys/class/net/{glob.escape(os.path.basename(port))}"
-            if _paths(host, f"{interface}/device") or _paths(host, f"{interface}/lower_*"):
+            if matching(host, f"{interface}/device", f"{interface}/lower_*"):
                 yield DAEMON_JSON
 
 
-def _paths(host: Host, pattern: str) -> list[str]:
-    return sorted(path[len(host.root) :] for path in glob.glob(glob.escape(host.root) + pattern))
-
-
 def _read(host: Host, *patterns: str) -> Iterator[tuple[str, bytes]]:
-    contents = ((path, read_bytes(host.path(path))) for pattern in patterns for path in _paths(host, pattern))
+    contents = ((path, read_bytes(host.path(path))) for path in matching(host, *patterns))
     return ((path, content) for path, content in contents if content is not None)

@@ -10,9 +10,8 @@ from functools import partial
 from host_program import state
 from host_program.settings import Host
 from host_program.system import changes, systemd
-from host_program.system.changes import Change
+from host_program.system.changes import Change, optional
 from host_program.system.files import read_bytes, read_text
-from host_program.system.output import Failure
 from host_program.system.process import run
 
 SUBJECT = "dns"
@@ -45,16 +44,6 @@ def save(host: Host, path: str, text: str | None) -> Iterator[Change]:
         yield from optional(put(host, f"{state.DNS_SAVED}/{os.path.basename(path)}", text))
 
 
-def optional(steps: Iterable[Change]) -> Iterator[Change]:
-    """Yield the changes so that they fail silently: DNS must work on a host whose /var is full or read-only."""
-
-    def execute(change: Change) -> None:
-        with contextlib.suppress(Failure, OSError):
-            change.execute()
-
-    return (change._replace(execute=partial(execute, change)) for change in steps)
-
-
 def followed_by(steps: Iterable[Change], action: Callable[[], object]) -> Iterator[Change]:
     """Yield the changes so that each one ends with the action."""
 
@@ -65,10 +54,14 @@ def followed_by(steps: Iterable[Change], action: Callable[[], object]) -> Iterat
     return (change._replace(execute=partial(execute, change)) for change in steps)
 
 
-def label_like(host: Host, original: str, copy: str) -> None:
-    """Give a copy the SELinux label of its original, if this host has labels."""
-    with contextlib.suppress(OSError):
-        os.setxattr(host.path(copy), "security.selinux", os.getxattr(host.path(original), "security.selinux"))
+def put_copy(host: Host, path: str, text: str, *, original: str) -> Iterator[Change]:
+    """Yield the change of a copy, which gets the SELinux label of its original if this host has labels."""
+
+    def label() -> None:
+        with contextlib.suppress(OSError):
+            os.setxattr(host.path(path), "security.selinux", os.getxattr(host.path(original), "security.selinux"))
+
+    return followed_by(put(host, path, text), label)
 
 
 def is_active(host: Host, unit: str) -> bool:

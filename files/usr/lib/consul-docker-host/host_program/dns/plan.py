@@ -14,7 +14,7 @@ from host_program.dns.dnsmasq_args import Names
 from host_program.dns.mode import Mode
 from host_program.settings import Host
 from host_program.system import systemd, unit_files
-from host_program.system.changes import Change
+from host_program.system.changes import Change, optional
 from host_program.system.files import read_text
 from host_program.system.output import Failure, warn
 from host_program.system.process import have
@@ -42,12 +42,11 @@ class DnsmasqPlan(NamedTuple):
 
 
 class ResolverPlan(NamedTuple):
-    """The changes of the host's resolver, and why they are made; ``explanation`` says it in one line."""
+    """The changes of the host's resolver, its mode, and the reason if that is a blocked one."""
 
     changes: tuple[Change, ...]
     mode: Mode
     reason: str
-    explanation: str
 
 
 def dnsmasq(
@@ -63,7 +62,7 @@ def dnsmasq(
         # After a boot nothing renders it before a pre-existing Consul starts.
         source = state.CONSUL_SERVERS if state.CONSUL_SERVERS.exists(host) else state.CONSUL_SERVERS_SAVED
         consul_servers = source.read(host)
-        changes += files.optional(files.put_in_place(host, state.CONSUL_SERVERS, consul_servers))
+        changes += optional(files.put_in_place(host, state.CONSUL_SERVERS, consul_servers))
     unit = unit_files.load(host, systemd.DNSMASQ)
     vendor = vendor_args.observe(host, unit)
     config = dnsmasq_conf.read_for(host, vendor.arguments)
@@ -76,7 +75,7 @@ def dnsmasq(
 
     changes += port53.claims(host, port)
     if "off" not in blockers.by_kind(found):
-        changes += files.optional(files.put(host, state.DNSMASQ_OFF, None))
+        changes += optional(files.put(host, state.DNSMASQ_OFF, None))
     changes += _named_files(host, observed, arguments.words, is_starting=is_starting)
     marker = "" if arguments.local_networks_only else None
     changes += files.put(host, state.LOCAL_NETWORKS_ONLY, marker)
@@ -124,7 +123,7 @@ def resolver(host: Host, planned: DnsmasqPlan) -> ResolverPlan:
     # Early in a boot the owner of the file may not be there yet.
     if decided is not Mode.WAIT:
         changes += files.save(host, state.RESOLVER_MODE, f"{decided.value}\n")
-    return ResolverPlan(tuple(changes), decided, found.decision.reason, mode.explain(found.seen, found.decision))
+    return ResolverPlan(tuple(changes), decided, found.decision.reason)
 
 
 def restart(host: Host, pending: Iterable[Change] = ()) -> Iterator[Change]:
@@ -164,8 +163,7 @@ def explain(host: Host) -> str:
 
 def hosts_copy(host: Host, text: str) -> Iterator[Change]:
     """Yield the change of the copy of /etc/hosts."""
-    label = partial(files.label_like, host, hosts.FILE, state.HOSTS)
-    return files.followed_by(files.put(host, state.HOSTS, text), label)
+    return files.put_copy(host, state.HOSTS, text, original=hosts.FILE)
 
 
 def _observe_names(host: Host, found: Resolver, *, is_starting: bool) -> Observed:
@@ -204,8 +202,7 @@ def _named_files(host: Host, observed: Observed, words: list[str], *, is_startin
     if observed.resolver.decision.mode in BY_LINE:
         # The kubelet may read this copy as well.
         servers = direct.other_servers(host, observed.resolver)
-        label = partial(files.label_like, host, resolv_conf.FILE, state.UPSTREAM_SERVERS)
-        yield from files.followed_by(files.put(host, state.UPSTREAM_SERVERS, servers), label)
+        yield from files.put_copy(host, state.UPSTREAM_SERVERS, servers, original=resolv_conf.FILE)
         yield from files.save(host, state.UPSTREAM_SERVERS, servers)
     reloaded = list(files.put(host, state.DOMAIN_SERVERS, observed.names.domain_servers))
     if _reads_hosts_copy(host, words):

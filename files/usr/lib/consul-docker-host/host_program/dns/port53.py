@@ -10,7 +10,7 @@ from host_program import state
 from host_program.dns import files
 from host_program.settings import Host
 from host_program.system import sockets, systemd
-from host_program.system.changes import Change
+from host_program.system.changes import Change, optional
 from host_program.system.process import run
 
 EVERY = "*"
@@ -86,7 +86,7 @@ def claims(host: Host, port: Port53) -> Iterator[Change]:
         (state.WILDCARD_SERVER, port.wildcard),
         (state.WILDCARD_SERVER_SEEN, port.seen),
     ):
-        yield from files.optional(files.put(host, file, f"{text}\n" if text else None))
+        yield from optional(files.put(host, file, f"{text}\n" if text else None))
 
 
 def _address(socket: sockets.Holder) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import glob
 import os
 import re
 import time
@@ -11,7 +10,7 @@ from collections.abc import Iterator
 from host_program import state
 from host_program.firewall.bridges import ENGINE_NAME, Bridge, Names
 from host_program.system import docker
-from host_program.system.files import Prefixed, read_bytes
+from host_program.system.files import Prefixed, matching, read_bytes
 
 IN_JSON = r'"(?:bridge|network_interface)"\s*:\s*"([^"]*)"'
 DOCKER_FILES = ("/etc/docker/daemon.json", "/var/snap/docker/current/config/daemon.json")
@@ -30,8 +29,8 @@ OTHER_DIRECTORIES = ("/var/lib/lxd/networks/*", "/var/lib/incus/networks/*", "/v
 
 def texts(host: Prefixed, *patterns: str) -> Iterator[str]:
     """Yield the text of each regular file that matches a pattern."""
-    for path in _paths(host, *patterns):
-        yield (read_bytes(path) or b"").decode("utf-8", "replace")
+    for path in matching(host, *patterns):
+        yield (read_bytes(host.path(path)) or b"").decode("utf-8", "replace")
 
 
 def observe(host: Prefixed, bridges: list[Bridge]) -> tuple[Names, str]:
@@ -41,7 +40,7 @@ def observe(host: Prefixed, bridges: list[Bridge]) -> tuple[Names, str]:
         return Names(), ""
     podman = (text for text in texts(host, PODMAN_FILES) if re.search(PODMAN_BRIDGE, text))
     publishing = {name for text in (*texts(host, *DOCKER_FILES), *podman) for name in re.findall(IN_JSON, text)}
-    routing = {os.path.basename(path) for path in _paths(host, *OTHER_DIRECTORIES)}
+    routing = {os.path.basename(path) for path in matching(host, *OTHER_DIRECTORIES)}
     for files, pattern in OTHER_FILES.items():
         routing.update(name for text in texts(host, files) for name in re.findall(pattern, text))
     of_docker, answer = _named_by_docker(host, [each for each in unusual if each.name not in publishing | routing])
@@ -65,7 +64,3 @@ def _named_by_docker(host: Prefixed, bridges: list[Bridge]) -> tuple[set[str], s
 
 def _key(bridges: list[Bridge], names: set[str]) -> str:
     return " ".join(f"{each.number}:{'' if each.name in names else ','.join(each.ports)}" for each in bridges)
-
-
-def _paths(host: Prefixed, *patterns: str) -> list[str]:
-    return [path for pattern in patterns for path in sorted(glob.glob(glob.escape(host.root) + pattern))]

@@ -52,8 +52,8 @@ def load(policy: Policy) -> tuple[str, ...]:
         return ()
     missing = _probe(policy)
     tables = rules.render(policy, missing)
-    dropped = "".join(_removal(family) for family in ("ip6", "bridge") if family not in tables and exists(family))
-    if not submit(script(tables) + dropped).is_ok:
+    stale = [family for family in ("ip6", "bridge") if family not in tables and exists(family)]
+    if not submit(script(tables) + "".join(f"delete table {family} {TABLE}\n" for family in stale)).is_ok:
         raise Failure(f"cannot load the guard's rules: {complete.err.strip() or f'nft exited with {complete.code}'}")
     return missing
 
@@ -95,10 +95,6 @@ def _probe(policy: Policy) -> tuple[str, ...]:
             if is_possible and submit(script(rules.render(policy, fewer)), "-c").is_ok:
                 missing = fewer
     return missing
-
-
-def _removal(family: str) -> str:
-    return f"delete table {family} {TABLE}\n"
 
 
 def _list(family: str) -> Done:

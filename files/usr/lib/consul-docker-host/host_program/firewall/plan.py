@@ -18,7 +18,6 @@ from host_program.firewall.policy import Policy, decide
 from host_program.settings import FILE, LIBRARY, Host
 from host_program.system import changes
 from host_program.system.changes import Change
-from host_program.system.output import Failure
 
 SUBJECT = "guard"
 # How often state.CLUSTER_PORT_PUBLISHED is written while the port is open.
@@ -101,13 +100,12 @@ def _save(host: Host, policy: Policy, missing: tuple[str, ...]) -> None:
     """Keep the loaded rules for the watch and for the next boot. They are in force even if a disk is full."""
     tables = rules.render(policy, missing)
     unsupported = changes.write(host, SUBJECT, state.GUARD_UNSUPPORTED, f"{' '.join(missing)}\n".encode())
-    for change in (
+    steps = (
         *changes.write(host, SUBJECT, state.GUARD_RULES, nft.script(tables).encode(), mode=0o600),
         *(unsupported if missing else changes.remove(host, SUBJECT, state.GUARD_UNSUPPORTED)),
         *changes.write(host, SUBJECT, state.GUARD_RULES_SAVED, nft.boot_script(tables).encode()),
-    ):
-        with contextlib.suppress(OSError, Failure):
-            change.execute()
+    )
+    changes.execute(changes.optional(steps))
 
 
 def _difference(before: str, after: str) -> str:

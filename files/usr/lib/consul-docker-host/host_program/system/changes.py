@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import NamedTuple
 
 from host_program.system.files import Prefixed, read_bytes, replace_file
@@ -60,6 +62,16 @@ def command(subject: str, text: str, *argv: str, seconds: float = 30) -> Change:
             raise Failure(f"cannot {text}: {result.err.strip() or f'{argv[0]} exited with {result.code}'}")
 
     return Change(subject, text, execute)
+
+
+def optional(changes: Iterable[Change]) -> Iterator[Change]:
+    """Yield the changes so that they fail silently: a host must work while its /var is full or read-only."""
+
+    def attempt(change: Change) -> None:
+        with contextlib.suppress(Failure, OSError):
+            change.execute()
+
+    return (change._replace(execute=partial(attempt, change)) for change in changes)
 
 
 def execute(changes: Iterable[Change]) -> bool:

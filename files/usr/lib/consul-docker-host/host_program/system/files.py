@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import fcntl
+import glob
 import io
 import os
 import stat
@@ -78,6 +79,12 @@ def read_bytes(path: str) -> bytes | None:
             return content if len(content) <= LIMIT else None
     except OSError:
         return None
+
+
+def matching(host: Prefixed, *patterns: str) -> list[str]:
+    """Return the paths that match the patterns, without the host's prefix; those of each pattern are sorted."""
+    prefix = glob.escape(host.root)
+    return [path[len(host.root) :] for pattern in patterns for path in sorted(glob.glob(prefix + pattern))]
 
 
 def open_regular(path: str) -> BinaryIO:

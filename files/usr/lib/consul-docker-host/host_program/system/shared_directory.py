@@ -135,7 +135,7 @@ def _open_folder(path: str, rule: Rule) -> tuple[int, str, str]:
                     raise Failure(f"{path} leads to a directory")
                 continue
             if not parts:
-                if links and not _exists(here, name):
+                if links and _status(here, name) is None:
                     raise Failure(f"{path} is a dangling symlink")
                 return here, name, directory
             below = os.open(name, FOLDER, dir_fd=here)
@@ -164,16 +164,16 @@ def _refuse_foreign(_link: os.stat_result, folder: os.stat_result, place: str) -
         raise Failure(f"{place} is a symlink in a directory that others can write to; it is not followed")
 
 
-def _exists(folder: int, name: str) -> bool:
+def _status(folder: int, name: str) -> os.stat_result | None:
     try:
-        os.lstat(name, dir_fd=folder)
+        return os.lstat(name, dir_fd=folder)
     except FileNotFoundError:
-        return False
-    return True
+        return None
 
 
 def _replace(folder: int, name: str, directory: str, content: bytes) -> bool:
-    kept = _stat_file(folder, name)
+    status = _status(folder, name)
+    kept = status if status is not None and stat.S_ISREG(status.st_mode) else None
     if kept is not None and _read(folder, name, len(content)) == content:
         return False
 
@@ -185,14 +185,6 @@ def _replace(folder: int, name: str, directory: str, content: bytes) -> bool:
 
     write_atomically(name, content, prepare, dir_fd=folder)
     return True
-
-
-def _stat_file(folder: int, name: str) -> os.stat_result | None:
-    try:
-        status = os.lstat(name, dir_fd=folder)
-    except FileNotFoundError:
-        return None
-    return status if stat.S_ISREG(status.st_mode) else None
 
 
 def _read(folder: int, name: str, size: int) -> bytes | None:

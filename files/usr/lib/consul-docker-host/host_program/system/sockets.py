@@ -66,10 +66,10 @@ def read(root: str = "") -> Iterator[Listener]:
                 yield Listener(address, port, int(fields[7]))
 
 
-def _rows(root: str) -> Iterator[list[str]]:
+def _rows() -> Iterator[list[str]]:
     """Yield the fields of every TCP socket: the second is its own place, the third that of the other end."""
     for table in TABLES:
-        for line in read_text(root + table).splitlines()[1:]:
+        for line in read_text(table).splitlines()[1:]:
             fields = line.split(None, 10)
             if len(fields) > 7:
                 yield fields
@@ -105,7 +105,7 @@ def acceptor(link: socket.socket, place: tuple[Any, ...], seconds: float) -> int
     ports = [f":{port:04X}" for _, port in ends]
     end = time.monotonic() + seconds
     while True:
-        same_ports = (each for each in _rows("") if each[1].endswith(ports[0]) and each[2].endswith(ports[1]))
+        same_ports = (each for each in _rows() if each[1].endswith(ports[0]) and each[2].endswith(ports[1]))
         taken = next((each for each in same_ports if [_place(each[1]), _place(each[2])] == ends), None)
         if taken is None:
             # A rule of the firewall has led it into a container, for which a program of its engine listens here.
@@ -148,7 +148,7 @@ def _holder(line: str, root: str = "") -> Holder | None:
 
 def is_local(address: str) -> bool:
     """Return whether an interface of this host has the address; if none has ours, a packet for it leaves the host."""
-    import socket  # noqa: PLC0415 - see _address
+    import socket  # noqa: PLC0415 - see _place
 
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM) as probe:
@@ -161,15 +161,11 @@ def is_local(address: str) -> bool:
 
 def _place(text: str) -> tuple[str, int]:
     """Return the address and port of a field; one of IPv4 also where the program listens by IPv6."""
-    number, _, port = text.partition(":")
-    return _address(number).removeprefix("::ffff:"), int(port, 16)
-
-
-def _address(number: str) -> str:
-    """Return an address as people write it; the kernel prints words of 32 bits in the order of the machine's bytes."""
-    words = [bytes.fromhex(number[at : at + 8])[::-1] for at in range(0, len(number), 8)]
     # A start of Consul waits for this program, rarely asks for an address, and this import takes a tenth of its time.
     import socket  # noqa: PLC0415
 
+    number, _, port = text.partition(":")
+    # The kernel prints words of 32 bits in the order of the machine's bytes.
+    words = [bytes.fromhex(number[at : at + 8])[::-1] for at in range(0, len(number), 8)]
     family = socket.AF_INET if len(words) == 1 else socket.AF_INET6
-    return socket.inet_ntop(family, b"".join(words))
+    return socket.inet_ntop(family, b"".join(words)).removeprefix("::ffff:"), int(port, 16)

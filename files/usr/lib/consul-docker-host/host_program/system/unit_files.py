@@ -12,7 +12,7 @@ import re
 import stat
 from typing import NamedTuple
 
-from host_program.system.files import Prefixed, read_text
+from host_program.system.files import Prefixed, matching, read_text
 
 # In the order of precedence: https://www.freedesktop.org/software/systemd/man/latest/systemd.unit.html
 DIRECTORIES = (
@@ -79,7 +79,8 @@ class UnitFile(NamedTuple):
 
 def load(host: Prefixed, name: str, *, with_ours: bool = False) -> UnitFile | None:
     """Read a unit and its drop-ins, without those of this package unless ``with_ours``; None if there is no unit."""
-    path = next((place for place in _places(name) if os.path.lexists(host.path(place))), "")
+    places = (f"{directory}/{each}" for each in _with_template(name) for directory in DIRECTORIES)
+    path = next((place for place in places if os.path.lexists(host.path(place))), "")
     if not path:
         return None
     if _is_mask(host.path(path)):
@@ -93,12 +94,8 @@ def load(host: Prefixed, name: str, *, with_ours: bool = False) -> UnitFile | No
 
 def names(host: Prefixed) -> list[str]:
     """Return the names of all service units that have a file, without duplicates."""
-    unit_names = {
-        os.path.basename(path)
-        for directory in DIRECTORIES
-        for path in glob.glob(f"{glob.escape(host.path(directory))}/*.service")
-    }
-    return sorted(unit_names)
+    paths = matching(host, *(f"{directory}/*.service" for directory in DIRECTORIES))
+    return sorted({os.path.basename(path) for path in paths})
 
 
 def command_words(value: str, environment: dict[str, str], specifiers: dict[str, str]) -> list[str]:
@@ -184,8 +181,8 @@ def environment_of(host: Prefixed, unit: UnitFile) -> dict[str, str]:
                 variables[name] = value
     for entry in unit.all("EnvironmentFile"):
         place = expand_specifiers(entry.value.lstrip("-").strip("\"'"), specifiers)
-        for path in sorted(glob.glob(glob.escape(host.root) + place)):
-            variables.update(read_environment_file(read_text(path, LINE_LIMIT)))
+        for path in matching(host, place):
+            variables.update(read_environment_file(read_text(host.path(path), LINE_LIMIT)))
     return variables
 
 
@@ -209,10 +206,9 @@ def read_environment_file(text: str) -> dict[str, str]:
     return variables
 
 
-def _places(name: str) -> list[str]:
+def _with_template(name: str) -> list[str]:
     # The file of an instance, such as consul@server.service, is its template if it has none of its own.
-    template = re.sub(r"@.+(?=\.)", "@", name)
-    return [f"{directory}/{each}" for each in dict.fromkeys((name, template)) for directory in DIRECTORIES]
+    return list(dict.fromkeys((name, re.sub(r"@.+(?=\.)", "@", name))))
 
 
 def _is_mask(path: str) -> bool:
@@ -227,14 +223,10 @@ def _is_mask(path: str) -> bool:
 
 def _drop_ins(host: Prefixed, name: str) -> list[str]:
     """Return the drop-ins in the order in which they apply; of the same name the one of the first directory counts."""
-    template = re.sub(r"@.+(?=\.)", "@", name)
-    folders = [f"{each}.d" for each in dict.fromkeys((name, template, "service"))]
     chosen: dict[str, str] = {}
-    for folder in folders:
-        for directory in DIRECTORIES:
-            pattern = f"{glob.escape(host.path(f'{directory}/{folder}'))}/*.conf"
-            for path in glob.glob(pattern):
-                chosen.setdefault(os.path.basename(path), path[len(host.root) :])
+    for each in (*_with_template(name), "service"):
+        for path in matching(host, *(f"{directory}/{glob.escape(each)}.d/*.conf" for directory in DIRECTORIES)):
+            chosen.setdefault(os.path.basename(path), path)
     return [chosen[base] for base in sorted(chosen) if not _is_mask(host.path(chosen[base]))]
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import glob
 import os
 import re
 from collections.abc import Iterator
@@ -16,7 +15,7 @@ from host_program.dns.resolv_conf import FILE
 from host_program.settings import Host
 from host_program.system import systemd
 from host_program.system.changes import Change
-from host_program.system.files import read_text
+from host_program.system.files import matching, read_text
 from host_program.system.output import Failure
 from host_program.system.sockets import EVERY_IPV4
 
@@ -105,7 +104,7 @@ def _is_alone(host: Host, seen: mode.Evidence) -> bool:
     the other servers are needed.
     """
     rotates = re.search(r"(?m)^[ \t]*options[ \t].*rotate", seen.text or "")
-    has_musl = glob.glob(f"{glob.escape(host.root)}/lib/ld-musl-*")
+    has_musl = matching(host, "/lib/ld-musl-*")
     return bool(rotates or has_musl) and files.is_active(host, systemd.DNSMASQ)
 
 

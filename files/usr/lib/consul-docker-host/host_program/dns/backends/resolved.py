@@ -15,7 +15,7 @@ from host_program.dns.dnsmasq_conf import forwarded_domains
 from host_program.dns.mode import RESOLVED, Mode, has_delegates
 from host_program.dns.port53 import STUBS
 from host_program.settings import Host
-from host_program.system.changes import Change, command
+from host_program.system.changes import Change, command, optional
 from host_program.system.files import read_text
 from host_program.system.process import run
 
@@ -80,14 +80,14 @@ def changes(host: Host, resolver: Resolver, status: Status) -> Iterator[Change]:
     is_unknown = not any(host.built_in.address in servers for servers in status.servers.values())
     if hidden and is_by_link:
         # dnsmasq leaves out a server that has led back to it, until it reads its files again.
-        restart = files.optional([_restart(verb, is_awaited=True)])
+        restart = optional([_restart(verb, is_awaited=True)])
         yield from files.followed_by(restart, partial(files.reload_dnsmasq, host))
     elif hidden:
         yield _restart(verb)
     elif is_unknown and not (is_delegated and needs_link):
         yield from _restart_rarely(host, state.RESOLVED_RELOADED, verb)
     if needs_link and host.built_in.interface != "lo":
-        yield from files.optional(_name_link(host, resolver, status, demands))
+        yield from optional(_name_link(host, resolver, status, demands))
     # A dnsmasq that held every address when resolved started has prevented the stub; ours does not.
     if resolver.seen.is_stub and not resolver.port.is_open(STUBS[0]):
         yield from _restart_rarely(host, state.RESOLVED_RESTARTED, "try-restart")
@@ -98,7 +98,7 @@ def withdraw(host: Host) -> Iterator[Change]:
     hidden = [change for file in (GLOBAL, DELEGATE) for change in _hide(host, file, is_hidden=True)]
     if hidden:
         yield from hidden
-        yield from files.optional([_resolvectl("revert", host.built_in.interface)])
+        yield from optional([_resolvectl("revert", host.built_in.interface)])
         yield _restart("reload" if has_delegates() else "try-restart")
 
 
