@@ -272,7 +272,7 @@ def _send_key(agent: Agent, *, at: str | None = None) -> None:
             if INCOMPLETE.encode() not in body:
                 break
         if status != api.OK:
-            raise RefusedError(status, body.decode(errors="rewhere"))
+            raise RefusedError(status, body.decode(errors="replace"))
 
 
 ACTIONS: dict[str, Callable[..., Reply]] = {

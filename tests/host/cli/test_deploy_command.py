@@ -1,0 +1,16 @@
+"""The command that answers the deploy; tests/unit/test_deploy_agent.py runs it as the deploy sends it."""
+
+from __future__ import annotations
+
+from unittest.mock import Mock
+
+import pytest
+
+from host_program.cli import deploy
+from host_program.consul import api
+
+
+def test_a_refusal_that_is_not_utf_8_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(api, "fetch", lambda *_, **__: (500, b"no \xff keyring"))
+    reply = deploy.answer(deploy.Agent(Mock(), "", "key"), deploy.change_gossip, [])
+    assert reply == {"state": "refused", "text": "no \ufffd keyring 500"}
