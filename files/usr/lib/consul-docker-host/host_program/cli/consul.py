@@ -41,7 +41,10 @@ def render(host: Host, arguments: list[str]) -> int:
         if mode != "start":
             return 0 if planned.is_ok and is_written else REPORTED
         if has_asked_cloud and host.built_in.guard:
-            _update_guard(host)
+            from host_program.firewall import monitor  # noqa: PLC0415 - most starts of Consul ask no cloud
+
+            # The guard opens or closes the cloud's metadata service; it reads the files that were just rendered.
+            monitor.reconcile(host)
         # Consul may start with its former settings, but with a part of the new ones it could do harm.
         if not state.CONSUL_COMPLETE.exists(host):
             warn(f"Consul is not started until that is fixed; then: {APPLY}")
@@ -57,13 +60,6 @@ def render(host: Host, arguments: list[str]) -> int:
     if not host.root:
         _reserve_ports(host)
     return 0
-
-
-def _update_guard(host: Host) -> None:
-    """Let the guard open or close the cloud's metadata service; it reads the files that were rendered for Consul."""
-    from host_program.firewall import monitor  # noqa: PLC0415 - most starts of Consul ask no cloud
-
-    monitor.reconcile(host)
 
 
 def _reserve_ports(host: Host) -> None:

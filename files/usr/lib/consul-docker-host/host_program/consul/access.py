@@ -13,7 +13,7 @@ from typing import Any
 from host_program import state
 from host_program.consul import api
 from host_program.consul.api import Answer
-from host_program.consul.config import endpoints
+from host_program.consul.config import agent_config, endpoints
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.config.effective import Effective
 from host_program.settings import Host
@@ -75,22 +75,26 @@ def is_found_closed(host: Host, theirs: AgentConfig) -> bool:
     Only the first rendering decides: later changes of the administrator's files do not say what containers were used
     to. The package's installation finds the same by the usual ports, if Consul runs at that moment.
     """
-    is_unknown = theirs.command is None or theirs.faults or state.OTHER_AGENT.exists(host)
-    if is_unknown or state.CONSUL_SAVED.exists(host):
+    if agent_config.is_unknown(host, theirs) or state.CONSUL_SAVED.exists(host):
         return False
     served = [each for each in endpoints.apis(host, Effective(theirs, theirs, has_ours=False)) if each.places]
     return bool(served) and all(each.is_local for each in served)
 
 
-def given_away(itself: Answer) -> list[str]:
-    """Return what the running agent gives to whoever asks, by its description of itself; empty if it is not known."""
+def running_list(itself: Answer) -> list[str] | None:
+    """Return the paths that the running agent blocks, by its description of itself; None if it does not say."""
     config = itself.pick("DebugConfig")
     if not isinstance(config, dict) or "HTTPBlockEndpoints" not in config:
+        return None
+    return [str(each) for each in config["HTTPBlockEndpoints"] or ()]
+
+
+def given_away(itself: Answer) -> list[str]:
+    """Return what the running agent gives to whoever asks, by its description of itself; empty if it is not known."""
+    blocked = running_list(itself)
+    if blocked is None or _is_denying(itself):
         return []
-    if _is_denying(itself):
-        return []
-    blocked = tuple(str(each) for each in config["HTTPBlockEndpoints"] or ())
-    return [gain for endpoint, gain in WORST.items() if not endpoint.startswith(blocked)]
+    return [gain for endpoint, gain in WORST.items() if not endpoint.startswith(tuple(blocked))]
 
 
 def _is_denying(itself: Answer) -> bool:
@@ -108,10 +112,8 @@ def are_acls_ignored(host: Host, itself: Answer) -> bool:
 
 def blocked_by(itself: Answer, effective_config: Effective) -> list[str]:
     """Return the paths that the running agent blocks; if it does not say, those of its configuration."""
-    config = itself.pick("DebugConfig")
-    if isinstance(config, dict) and "HTTPBlockEndpoints" in config:
-        return [str(each) for each in config["HTTPBlockEndpoints"] or ()]
-    return effective_config.config.texts(LIST)
+    blocked = running_list(itself)
+    return effective_config.config.texts(LIST) if blocked is None else blocked
 
 
 def choice(host: Host, effective_config: Effective) -> str:

@@ -13,7 +13,7 @@ import shutil
 import socket
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from host_program import state
@@ -87,7 +87,8 @@ def running(host: Host, *, join: list[str] | None = None) -> Iterator[RootAgent]
         start, command = commands(host, directory)
         variables = {name: value for name, value in os.environ.items() if name not in API_VARIABLES}
         variables["CONSUL_HTTP_ADDR"] = f"unix://{socket_path}"
-        with background(*start, log=f"{directory}/log", environment=_without_tokens(variables)) as process:
+        without_tokens = {name: value for name, value in variables.items() if not name.startswith("CONSUL_")}
+        with background(*start, log=f"{directory}/log", environment=without_tokens) as process:
             wait_for_cluster(host, socket_path, process, f"{directory}/log")
             yield RootAgent(socket_path, command, variables)
 
@@ -138,33 +139,28 @@ def configuration(host: Host, effective_config: Effective, directory: str, join:
     for key, value in effective_config.config.values.items():
         if any(key == each or key.startswith(f"{each}.") for each in SHARED):
             put(document, key, value.value)
-    key = gossip_key(host, effective_config)
-    if key:
+    if key := gossip_key(host, effective_config):
         document["encrypt"] = key
     address, first = gossip_addresses(host, effective_config)
     document.update(isolated(directory, free_port(address)))
     if version.is_at_least(version.observe(host), version.GRPC_TLS):
         document["ports"]["grpc_tls"] = -1
     document.update(
-        {
-            "node_name": f"{os.uname().nodename.partition('.')[0][:40]}-{os.path.basename(directory)}",
-            "server": False,
-            "retry_join": [*join, *([first] if not join else [])],
-            "retry_interval": "1s",
-            "retry_max": 5,
-            "leave_on_terminate": True,
-            # The others forget it some seconds after it has left. Otherwise it would be in their list for a day.
-            "advertise_reconnect_timeout": "1s",
-            "disable_keyring_file": True,
-        }
+        node_name=f"{os.uname().nodename.partition('.')[0][:40]}-{os.path.basename(directory)}",
+        server=False,
+        retry_join=join or [first],
+        retry_interval="1s",
+        retry_max=5,
+        leave_on_terminate=True,
+        # The others forget it some seconds after it has left. Otherwise it would be in their list for a day.
+        advertise_reconnect_timeout="1s",
+        disable_keyring_file=True,
     )
-    allowed = member_networks(host)
-    if allowed:
+    if allowed := member_networks(host):
         document["serf_lan_allowed_cidrs"] = allowed
-    if address in EVERYWHERE:
-        document["bind_addr"] = address
-    else:
-        document.update({"bind_addr": address, "advertise_addr": address})
+    document["bind_addr"] = address
+    if address not in EVERYWHERE:
+        document["advertise_addr"] = address
     return document
 
 
@@ -221,12 +217,10 @@ def gossip_key(host: Host, effective_config: Effective) -> str:
     """Return the key that the agent sends with: the first of its keyring, which overrides the configured one."""
     directory = effective_config.config.text("data_dir")
     if directory and effective_config.get("disable_keyring_file") is not True:
-        try:
+        with suppress(ValueError):
             keys = json.loads(read_text(host.path(f"{directory}/serf/local.keyring")))
-        except ValueError:
-            keys = None
-        if isinstance(keys, list) and keys and isinstance(keys[0], str):
-            return keys[0]
+            if isinstance(keys, list) and keys and isinstance(keys[0], str):
+                return keys[0]
     return effective_config.config.text("encrypt")
 
 
@@ -234,23 +228,18 @@ def free_port(address: str) -> int:
     """Return a port that no program uses at the address, by TCP and UDP."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     while True:
-        with closing(socket.socket(family, socket.SOCK_STREAM)) as stream:
+        with socket.socket(family, socket.SOCK_STREAM) as stream, socket.socket(family, socket.SOCK_DGRAM) as datagram:
             stream.bind((address, 0))
             port: int = stream.getsockname()[1]
-            with closing(socket.socket(family, socket.SOCK_DGRAM)) as datagram:
-                try:
-                    datagram.bind((address, port))
-                except OSError:
-                    continue
+            with suppress(OSError):
+                datagram.bind((address, port))
                 return port
 
 
 def wait_for_cluster(host: Host, socket_path: str, process: Any, log: str) -> None:
     """Wait until the second agent reaches the cluster's servers; raise Failure with Consul's own reason."""
     end = time.monotonic() + START_SECONDS
-    while time.monotonic() < end:
-        if process.poll() is not None:
-            break
+    while time.monotonic() < end and process.poll() is None:
         # A cluster without a leader still accepts some commands, so its servers are enough.
         if os.path.exists(socket_path) and api.fetch(host, "status/peers", token="", at=socket_path)[0] == api.OK:
             return
@@ -260,7 +249,3 @@ def wait_for_cluster(host: Host, socket_path: str, process: Any, log: str) -> No
     hint = f"; if the cluster has another gossip key, set it in GOSSIP_KEY_FILE in {FILE}, then apply"
     is_encrypted = any("encrypt" in key for key in effective.read(host).config.values)
     raise Failure(f"the agent for this command did not reach the cluster: {reason}{hint if is_encrypted else ''}")
-
-
-def _without_tokens(variables: dict[str, str]) -> dict[str, str]:
-    return {name: value for name, value in variables.items() if not name.startswith("CONSUL_")}

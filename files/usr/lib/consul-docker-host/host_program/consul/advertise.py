@@ -137,10 +137,7 @@ def _address_to(servers: Iterable[str]) -> str:
         text = server.strip("[]")
         with_port = re.fullmatch(r"([0-9.]+):\d+", text)
         target = with_port[1] if with_port else text
-        if not is_address(target):
-            continue
-        source = _source("-6" if ":" in target else "-4", target)
-        if source:
+        if is_address(target) and (source := _source("-6" if ":" in target else "-4", target)):
             return source
     return ""
 

@@ -101,8 +101,7 @@ def _ask_cloud(host: Host, asked: list[str]) -> list[str]:
             end = time.monotonic() + SECONDS * patience()
             while time.monotonic() < end and process.poll() is None:
                 text = read_text(log)
-                joining = JOINING.search(text)
-                if joining:
+                if joining := JOINING.search(text):
                     words = re.findall(r"[0-9A-Fa-f.:]+", joining[1])
                     return [word for word in words if is_address(word)]
                 if WITHOUT.search(text):

@@ -36,10 +36,8 @@ def describe(host: Host, itself: Answer) -> str:
     theirs = agent_config.read(host)
     lists = _of_package(host, theirs)
     ours, extra, own = lists.get("access", []), lists.get("extra", []), theirs.texts(access.LIST)
-    blocked = configured = [*ours, *extra, *own]
-    running = itself.pick("DebugConfig")
-    if isinstance(running, dict) and "HTTPBlockEndpoints" in running:
-        blocked = [str(each) for each in running["HTTPBlockEndpoints"] or ()]
+    configured, running = [*ours, *extra, *own], access.running_list(itself)
+    blocked = configured if running is None else running
     if not blocked:
         return ""
     parts = [_summary(blocked)]

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from host_program.consul import subcommands
-from host_program.consul.config import agent_config
 from host_program.consul.config.effective import Effective
+from host_program.consul.config.unit import ENGINES
 from host_program.settings import Host
 from host_program.system import unit_files
 from host_program.system.files import read_text
@@ -20,7 +20,7 @@ from host_program.system.files import read_text
 OWN_UNITS = "/etc/systemd/system"
 KEYS = ("ExecStartPre", "ExecStart", "ExecStartPost", "ExecReload", "ExecStop", "ExecStopPost")
 # After these words, "consul" is not a command that asks this host's agent directly.
-OTHERS = {"consul-docker-host", "ssh", "kubectl", *agent_config.ENGINES}
+OTHERS = {"consul-docker-host", "ssh", "kubectl", *ENGINES}
 
 
 class Line(NamedTuple):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-from typing import Any
 
 from host_program import state
 from host_program.consul import access, account, admin_agent, api, discovery, private_api, quorum, subcommands
@@ -52,7 +51,8 @@ def main(host: Host, arguments: list[str]) -> int:
         is_limited = not is_chosen and subcommands.is_blocked(["monitor"], blocked)
         return own.run(*arguments, *(f"-capture={each}" for each in CAPTURES if is_limited))
     # Root controls the unit, and needs no token for that.
-    lacks_token = name in OF_UNIT and os.geteuid() == 0 and _lacks_token(caller)
+    may_use_unit = name in OF_UNIT and os.geteuid() == 0
+    lacks_token = may_use_unit and not caller.token and api.ask(host, "agent/self", token="", at=place).is_refused
     is_refused = lacks_token or subcommands.is_blocked(arguments, blocked)
     if is_refused and os.geteuid() != 0:
         raise Failure(f"consul {name} needs root, because the agent blocks it: sudo consul-docker-host consul ...")
@@ -74,10 +74,6 @@ def run_refused(host: Host, arguments: list[str]) -> int:
         return pass_through("systemctl", "reload", unit, environment=os.environ)
     with admin_agent.running(host) as agent:
         return change_keyring(host, agent, arguments) if verb == "keyring" else agent.run(*arguments)
-
-
-def _lacks_token(caller: quorum.Api) -> bool:
-    return not caller.token and api.ask(caller.host, "agent/self", token="", at=caller.place).is_refused
 
 
 def refuse_stranger(host: Host, place: Address) -> None:
@@ -134,8 +130,7 @@ def send_to_keyring(host: Host, agent: RootAgent, method: str, key: str = "") ->
     """Send a gossip key to every member of the cluster, or ask for their keys; return the status and the answer."""
     token = subcommands.token(())
     content = json.dumps({"Key": key}).encode() if key else b""
-    options: dict[str, Any] = {"token": token, "content": content, "seconds": 60, "at": agent.place}
-    return api.fetch(host, "operator/keyring", method=method, **options)
+    return api.fetch(host, "operator/keyring", method=method, token=token, content=content, seconds=60, at=agent.place)
 
 
 def share_keys(host: Host, agent: RootAgent) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from host_program import state
 from host_program.consul import account, discovery, layers
-from host_program.consul.config import effective, endpoints
+from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.config.agent_config import LOOPBACK, AgentConfig
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
@@ -68,11 +68,7 @@ def recursor_lines(theirs: AgentConfig) -> list[str]:
 def _server(host: Host, effective_config: Effective) -> str:
     endpoint, address = endpoints.dns(host, effective_config), host.built_in.address
     # Without a unit, or behind a command that nobody understands, our address is as likely as any other.
-    is_unknown = (
-        effective_config.theirs.command is None
-        or bool(effective_config.theirs.faults)
-        or state.OTHER_AGENT.exists(host)
-    )
+    is_unknown = agent_config.is_unknown(host, effective_config.theirs)
     elsewhere = discovery.other_address(host, host.built_in.dns_port) if is_unknown else ""
     if elsewhere:
         return f"{elsewhere}#{host.built_in.dns_port}"
@@ -97,9 +93,8 @@ def _templated(host: Host, theirs: AgentConfig) -> str:
     for each in sockets.read(host.root):
         if each.port == layers.DNSMASQ_PORT and each.user in users:
             return each.address
-    former = re.search(
-        rf"^server=/[^/]+/(.+)#{layers.DNSMASQ_PORT}$", state.CONSUL_SERVERS_SAVED.read(host), re.MULTILINE
-    )
+    saved = state.CONSUL_SERVERS_SAVED.read(host)
+    former = re.search(rf"^server=/[^/]+/(.+)#{layers.DNSMASQ_PORT}$", saved, re.MULTILINE)
     return former[1] if former else ""
 
 

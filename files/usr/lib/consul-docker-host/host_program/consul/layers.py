@@ -61,11 +61,7 @@ def observe(host: Host, theirs: AgentConfig, *, mode: str = "render") -> Facts:
     is_existing = state.EXISTING_CONSUL.exists(host)
     is_closed = state.CLOSED_BEFORE.exists(host) or (is_existing and access.is_found_closed(host, theirs))
     shipped = {name: _shipped(host, name) for name in (("client",) if is_existing else ("agent", "client", "extra"))}
-    merged = {
-        key: value
-        for name in ("agent", "extra")
-        for key, value in agent_config.values_of(shipped.get(name, {})).items()
-    }
+    merged = agent_config.values_of(shipped.get("agent", {})) | agent_config.values_of(shipped.get("extra", {}))
     merged.update(theirs.given)
     # A file that cannot be read may contradict an address, and an agent with a wrong one leaves its cluster.
     is_cautious = is_existing or bool(theirs.faults)
@@ -156,8 +152,7 @@ def _above(host: Host, given: Mapping[str, Any]) -> dict[str, Document]:
         above["join"] = {"retry_join": servers}
     if "ACL" in host.lines:
         above["acl"] = acl_settings(host.values["ACL"])
-    union = listeners(host, given)
-    if union:
+    if union := listeners(host, given):
         above["listeners"] = union
     return above
 

@@ -12,7 +12,7 @@ from typing import Any
 from host_program import state
 from host_program.consul import api
 from host_program.consul.config import effective
-from host_program.consul.config.agent_config import AgentConfig
+from host_program.consul.config.agent_config import AgentConfig, is_unknown
 from host_program.settings import FILE, Host
 
 
@@ -64,7 +64,7 @@ def unblocking(host: Host, theirs: AgentConfig) -> str:
 def why_moved(host: Host, theirs: AgentConfig) -> str:
     """Return why the API has no plain HTTP at the usual port; empty if it has."""
     is_existing = state.EXISTING_CONSUL.exists(host)
-    if theirs.command is None or theirs.faults or state.OTHER_AGENT.exists(host):
+    if is_unknown(host, theirs):
         # Its configuration is not known, but it may run.
         return "Consul serves no plain HTTP" if is_existing and api.answers_privately(host) else ""
     given = theirs.given

@@ -139,11 +139,8 @@ def render(host: Host, facts: Facts, present: storage.Stored) -> Files:
     if "GOSSIP_KEY_FILE" not in secrets.unusable:
         key = word("GOSSIP_KEY_FILE", "encrypt")
         # The keyring file is disabled, because Consul would keep the first key in it forever.
-        put(
-            "encrypt",
-            _layer_of(host, "GOSSIP_KEY_FILE"),
-            {"encrypt": key, "disable_keyring_file": True} if key else None,
-        )
+        encrypt = {"encrypt": key, "disable_keyring_file": True} if key else None
+        put("encrypt", _layer_of(host, "GOSSIP_KEY_FILE"), encrypt)
     if secrets.unusable.isdisjoint(CERTIFICATES):
         # Consul can read copies whoever owns the originals, also after these are removed.
         copies = {f"{state.CONSUL_TLS}/{CERTIFICATES[key]}": content for key, content in secrets.certificates.items()}

@@ -54,18 +54,16 @@ def why_left_alone(host: Host, theirs: AgentConfig) -> str:
     """Return the line about a Consul that not even an administrator's apply restarts; empty if it does."""
     if not reads_ours(theirs):
         return _unchanged(host, theirs)
-    is_lost = keeps_data_in_memory(theirs)
-    return f"consul is not restarted, because {IN_MEMORY}; {_restart_by_hand(host)}" if is_lost else ""
+    reason = _data_loss(host, theirs)
+    return f"consul is not restarted, because {reason}" if reason else ""
 
 
 def require_safe(host: Host, theirs: AgentConfig) -> None:
     """Raise Failure if Consul could not start again, or would lose its cluster."""
     config = effective.extend(host, theirs).config
-    mistake = _find_fault(host, theirs, config)
-    if mistake:
+    if mistake := _find_fault(host, theirs, config):
         raise Failure(f"consul is not restarted, because it could not start: {mistake}")
-    servers = find_lost_servers(host, config)
-    if servers:
+    if servers := find_lost_servers(host, config):
         raise Failure(f"consul is not restarted: {_loss(servers)}")
 
 
@@ -73,19 +71,14 @@ def decide(host: Host) -> Decision:
     """Decide whether a running Consul is restarted, by what it gains."""
     effective_config = effective.read(host)
     theirs = effective_config.theirs
-    if (
-        state.EXISTING_CONSUL.exists(host)
-        and not state.CONSUL_STARTED.exists(host)
-        and is_served(host, effective_config)
-    ):
+    is_as_found = state.EXISTING_CONSUL.exists(host) and not state.CONSUL_STARTED.exists(host)
+    if is_as_found and is_served(host, effective_config):
         return Decision(Verdict.NOT_NEEDED, "consul already listens at our address and is not restarted")
     if theirs.command is None or not reads_ours(theirs):
         return Decision(Verdict.LEFT_ALONE, _unchanged(host, theirs))
-    reason = f"{IN_MEMORY}; {_restart_by_hand(host)}" if keeps_data_in_memory(theirs) else ""
-    reason = reason or find_other_address(host, effective_config)
-    if not reason:
-        mistake = _find_fault(host, theirs, effective_config.config)
-        reason = f"it could not start: {mistake}" if mistake else ""
+    reason = _data_loss(host, theirs) or find_other_address(host, effective_config)
+    if not reason and (mistake := _find_fault(host, theirs, effective_config.config)):
+        reason = f"it could not start: {mistake}"
     if reason:
         return Decision(Verdict.LEFT_ALONE, f"consul is not restarted and runs as before, because {reason}")
     agent = api.ask(host, "agent/self")
@@ -121,9 +114,9 @@ def keeps_data_in_memory(theirs: AgentConfig) -> bool:
     return theirs.command is not None and flags.is_development(theirs.command.flags)
 
 
-def _restart_by_hand(host: Host) -> str:
-    unit = host.built_in.consul_unit
-    return f"to let it listen at {host.built_in.address} nevertheless: systemctl restart {unit}"
+def _data_loss(host: Host, theirs: AgentConfig) -> str:
+    by_hand = f"to let it listen at {host.built_in.address} nevertheless: systemctl restart {host.built_in.consul_unit}"
+    return f"{IN_MEMORY}; {by_hand}" if keeps_data_in_memory(theirs) else ""
 
 
 def is_served(host: Host, effective_config: Effective) -> bool:
@@ -140,10 +133,8 @@ def is_served(host: Host, effective_config: Effective) -> bool:
         except OSError:
             return False
     port = endpoints.dns(host, effective_config).port or built_in.dns_port
-    return (
-        dns_client.ask(built_in.address, port, f"consul.service.{domains.domain(host, effective_config)}", seconds=1)
-        is not None
-    )
+    name = f"consul.service.{domains.domain(host, effective_config)}"
+    return dns_client.ask(built_in.address, port, name, seconds=1) is not None
 
 
 def find_other_address(host: Host, effective_config: Effective) -> str:

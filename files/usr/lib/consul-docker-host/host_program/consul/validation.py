@@ -14,7 +14,7 @@ from host_program.consul.account import Account
 from host_program.consul.config.agent_config import put
 from host_program.consul.config.flags import DEVELOPMENT, Flag, is_development
 from host_program.settings import Host
-from host_program.system.files import read_text
+from host_program.system.files import read_text, write_private
 from host_program.system.process import Done, run
 
 
@@ -27,8 +27,9 @@ def validate(
     can read. The sandbox of a unit may not allow that; there it stays the unit's user.
     """
     reader = account.of_consul(host) if not host.root and _may_change_user() else None
+    formats = [f"-config-format={flag.value}" for flag in flags if flag.name == "config-format"]
     with _flags_as_files(host, flags, reader) as files:
-        argv = [program, "validate", *_formats(flags), *paths, *files]
+        argv = [program, "validate", *formats, *paths, *files]
         if reader:
             argv = ["setpriv", f"--reuid={reader.user}", f"--regid={reader.group}", "--init-groups", *argv]
         return run(*argv, seconds=seconds, has_terminal=False)
@@ -39,10 +40,6 @@ def _may_change_user() -> bool:
     # Its number is 7: https://man7.org/linux/man-pages/man7/capabilities.7.html
     effective = re.search(r"^CapEff:\s*([0-9a-f]+)", read_text("/proc/self/status"), re.MULTILINE)
     return effective is None or bool(int(effective[1], 16) >> 7 & 1)
-
-
-def _formats(flags: Sequence[Flag]) -> list[str]:
-    return [f"-config-format={flag.value}" for flag in flags if flag.name == "config-format"]
 
 
 @contextlib.contextmanager
@@ -73,15 +70,10 @@ def _flags_as_files(host: Host, flags: Sequence[Flag], reader: Account | None) -
 
 def _write(folder: str, contents: dict[str, str], reader: Account | None) -> list[str]:
     owner = reader if reader and os.geteuid() == 0 else (-1, -1)
-    paths = []
-    for name, text in contents.items():
-        path = f"{folder}/{name}"
-        with open(
-            path, "w", encoding="utf-8", opener=lambda path, flags: os.open(path, flags | os.O_EXCL, 0o600)
-        ) as file:
-            file.write(text)
+    paths = [f"{folder}/{name}" for name in contents]
+    for path, text in zip(paths, contents.values()):
+        write_private(path, text.encode(), group=-1, mode=0o600)
         os.chown(path, *owner)
-        paths.append(path)
     os.chown(folder, *owner)
     return paths
 

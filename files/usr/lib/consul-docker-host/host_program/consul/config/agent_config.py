@@ -17,7 +17,6 @@ from host_program.consul.config.hcl import HclError, read_document
 from host_program.consul.config.redact import is_secret, without_secrets
 from host_program.consul.config.unit import (
     DIRECTORY,
-    ENGINES,
     PACKAGED_UNIT,
     CommandLine,
     ConsulUnit,
@@ -32,7 +31,6 @@ from host_program.system.output import shorten
 # What others use of the unit and of secrets is offered here as well.
 __all__ = [
     "DIRECTORY",
-    "ENGINES",
     "PACKAGED_UNIT",
     "CommandLine",
     "command_line_of",
@@ -213,7 +211,8 @@ def read_command(
     planned: Mapping[str, bytes] | None = None,
 ) -> AgentConfig:
     """Read a command line's flags, and its files unless they are ``parsed``; ``planned`` files replace our layers."""
-    reader = _Reader(host, command or CommandLine("", "", ("consul", "agent", *_default_arguments(host))), planned)
+    usual = [f"-config-dir={DIRECTORY}"] if command is None and os.path.isdir(host.path(DIRECTORY)) else []
+    reader = _Reader(host, command or CommandLine("", "", ("consul", "agent", *usual)), planned)
     reader.parsed.update(parsed or {})
     if command is None or not command.problem:
         reader.read()
@@ -222,13 +221,14 @@ def read_command(
     return AgentConfig(command, tuple(reader.files), reader.values, tuple(reader.faults), parsed=reader.parsed)
 
 
+def is_unknown(host: Host, theirs: AgentConfig) -> bool:
+    """Return whether Consul may run with another configuration: no unit, a fault, or another unit that runs it."""
+    return theirs.command is None or bool(theirs.faults) or state.OTHER_AGENT.exists(host)
+
+
 def values_of(document: dict[str, Any]) -> dict[str, Any]:
     """Return the values of one of the package's documents by their dotted keys."""
     return {key: value for key, value, _ in _present_names(_flatten(document, {}, ""))}
-
-
-def _default_arguments(host: Host) -> list[str]:
-    return [f"-config-dir={DIRECTORY}"] if os.path.isdir(host.path(DIRECTORY)) else []
 
 
 def paths(config: AgentConfig) -> list[str]:

@@ -98,10 +98,7 @@ def reads_ours(command: CommandLine) -> bool:
 
 
 def _sources(host: Host, theirs: AgentConfig, key: str, value: Value) -> tuple[str, ...]:
-    sources: list[str] = []
-    for source in value.sources:
-        sources += _translate(host, theirs, key, source)
-    return tuple(dict.fromkeys(sources))
+    return tuple(dict.fromkeys(each for source in value.sources for each in _translate(host, theirs, key, source)))
 
 
 def _translate(host: Host, theirs: AgentConfig, key: str, source: str) -> list[str]:

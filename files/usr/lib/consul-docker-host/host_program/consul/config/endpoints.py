@@ -25,6 +25,10 @@ class Endpoint(NamedTuple):
     key: str = "client_addr"
 
     @property
+    def _tcp(self) -> list[str]:
+        return [each for each in self.addresses if not each.startswith("unix://")]
+
+    @property
     def sockets(self) -> tuple[str, ...]:
         """The paths of its Unix sockets; without a port, Consul opens none."""
         return tuple(each[len("unix://") :] for each in self.addresses if self.port and each.startswith("unix://"))
@@ -41,16 +45,13 @@ class Endpoint(NamedTuple):
     @property
     def connectable(self) -> tuple[str, ...]:
         """The addresses at which a program of this host can connect to it."""
-        addresses = [
-            LOOPBACK if each in EVERYWHERE else each for each in self.addresses if not each.startswith("unix://")
-        ]
+        addresses = [LOOPBACK if each in EVERYWHERE else each for each in self._tcp]
         return tuple(dict.fromkeys([*addresses, *(() if self.is_certain else (LOOPBACK,))]))
 
     @property
     def is_local(self) -> bool:
         """Whether only programs in the host's own network reach it, as far as the configuration says so."""
-        tcp = [each for each in self.addresses if not each.startswith("unix://")]
-        return self.is_certain and all(each.startswith("127.") or each in {"::1", "localhost"} for each in tcp)
+        return self.is_certain and all(each.startswith("127.") or each in {"::1", "localhost"} for each in self._tcp)
 
     @property
     def places(self) -> tuple[tuple[str, int] | str, ...]:
@@ -63,7 +64,7 @@ class Endpoint(NamedTuple):
         """Where it listens, for people."""
         if not self.port:
             return "nowhere"
-        tcp = [f"{each}:{self.port}" for each in self.addresses if not each.startswith("unix://")]
+        tcp = [f"{each}:{self.port}" for each in self._tcp]
         if not self.is_certain:
             tcp.append(f"port {self.port} of what a template yields")
         return " and ".join([*tcp, *self.sockets])

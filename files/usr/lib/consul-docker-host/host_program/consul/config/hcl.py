@@ -60,27 +60,29 @@ def parse(text: str) -> dict[str, Any]:
 
 def read_document(text: str, *, is_json: bool | None = None) -> Document:
     """Return the values of a text with their lines; the text decides its language unless ``is_json`` is given."""
-    reader = _Reader(text)
+    start = _Reader(text)
     if "\0" in text:
-        raise reader.fault("has a zero byte, as in UTF-16; save the file as UTF-8", text.index("\0"))
-    reader.skip()
+        raise start.fault("has a zero byte, as in UTF-16; save the file as UTF-8", text.index("\0"))
+    start.skip()
     if is_json is None:
-        is_json = reader.peek() == "{"
-    parser: _Json | _Hcl = _Json(reader) if is_json else _Hcl(reader)
+        is_json = start.peek() == "{"
+    parser: _Json | _Hcl = _Json(text) if is_json else _Hcl(text)
+    parser.skip()
     values = parser.read()
-    reader.skip()
-    if reader.peek():
-        raise reader.fault(f"unexpected {_name(reader.peek())}")
-    return Document(values, parser.lines, reader.comment_line if is_json else 0, reader.comma_line)
+    parser.skip()
+    if parser.peek():
+        raise parser.fault(f"unexpected {_name(parser.peek())}")
+    return Document(values, parser.lines, parser.comment_line if is_json else 0, parser.comma_line)
 
 
 class _Reader:
-    """A text and the position in it."""
+    """A text, the position in it, and what the parsers of both languages share."""
 
     def __init__(self, text: str) -> None:
         self.text = text
         self.at = 0
         self.depth = 0
+        self.lines: dict[tuple[str, ...], int] = {}
         self.comment_line = 0
         self.comma_line = 0
         # Lines are counted on demand from the last position, because most positions are never reported.
@@ -100,8 +102,7 @@ class _Reader:
     def skip(self) -> None:
         """Skip blanks and comments."""
         while True:
-            blank = BLANK.match(self.text, self.at)
-            self.at = blank.end() if blank else self.at
+            self.match(BLANK)
             comment = COMMENT.match(self.text, self.at)
             if not comment:
                 if self.text.startswith("/*", self.at):
@@ -136,126 +137,122 @@ class _Reader:
     def leave(self) -> None:
         self.depth -= 1
 
+    def number(self, text: str) -> int | float:
+        if len(text) > DIGIT_LIMIT:
+            raise self.fault("the number is too long")
+        try:
+            if re.fullmatch(r"-?0[xX].*", text):
+                return int(text, 16)
+            # A leading zero means an octal number in HCL; JSON has none.
+            return int(text, 8 if re.fullmatch(r"-?0[0-7]+", text) else 10)
+        except ValueError:
+            return float(text)
 
-class _Json:
-    def __init__(self, reader: _Reader) -> None:
-        self.reader = reader
-        self.lines: dict[tuple[str, ...], int] = {}
 
+class _Json(_Reader):
     def read(self) -> dict[str, Any]:
-        if not self.reader.take("{"):
-            raise self.reader.fault(f"expected {{, not {_name(self.reader.peek())}")
+        if not self.take("{"):
+            raise self.fault(f"expected {{, not {_name(self.peek())}")
         return self._object(())
 
     def _object(self, path: tuple[str, ...] | None) -> dict[str, Any]:
-        reader, values = self.reader, {}
-        reader.enter()
-        if not reader.take("}"):
-            while True:
-                reader.skip()
-                line = reader.line(reader.at)
-                if reader.peek() != '"':
-                    raise reader.fault(f"expected a key in quotes, not {_name(reader.peek())}")
-                key = self._string()
-                if not reader.take(":"):
-                    raise reader.fault(f'expected : after "{key}"')
-                place = None if path is None else (*path, key)
-                if place is not None:
-                    self.lines[place] = line
-                values[key] = self._value(place)
-                if not self._has_more("}"):
-                    break
-        reader.leave()
+        values = {}
+        self.enter()
+        has_more = not self.take("}")
+        while has_more:
+            self.skip()
+            line = self.line(self.at)
+            if self.peek() != '"':
+                raise self.fault(f"expected a key in quotes, not {_name(self.peek())}")
+            key = self._string()
+            if not self.take(":"):
+                raise self.fault(f'expected : after "{key}"')
+            place = None if path is None else (*path, key)
+            if place is not None:
+                self.lines[place] = line
+            values[key] = self._value(place)
+            has_more = self._has_more("}")
+        self.leave()
         return values
 
     def _list(self) -> list[Any]:
         values: list[Any] = []
-        self.reader.enter()
-        if not self.reader.take("]"):
+        self.enter()
+        if not self.take("]"):
             values.append(self._value(None))
             while self._has_more("]"):
                 values.append(self._value(None))
-        self.reader.leave()
+        self.leave()
         return values
 
     def _has_more(self, end: str) -> bool:
-        if self.reader.take(","):
-            line = self.reader.line(self.reader.at)
-            if not self.reader.take(end):
+        if self.take(","):
+            line = self.line(self.at)
+            if not self.take(end):
                 return True
-            self.reader.comma_line = self.reader.comma_line or line
+            self.comma_line = self.comma_line or line
             return False
-        if self.reader.take(end):
+        if self.take(end):
             return False
-        raise self.reader.fault(f"expected , or {end}, not {_name(self.reader.peek())}")
+        raise self.fault(f"expected , or {end}, not {_name(self.peek())}")
 
     def _value(self, path: tuple[str, ...] | None) -> Any:
-        reader = self.reader
-        reader.skip()
-        if reader.peek() == '"':
+        self.skip()
+        if self.peek() == '"':
             return self._string()
-        if reader.take("{"):
+        if self.take("{"):
             return self._object(path)
-        if reader.take("["):
+        if self.take("["):
             return self._list()
-        number = reader.match(JSON_NUMBER)
+        number = self.match(JSON_NUMBER)
         if number:
-            return _number(number[0], reader)
-        word = reader.match(WORD)
+            return self.number(number[0])
+        word = self.match(WORD)
         if word and word[0] in JSON_WORDS:
             return JSON_WORDS[word[0]]
-        raise reader.fault(f"expected a value, not {_name(word[0] if word else reader.peek())}")
+        raise self.fault(f"expected a value, not {_name(word[0] if word else self.peek())}")
 
     def _string(self) -> str:
-        reader = self.reader
         try:
-            value, reader.at = JSONDecoder().raw_decode(reader.text, reader.at)
+            value, self.at = JSONDecoder().raw_decode(self.text, self.at)
         except JSONDecodeError as error:
-            raise reader.fault(f"the string is not valid: {error.msg.lower()}", error.pos) from None
+            raise self.fault(f"the string is not valid: {error.msg.lower()}", error.pos) from None
         return str(value)
 
 
-class _Hcl:
-    def __init__(self, reader: _Reader) -> None:
-        self.reader = reader
-        self.lines: dict[tuple[str, ...], int] = {}
-
+class _Hcl(_Reader):
     def read(self) -> dict[str, Any]:
         return self._items((), end="")
 
     def _items(self, path: tuple[str, ...] | None, *, end: str) -> dict[str, Any]:
         """Return the items up to the character ``end``, which is skipped."""
-        reader = self.reader
         values: dict[str, Any] = {}
         blocks: set[str] = set()
-        reader.enter()
-        while True:
-            if reader.take(end) if end else not reader.peek():
-                break
+        self.enter()
+        while not (self.take(end) if end else self.peek() == ""):
             self._item(values, blocks, path)
             # Commas between items are permitted, because a list of objects may be written in this way.
-            reader.take(",")
-        reader.leave()
+            self.take(",")
+        self.leave()
         return values
 
     def _item(self, values: dict[str, Any], blocks: set[str], path: tuple[str, ...] | None) -> None:
-        reader = self.reader
-        reader.skip()
-        line = reader.line(reader.at)
+        self.skip()
+        line = self.line(self.at)
         keys = self._keys()
         place = None if path is None else (*path, *keys)
         if place is not None:
             for length in range(len(place) - len(keys) + 1, len(place) + 1):
                 self.lines[place[:length]] = line
-        if reader.take("="):
+        if self.take("="):
             if len(keys) > 1:
-                raise reader.fault(f"{' '.join(keys)} = is not allowed; only a block has more than one name")
+                raise self.fault(f"{' '.join(keys)} = is not allowed; only a block has more than one name")
             value = self._value(place)
             is_block = isinstance(value, dict)
-        elif reader.take("{"):
+        elif self.take("{"):
             value, is_block = self._items(place, end="}"), True
         else:
-            raise reader.fault(f"expected = or {{ after {keys[-1]}, not {_name(reader.peek())}")
+            raise self.fault(f"expected = or {{ after {keys[-1]}, not {_name(self.peek())}")
         for key in reversed(keys[1:]):
             value = {key: value}
         name = keys[0]
@@ -271,69 +268,65 @@ class _Hcl:
         values[name] = value
 
     def _keys(self) -> list[str]:
-        reader = self.reader
         keys = []
         while True:
-            reader.skip()
-            word = reader.match(WORD)
+            self.skip()
+            word = self.match(WORD)
             if word:
                 keys.append(word[0])
-            elif reader.peek() == '"':
+            elif self.peek() == '"':
                 keys.append(self._string())
             elif keys:
                 return keys
             else:
-                raise reader.fault(f"expected a key, not {_name(reader.peek())}")
+                raise self.fault(f"expected a key, not {_name(self.peek())}")
 
     def _value(self, path: tuple[str, ...] | None) -> Any:
-        reader = self.reader
-        reader.skip()
-        if reader.peek() == '"':
+        self.skip()
+        if self.peek() == '"':
             return self._string()
-        if reader.take("{"):
+        if self.take("{"):
             return self._items(path, end="}")
-        if reader.take("["):
+        if self.take("["):
             return self._list()
-        if reader.peek() == "<":
+        if self.peek() == "<":
             return self._heredoc()
-        number = reader.match(NUMBER)
+        number = self.match(NUMBER)
         if number:
             if re.fullmatch(r"-?0[0-9]*[89][0-9]*", number[0]):
-                raise reader.fault(f"{number[0]} is not an octal number, as its leading zero means", number.start())
-            return _number(number[0], reader)
-        word = reader.match(WORD)
+                raise self.fault(f"{number[0]} is not an octal number, as its leading zero means", number.start())
+            return self.number(number[0])
+        word = self.match(WORD)
         if word and word[0] in {"true", "false"}:
             return word[0] == "true"
-        raise reader.fault(f"expected a value, not {_name(word[0] if word else reader.peek())}")
+        raise self.fault(f"expected a value, not {_name(word[0] if word else self.peek())}")
 
     def _list(self) -> list[Any]:
-        reader = self.reader
         values: list[Any] = []
-        reader.enter()
-        while not reader.take("]"):
+        self.enter()
+        while not self.take("]"):
             values.append(self._value(None))
-            if not reader.take(",") and reader.peek() != "]":
-                raise reader.fault(f"expected , or ], not {_name(reader.peek())}")
-        reader.leave()
+            if not self.take(",") and self.peek() != "]":
+                raise self.fault(f"expected , or ], not {_name(self.peek())}")
+        self.leave()
         return values
 
     def _string(self) -> str:
         """Return a string in quotes. Within ${ } everything is copied, including quotes and newlines."""
-        reader = self.reader
-        text, start = reader.text, reader.at
-        reader.at += 1
+        text, start = self.text, self.at
+        self.at += 1
         parts: list[str] = []
         braces = 0
         while True:
-            character = reader.peek()
+            character = self.peek()
             if not character or (character == "\n" and not braces):
-                raise reader.fault("the string is not closed", start)
+                raise self.fault("the string is not closed", start)
             if character == '"' and not braces:
-                reader.at += 1
+                self.at += 1
                 return "".join(parts)
-            if not braces and text.startswith("${", reader.at):
+            if not braces and text.startswith("${", self.at):
                 parts.append("$")
-                reader.at += 1
+                self.at += 1
                 braces, character = 1, "{"
             elif braces:
                 braces += (character == "{") - (character == "}")
@@ -341,47 +334,34 @@ class _Hcl:
                 parts.append(self._escape())
                 continue
             parts.append(character)
-            reader.at += 1
+            self.at += 1
 
     def _escape(self) -> str:
-        self.reader.at += 1
-        first = self.reader.peek()
-        escape = self.reader.match(ESCAPE)
+        self.at += 1
+        first = self.peek()
+        escape = self.match(ESCAPE)
         code = escape[0] if escape else ""
         if code in ESCAPED:
             return ESCAPED[code]
         number = int(code.lstrip("xuU"), 8 if code[:1].isdigit() else 16) if code else UNICODE_LIMIT + 1
         if number > UNICODE_LIMIT:
-            raise self.reader.fault(f"the escape sequence \\{first} is not valid")
+            raise self.fault(f"the escape sequence \\{first} is not valid")
         return chr(number)
 
     def _heredoc(self) -> str:
-        reader = self.reader
-        start = reader.at
-        anchor = reader.match(ANCHOR)
+        start = self.at
+        anchor = self.match(ANCHOR)
         if not anchor:
-            raise reader.fault("expected <<NAME at the end of a line")
-        end = re.compile(rf"^([ \t\r\f\v]*){re.escape(anchor[2])}\r*$\n?", re.MULTILINE).search(reader.text, reader.at)
+            raise self.fault("expected <<NAME at the end of a line")
+        end = re.compile(rf"^([ \t\r\f\v]*){re.escape(anchor[2])}\r*$\n?", re.MULTILINE).search(self.text, self.at)
         if not end:
-            raise reader.fault(f"the text after <<{anchor[2]} is not closed", start)
-        text, reader.at = reader.text[reader.at : end.start()], end.end()
+            raise self.fault(f"the text after <<{anchor[2]} is not closed", start)
+        text, self.at = self.text[self.at : end.start()], end.end()
         # The last line's indentation is removed if every line has it.
         lines = text.splitlines(keepends=True)
         if anchor[1] and all(line.startswith(end[1]) for line in lines):
             return "".join(line[len(end[1]) :] for line in lines)
         return text
-
-
-def _number(text: str, reader: _Reader) -> int | float:
-    if len(text) > DIGIT_LIMIT:
-        raise reader.fault("the number is too long")
-    try:
-        if re.fullmatch(r"-?0[xX].*", text):
-            return int(text, 16)
-        # A leading zero means an octal number in HCL; JSON has none.
-        return int(text, 8 if re.fullmatch(r"-?0[0-7]+", text) else 10)
-    except ValueError:
-        return float(text)
 
 
 def _name(character: str) -> str:

@@ -70,9 +70,8 @@ def read_unit(host: Host) -> ConsulUnit:
     """Read Consul's unit."""
     name = host.built_in.consul_unit
     full = unit_files.load(host, name, with_ours=True)
-    if full is None:
-        file = None
-    else:
+    file = None
+    if full is not None:
         kept = (e for e in full.entries if e.path == full.path or unit_files.OURS not in os.path.basename(e.path))
         file = full._replace(entries=tuple(kept))
     if name != PACKAGED_UNIT:
