@@ -9,7 +9,7 @@ complete -c consul-docker-host -f
 complete -c consul-docker-host -n __fish_is_first_token -a status -d 'Show this host, its units, its cluster and its services'
 complete -c consul-docker-host -n __fish_is_first_token -a check -d 'Check the whole set-up: what is broken, why, and how to fix it'
 complete -c consul-docker-host -n __fish_is_first_token -a config -d 'Print every setting in effect, and where it is set'
-complete -c consul-docker-host -n __fish_is_first_token -a plan -d 'Print what was on this host, what is added, and what is kept'
+complete -c consul-docker-host -n __fish_is_first_token -a plan -d 'Print what is on this host, and what apply would change'
 complete -c consul-docker-host -n __fish_is_first_token -a set -d 'Set keys in /etc/default/consul-docker-host, and apply them'
 complete -c consul-docker-host -n __fish_is_first_token -a unset -d 'Remove keys from /etc/default/consul-docker-host, and apply'
 complete -c consul-docker-host -n __fish_is_first_token -a apply -d 'Apply /etc/default/consul-docker-host, and restart what changed'
