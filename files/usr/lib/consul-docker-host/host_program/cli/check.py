@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from host_program.health.checks import LINKS, Line, walk, worst
-from host_program.health.finding import BROKEN, OK, STARTING, STATES, STOPPING, WARN
+from host_program.health.checks import Line, walk, worst
+from host_program.health.finding import BROKEN, OK, STARTING, STOPPING, WARN
 from host_program.health.probes import gather
 from host_program.settings import Host
 from host_program.system import output
@@ -98,11 +98,9 @@ def as_prometheus(lines: tuple[Line, ...]) -> str:
         "# HELP consul_docker_host_link 1: the link of the chain works, 0: it is broken, 0.5: any state between.",
         "# TYPE consul_docker_host_link gauge",
     ]
-    for name in sorted(LINKS):
-        states = {finding.state for link, finding in lines if link == name}
-        low = next((state for state in STATES if state in states), None)
-        if low:
-            text.append(f'consul_docker_host_link{{link="{name}"}} {VALUES[low]}')
+    for name in sorted({line.link for line in lines}):
+        state = worst(line for line in lines if line.link == name)
+        text.append(f'consul_docker_host_link{{link="{name}"}} {VALUES[state]}')
     text += [
         "# HELP consul_docker_host_state The exit code of the check: 0: ok, 2: a link is broken, 1: any state between.",
         "# TYPE consul_docker_host_state gauge",

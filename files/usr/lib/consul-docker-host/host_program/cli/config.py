@@ -71,10 +71,8 @@ def main(host: Host, arguments: list[str]) -> int:
         return 0
     width = max(len(setting.key) for setting in settings)
     output.say(*(_line(setting, width) for setting in settings))
-    if not effective_config.has_ours and effective_config.config.command:
-        output.say(
-            "", f"{effective_config.config.command.place}: Consul does not read {FILE}; see consul-docker-host check"
-        )
+    if not effective_config.has_ours and (command := effective_config.config.command):
+        output.say("", f"{command.place}: Consul does not read {FILE}; see consul-docker-host check")
     output.say(*(f"not read: {fault}" for fault in faults))
     return 0
 
@@ -147,8 +145,6 @@ def _of_package(host: Host) -> list[Setting]:
 
 
 def _line(setting: Setting, width: int) -> str:
-    value = (
-        effective.readable(setting.value) if isinstance(setting.value, str) else effective.shown_value(setting.value)
-    )
+    show = effective.readable if isinstance(setting.value, str) else effective.shown_value
     running = f"; the running agent has {effective.shown_value(setting.running)}" if setting.running is not None else ""
-    return f"{setting.key:{width}}  {value or '-'}  ({setting.source}{running})"
+    return f"{setting.key:{width}}  {show(setting.value) or '-'}  ({setting.source}{running})"

@@ -13,10 +13,8 @@ def print_advertised_address(host: Host, arguments: list[str]) -> int:
     del arguments
     from host_program.consul.api import ask  # noqa: PLC0415 - importing it takes most of the time of a start
 
-    answer = ask(host, "agent/self").value
-    member = answer.get("Member") if isinstance(answer, dict) else None
-    address = member.get("Addr") if isinstance(member, dict) else None
-    if not isinstance(address, str) or not address:
+    address = ask(host, "agent/self").text("Member", "Addr")
+    if not address:
         return 1
     say(address)
     return 0

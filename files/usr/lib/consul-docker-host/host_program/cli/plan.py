@@ -101,7 +101,7 @@ def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None) -> d
             "problem": command.problem if command else "",
             "reads_settings": facts.effective.has_ours,
             "is_answering": bool(agent.status),
-            "role": ("server" if agent.pick("Config", "Server") else "client") if agent.is_ok else "",
+            "role": facts.role,
             "datacenter": agent.text("Config", "Datacenter"),
             "leader": facts.leader,
             "values": shown,

@@ -84,8 +84,7 @@ def _member(member: dict[str, Any]) -> str:
 
 def api(host: Host, itself: Answer) -> Rows:
     """Yield which endpoints are blocked, if any are."""
-    text = block_list.describe(host, itself)
-    if text:
+    if text := block_list.describe(host, itself):
         yield "api", text
 
 
@@ -141,22 +140,17 @@ def shown_units(host: Host) -> Rows:
     states = systemd.show(
         "consul-docker-host.target", host.built_in.consul_unit, systemd.DNSMASQ, systemd.DOCKER, systemd.REGISTRATOR
     )
-    name = "units"
-    for unit in states.values():
-        yield name, f"{unit.name:26} {_state(unit)}"
-        name = ""
+    for position, unit in enumerate(states.values()):
+        yield "" if position else "units", f"{unit.name:26} {_state(unit)}"
     if not states:
-        yield name, f"{MISSING}: systemd does not answer"
+        yield "units", f"{MISSING}: systemd does not answer"
 
 
 def _state(unit: Unit) -> str:
     if unit.load != "loaded":
         return unit.load
-    return (
-        f"active for {span(int(time.monotonic()) - unit.since // 1_000_000)}"
-        if unit.active == "active"
-        else unit.active
-    )
+    seconds = int(time.monotonic()) - unit.since // 1_000_000
+    return f"active for {span(seconds)}" if unit.active == "active" else unit.active
 
 
 def span(seconds: int) -> str:

@@ -35,7 +35,6 @@ COMMAND_LINES = (
     "/etc/systemd/system/docker.service",
     "/etc/systemd/system/docker.service.d/*.conf",
 )
-REGISTRATOR = "consul-docker-host-registrator"
 
 
 def main(host: Host, arguments: list[str]) -> int:
@@ -57,8 +56,7 @@ def main(host: Host, arguments: list[str]) -> int:
         consequence = f"keep using {address} until they are recreated"
         if action == "remove":
             consequence = f"still use {address}, where nothing answers any more; recreate them without it"
-        names = users(host)
-        if names:
+        if names := users(host):
             warn(f"these containers {consequence}: {' '.join(names)}")
     return 0
 
@@ -109,9 +107,7 @@ def turn_on(host: Host) -> str:
     """Add our address to Docker's file and return the message; raise Failure if the administrator has set the key."""
     file = find_file(host)
     content = read_bytes(host.path(file))
-    settings: dict[str, Any] = {}
-    if os.path.lexists(host.path(file)):
-        settings = json_files.read_object(host.root, file)
+    settings = json_files.read_object(host.root, file) if os.path.lexists(host.path(file)) else {}
     address = host.built_in.address
     require_port(host)
     servers = _servers(settings)
@@ -147,8 +143,7 @@ def turn_off(host: Host) -> str:
     if written is None:
         return ""
     # The host may have exchanged the snap for a package, or the other way round.
-    files = (FILE, SNAP_FILE)
-    file = next((each for each in files if read_bytes(host.path(each)) == written), find_file(host))
+    file = next((each for each in (FILE, SNAP_FILE) if read_bytes(host.path(each)) == written), find_file(host))
     settings = _load(host, file)
     if read_bytes(host.path(file)) == written:
         before = read_bytes(host.path(BEFORE))
@@ -173,7 +168,7 @@ def _note(file: str) -> str:
 def users(host: Host) -> list[str]:
     """Return the running containers that use our address: by --dns, by the variable, or by Docker's file."""
     names = [str(each.get("Name", ""))[1:] for each in docker.inspect_running() if _asks(host, each)]
-    return [clean(name) for name in names if name != REGISTRATOR]
+    return [clean(name) for name in names if name != docker.REGISTRATOR_CONTAINER]
 
 
 def _asks(host: Host, container: dict[str, Any]) -> bool:
@@ -233,7 +228,7 @@ def _fault(path: str) -> str:
 
 
 def _forget(host: Host) -> None:
-    if os.path.exists(host.path(DIRECTORY_MADE)):
+    if DIRECTORY_MADE.exists(host):
         with contextlib.suppress(OSError):
             os.rmdir(host.path(os.path.dirname(FILE)))
     for file in (BEFORE, WRITTEN, state.DAEMON_JSON_NEW, state.DAEMON_JSON_EMPTY, DIRECTORY_MADE):

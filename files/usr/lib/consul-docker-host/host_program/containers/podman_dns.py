@@ -35,12 +35,10 @@ def main(host: Host, arguments: list[str]) -> int:
         say(f"podman-dns: {turn_on(host)}")
     elif action == "status":
         say(f"podman-dns: {'on' if status(host) else 'off'}")
-    else:
-        was_on = turn_off(host)
-        if was_on:
-            say(f"podman-dns: off; containers keep {host.built_in.address} until they are recreated")
-        elif action == "off":
-            say("podman-dns: already off")
+    elif turn_off(host):
+        say(f"podman-dns: off; containers keep {host.built_in.address} until they are recreated")
+    elif action == "off":
+        say("podman-dns: already off")
     return 0
 
 

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from host_program import state
 from host_program.consul import layers, private_api, upstream_fallback
 from host_program.consul.config import agent_config, effective, endpoints
-from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.health.checks.address import conflict
 from host_program.health.probes import names
 from host_program.health.survey import ENGINES, FIREWALLS, Facts
 from host_program.settings import APPLY, OTHER_AGENT, OTHER_REGISTRAR, SET
-from host_program.system.process_table import Process
 from host_program.system.systemd import DNSMASQ, DOCKER, REGISTRATOR, SNAP_DOCKER, Unit
 
 # What of Consul's configuration decides who this host is, and where it is reached.
@@ -94,15 +92,14 @@ def _found_consul(facts: Facts) -> Iterator[Item]:
 def _state(facts: Facts) -> str:
     agent = facts.agent
     if agent.is_ok:
-        role = "server" if agent.pick("Config", "Server") else "client"
         name, datacenter = agent.text("Config", "NodeName"), agent.text("Config", "Datacenter")
         leader = f"leader {facts.leader}" if facts.leader else "no leader known"
-        return f"runs as {name}, {role} in {datacenter}, {leader}"
+        return f"runs as {name}, {facts.role} in {datacenter}, {leader}"
     if agent.status:
         return "runs; it requires a token for more (ACL)"
     if facts.processes:
         return "runs, but its API does not answer"
-    return f"{facts.consul_unit.active or 'not running'}"
+    return facts.consul_unit.active or "not running"
 
 
 def _found_dns(facts: Facts) -> Iterator[Item]:
@@ -129,14 +126,8 @@ def _found_network(facts: Facts) -> Iterator[Item]:
 def is_changeable(facts: Facts) -> bool:
     """Return whether Consul's command line can get our directories."""
     command = facts.effective.theirs.command
-    is_ours = not facts.consul_unit.is_masked and not facts.has_other_agent and not _foreign(facts)
+    is_ours = not facts.consul_unit.is_masked and not facts.has_other_agent and not facts.foreign
     return command is not None and not command.limit and is_ours
-
-
-def _foreign(facts: Facts) -> list[Process]:
-    """Return the agents that another unit, or a container that is not ours, runs."""
-    ours = facts.consul_unit.name
-    return [process for process in facts.processes if process.unit != ours and ours == PACKAGED_UNIT]
 
 
 def _added_consul(facts: Facts) -> Iterator[Item]:
@@ -144,18 +135,15 @@ def _added_consul(facts: Facts) -> Iterator[Item]:
         return
     host, theirs = facts.host, facts.effective.theirs
     decided = layers.decide(host, theirs)
-    below = _flatten(decided.below)
-    above = _flatten(decided.above)
-    running = facts.effective.config.values
+    below, above = _flatten(decided.below.values()), _flatten(decided.above.values())
+    in_effect = facts.effective.config.values if facts.effective.has_ours else {}
     for key, value in sorted(above.items()):
         name = effective.settings_key(key)
         source = host.source(name) if name in host.lines else "theirs and ours"
-        text = f"{key} = {_shown(key, value)} ({source})"
-        yield Item("consul", text, is_done=key in running and facts.effective.has_ours)
+        yield Item("consul", f"{key} = {_shown(key, value)} ({source})", is_done=key in in_effect)
     for key, value in sorted(below.items()):
         if key not in theirs.values and key not in above:
-            is_done = key in running and facts.effective.has_ours
-            yield Item("consul", f"{key} = {_shown(key, value)} (built in)", is_done=is_done)
+            yield Item("consul", f"{key} = {_shown(key, value)} (built in)", is_done=key in in_effect)
 
 
 def _shown(key: str, value: Any) -> str:
@@ -163,19 +151,12 @@ def _shown(key: str, value: Any) -> str:
     return effective.shown_value(agent_config.without_secrets(key, value))
 
 
-def _flatten(documents: dict[str, Any], prefix: str = "") -> dict[str, Any]:
+def _flatten(documents: Iterable[dict[str, Any]], prefix: str = "") -> dict[str, Any]:
     """Return the values of all documents by their dotted keys."""
     values: dict[str, Any] = {}
-
-    def add(document: dict[str, Any], path: str) -> None:
+    for document in documents:
         for name, value in document.items():
-            if isinstance(value, dict):
-                add(value, f"{path}{name}.")
-            else:
-                values[f"{path}{name}"] = value
-
-    for document in documents.values():
-        add(document, prefix)
+            values |= _flatten([value], f"{prefix}{name}.") if isinstance(value, dict) else {prefix + name: value}
     return values
 
 
@@ -229,12 +210,12 @@ def _unchanged_consul(facts: Facts) -> Iterator[Item]:
         yield Item("consul", f"{unit.name} is masked, so Consul is not started", f"systemctl unmask {unit.name}")
     elif command is not None and command.limit:
         yield Item("consul", f"is not changed: {command.place} {command.limit}", endpoints.invitation(facts.host))
-    if private_api.is_kept(facts.host, theirs) and not _foreign(facts):
+    if private_api.is_kept(facts.host, theirs) and not facts.foreign:
         yield Item("consul", f"keeps its API private: {private_api.explain(facts.host, theirs)}")
-    if facts.has_other_agent and not _foreign(facts):
+    if facts.has_other_agent and not facts.foreign:
         text = f"another unit runs Consul, so {unit.name} is not started beside it ({OTHER_AGENT})"
         yield Item("consul", text, f"to use {unit.name} instead, remove that file, then: {APPLY}")
-    for process in _foreign(facts):
+    for process in facts.foreign:
         text = f"the agent in {process.shown} is not changed: another unit than {unit.name} runs it"
         yield Item("consul", text, endpoints.invitation(facts.host))
     if command is None or not command.problem:
@@ -248,8 +229,9 @@ def _unchanged_consul(facts: Facts) -> Iterator[Item]:
 def _unchanged_others(facts: Facts) -> Iterator[Item]:
     if not facts.has_dnsmasq:
         yield Item("dnsmasq", "is not installed", "install dnsmasq; it then starts by itself")
-    if _dnsmasq_blocker(facts):
-        text = f"does not answer at {facts.host.built_in.address}:53: {_dnsmasq_blocker(facts)}"
+    ours = facts.host.built_in.address
+    if blocker := _dnsmasq_blocker(facts):
+        text = f"does not answer at {ours}:53: {blocker}"
         yield Item("dnsmasq", text, "consul-docker-host check reports how to change that")
     if upstream_fallback.are_used(facts.host):
         text = "the site's name servers answer Consul's names until this host has joined"
@@ -261,7 +243,6 @@ def _unchanged_others(facts: Facts) -> Iterator[Item]:
     if facts.other_registrar and facts.host.built_in.registrator:
         text = f"{facts.other_registrar} registers this host's containers, so ours is not started beside it"
         yield Item("registrator", text, _registrator_remedy(facts.other_registrar))
-    ours = facts.host.built_in.address
     for listener in facts.listeners:
         if listener.program not in {"dnsmasq", ""} and listener.address != ours:
             yield Item("port 53", f"{listener.program} keeps {listener.address}")

@@ -9,12 +9,12 @@ from host_program.consul import api
 from host_program.consul.api import Answer
 from host_program.consul.config import effective
 from host_program.consul.config.effective import Effective
-from host_program.dns import blockers, mode
+from host_program.dns import mode
 from host_program.dns import plan as dns_plan
 from host_program.firewall import plan as firewall_plan
-from host_program.health.probes import names, network, ports
+from host_program.health.probes import consul, names, network, ports
 from host_program.health.probes.network import Network
-from host_program.health.probes.ports import Listener
+from host_program.health.probes.ports import Holder
 from host_program.settings import Host
 from host_program.system import dns_client, process_table, systemd
 from host_program.system.process import have
@@ -36,7 +36,8 @@ class Facts(NamedTuple):
     agent: Answer
     leader: str
     processes: list[Process]
-    listeners: list[Listener]
+    foreign: tuple[Process, ...]
+    listeners: list[Holder]
     network: Network
     resolver: str
     is_resolver_blocked: bool
@@ -54,6 +55,13 @@ class Facts(NamedTuple):
         """The state of Consul's unit."""
         return self.units.get(self.host.built_in.consul_unit, Unit(self.host.built_in.consul_unit))
 
+    @property
+    def role(self) -> str:
+        """The running agent's role; empty if it does not describe itself."""
+        if not self.agent.is_ok:
+            return ""
+        return "server" if self.agent.pick("Config", "Server") else "client"
+
     def active(self, *unit_names: str) -> list[str]:
         """Return the names of those units that are active."""
         return [name for name in unit_names if name in self.units and self.units[name].active == "active"]
@@ -61,52 +69,43 @@ class Facts(NamedTuple):
 
 def look(host: Host) -> Facts:
     """Find out everything, in parallel."""
-    later_effective = Future(lambda: effective.read(host))
-    later_units = Future(lambda: systemd.show(host.built_in.consul_unit, DNSMASQ, REGISTRATOR, *FIREWALLS, *ENGINES))
-    later_agent = Future(lambda: _ask_agent(host, later_effective.get()))
-    later_listeners = Future(lambda: ports.on_port_53(host))
-    later_network = Future(lambda: network.look(host))
-    later_resolver = Future(lambda: dns_plan.observe_resolver(host))
-    later_upstreams = Future(lambda: _ask_dnsmasq(host, later_network.get()))
-    later_guard = Future(lambda: firewall_plan.make(host))
-    agent, leader = later_agent.get()
-    resolver, guard = later_resolver.get(), later_guard.get()
+    units_future = Future(lambda: systemd.show(host.built_in.consul_unit, DNSMASQ, REGISTRATOR, *FIREWALLS, *ENGINES))
+    listeners_future = Future(lambda: ports.on_port_53(host))
+    network_future = Future(lambda: network.look(host))
+    resolver_future = Future(lambda: dns_plan.observe_resolver(host))
+    upstreams_future = Future(lambda: _upstreams(host, network_future.get()))
+    guard_future = Future(lambda: firewall_plan.make(host))
+    config = effective.read(host)
+    endpoint, agent = api.locate(host, config, seconds=SECONDS, least=0.1)
+    leader = api.ask(host, "status/leader", at=endpoint, seconds=SECONDS).text() if endpoint else ""
+    resolver, guard, processes = resolver_future.get(), guard_future.get(), process_table.agents(host)
     # Without a kernel module for dummies, our own interface is a bridge.
     interfaces = (each for each in guard.facts.network.interfaces.values() if each.name != host.built_in.interface)
     return Facts(
         host=host,
-        effective=later_effective.get(),
-        units=later_units.get(),
+        effective=config,
+        units=units_future.get(),
         agent=agent,
         leader=leader,
-        processes=process_table.agents(host),
-        listeners=later_listeners.get(),
-        network=later_network.get(),
+        processes=processes,
+        foreign=consul.foreign_agents(host, processes),
+        listeners=listeners_future.get(),
+        network=network_future.get(),
         resolver=mode.explain(resolver.seen, resolver.decision),
         is_resolver_blocked=bool(resolver.decision.reason),
-        upstreams=_upstreams(host, later_upstreams.get()),
+        upstreams=upstreams_future.get(),
         bridges=tuple(each.name for each in interfaces if each.kind == "bridge"),
         blocked=guard.blocked,
         has_dnsmasq=have("dnsmasq"),
         has_podman=have("podman"),
         has_other_agent=state.OTHER_AGENT.exists(host),
         other_registrar=state.OTHER_REGISTRAR.read(host).strip(),
-        blockers=blockers.by_kind(blockers.recorded(host)),
+        blockers=names.limits(host),
     )
 
 
-def _ask_agent(host: Host, effective_config: Effective) -> tuple[Answer, str]:
-    place, itself = api.locate(host, effective_config, seconds=SECONDS, least=0.1)
-    return itself, api.ask(host, "status/leader", at=place, seconds=SECONDS).text() if place else ""
-
-
-def _upstreams(host: Host, servers: tuple[str, ...]) -> tuple[str, ...]:
+def _upstreams(host: Host, network: Network) -> tuple[str, ...]:
     """Return dnsmasq's servers for outside names; where dnsmasq does not answer yet, those of resolv.conf."""
-    ours = f"{host.built_in.address}#"
-    outside = tuple(server.removesuffix("#53") for server in servers if not server.startswith(ours))
-    return outside or names.servers_of_resolv_conf(host)
-
-
-def _ask_dnsmasq(host: Host, network: Network) -> tuple[str, ...]:
-    """Ask dnsmasq for its servers; while no interface has our address, the question would leave the host."""
-    return dns_client.ask_dnsmasq_for_servers(host.built_in.address, seconds=SECONDS) if network.holders else ()
+    # While no interface has our address, the query would leave the host.
+    servers = dns_client.ask_dnsmasq_for_servers(host.built_in.address, seconds=SECONDS) if network.holders else ()
+    return names.outside_servers(host, servers) or names.servers_of_resolv_conf(host)

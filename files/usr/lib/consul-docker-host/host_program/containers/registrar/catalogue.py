@@ -7,12 +7,12 @@ from typing import Any, cast
 from urllib.parse import quote
 
 from host_program.consul import api
-from host_program.consul.api import Answer, ask, fetch, read_token
+from host_program.consul.api import ask, fetch, read_token
 from host_program.containers.registrar import RefusedError, UnansweredError, synced
 from host_program.containers.registrar.contract import CHECKS, CONTAINER, Service, fold
 from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
-from host_program.system.http import OK, Address
+from host_program.system.http import NOT_FOUND, OK, Address
 from host_program.system.output import shorten
 from host_program.system.threads import for_each
 
@@ -20,7 +20,6 @@ AT_ONCE = 8
 SECONDS = 6.0
 # All changes of a burst; a thousand take seconds.
 BURST_SECONDS = 120.0
-MISSING = 404
 SILENT = "Consul does not answer"
 # It is in a service's metadata and its checks' notes for a moment, so that the agent sees a change.
 RENEWAL = "docker-renewal"
@@ -233,14 +232,14 @@ class Catalogue:
             self.host, path, method="PUT", token=self._token, content=content, seconds=SECONDS, at=self._place
         )
         # A service that is not there needs no removal.
-        if status == MISSING and value is None:
+        if status == NOT_FOUND and value is None:
             return ""
         if status in {0, OK}:
             return "" if status else SILENT
         return shorten(body.decode("utf-8", "replace")) or f"HTTP {status}"
 
     def _ask(self, path: str) -> dict[str, Any]:
-        answer: Answer = ask(self.host, path, token=self._token, seconds=SECONDS, at=self._place)
+        answer = ask(self.host, path, token=self._token, seconds=SECONDS, at=self._place)
         if answer.is_refused:
             raise RefusedError("Consul refuses the registrar's token" if self._token else "Consul requires a token")
         if not answer.is_ok or not isinstance(answer.value, dict):

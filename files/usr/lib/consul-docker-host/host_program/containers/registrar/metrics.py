@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from host_program import state
 from host_program.settings import Host
-from host_program.system.files import read_text, write_private
+from host_program.system.files import write_private
 
 
 class Metrics(NamedTuple):
@@ -46,4 +46,4 @@ def write(host: Host, metrics: Metrics) -> None:
 
 def read(host: Host) -> str:
     """Return what the registrar wrote last; empty if Registrator's image is at work, which has no such counts."""
-    return read_text(host.path(state.REGISTRAR_METRICS)) if host.values["REGISTRATOR_ENGINE"] == "native" else ""
+    return state.REGISTRAR_METRICS.read(host) if host.values["REGISTRATOR_ENGINE"] == "native" else ""

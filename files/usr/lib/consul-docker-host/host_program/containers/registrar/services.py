@@ -70,19 +70,10 @@ def main(host: Host, arguments: list[str]) -> int:
             {"version": 1, "services": rows, "not_published": reasons, "without_container": ghosts, "notes": notes}
         )
         return 0
-    lines = [
-        HEADINGS,
-        *(
-            (
-                str(row["container"]),
-                str(row["service"]),
-                str(row["address"]),
-                str(row["status"] or row["health"] or "-"),
-                str(row["state"]),
-            )
-            for row in rows
-        ),
-    ]
+    lines: list[tuple[str, ...]] = [HEADINGS]
+    for row in rows:
+        cells = row["container"], row["service"], row["address"], row["status"] or row["health"] or "-", row["state"]
+        lines.append(tuple(map(str, cells)))
     widths = [max(map(len, column)) for column in zip(*lines)]
     say(*("  ".join(cell.ljust(width) for cell, width in zip(line, widths)) for line in lines))
     say(*(shorten(f"{each['container']}: {each['reason']}") for each in reasons))

@@ -33,10 +33,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif agent.advertised:
         yield _answering(facts, at)
     elif consul.is_running(facts):
-        if agent.itself.is_refused:
-            yield _refused(facts, at)
-        else:
-            yield _silent(facts, at)
+        yield _refused(facts, at) if agent.itself.is_refused else _silent(facts, at)
 
 
 def _answering(facts: Facts, at: str) -> Finding:
@@ -103,7 +100,7 @@ def _for_image(facts: Facts, finding: Finding) -> Finding:
     """Return the finding about an API at another endpoint, which is a warning if Registrator's image needs it."""
     host = facts.host
     is_used = host.built_in.registrator and facts.docker.is_answering and not facts.unit(systemd.REGISTRATOR).is_masked
-    is_image = host.values["REGISTRATOR_ENGINE"] == "image" and not os.path.exists(host.path(OTHER_REGISTRAR))
+    is_image = host.values["REGISTRATOR_ENGINE"] == "image" and not OTHER_REGISTRAR.exists(host)
     if finding.state != OK or not (is_used and is_image):
         return finding
     return warn(
@@ -152,8 +149,7 @@ def _refused(facts: Facts, at: str) -> Finding:
         )
     if place in {"", WRONG}:
         return broken(
-            "the cluster requires a token for the agent (ACL)",
-            f"{SET} AGENT_TOKEN_FILE=FILE (the agent's token)",
+            "the cluster requires a token for the agent (ACL)", f"{SET} AGENT_TOKEN_FILE=FILE (the agent's token)"
         )
     if not facts.is_root and not os.access(facts.host.path(place), os.R_OK):
         return warn("only root can read the agent's token", "sudo consul-docker-host check")

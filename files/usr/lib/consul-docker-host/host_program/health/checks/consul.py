@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 from host_program.consul import access, blocked_units, private_api, subcommands, version
 from host_program.consul.config import endpoints
+from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.health.checks import reasons
 from host_program.health.finding import OK, WARN, Finding, broken, ok, starting, stopping, warn
 from host_program.health.probes import Facts
-from host_program.health.probes.consul import PACKAGED_UNIT
 from host_program.settings import APPLY, SET
 from host_program.system.process_table import Process
 
@@ -29,7 +29,7 @@ AWAY = (
 def check(facts: Facts) -> Iterator[Finding]:
     """Check that the agent answers, and report the first reason if it does not."""
     name = facts.host.built_in.consul_unit
-    if facts.consul.agent.is_leaving or facts.unit(name).is_stopping:
+    if facts.consul.agent.is_leaving or facts.consul_unit.is_stopping:
         yield stopping("is leaving its cluster", f"if it does not start again by itself: systemctl start {name}")
     elif facts.consul.agent.advertised:
         yield _running(facts)
@@ -77,8 +77,7 @@ def _running(facts: Facts) -> Finding:
         return _foreign(facts, facts.consul.foreign[0])
     if not facts.consul.has_command:
         return warn("is running, but would fail to restart: there is no consul command", INSTALL)
-    if facts.consul.invalid:
-        reason = facts.consul.invalid
+    if reason := facts.consul.invalid:
         return warn(f"is running, but would fail to restart: {reason}", SET_ADDRESS if _lacks_address(reason) else FIX)
     if facts.consul.waiting:
         return _waits_for_restart(facts.consul.waiting)
@@ -89,7 +88,7 @@ def _running(facts: Facts) -> Finding:
 def _foreign(facts: Facts, process: Process) -> Finding:
     """Return the finding that another unit, or a container, runs an agent in the host's network."""
     name = facts.host.built_in.consul_unit
-    if facts.unit(name).is_live:
+    if facts.consul_unit.is_live:
         # Two agents that run side by side have ports of their own, for example in two datacenters.
         return ok(f"runs; the agent in {process.shown} keeps its own configuration")
     text = f"runs in {process.shown}, not in {name}"
@@ -128,23 +127,20 @@ def _silent(facts: Facts) -> Finding:
 
 def _away(facts: Facts) -> Finding | None:
     """Return whether a server refuses to go on, while its program runs and tries again."""
-    unit = facts.unit(facts.host.built_in.consul_unit)
-    if not unit.is_live and not unit.is_failing:
+    if not facts.consul_unit.is_live and not facts.consul_unit.is_failing:
         return None
     # Only a silent agent needs this.
     from host_program.consul import restart_checks  # noqa: PLC0415
-    from host_program.consul.config import effective  # noqa: PLC0415
 
-    absence = restart_checks.find_absence(facts.host, effective.read(facts.host).config)
+    absence = restart_checks.find_absence(facts.host, facts.consul.effective.config)
     return broken(f"refuses to start: {absence}", f"{AWAY}; it then starts by itself") if absence else None
 
 
 def _program(facts: Facts) -> Finding:
     """Return the state of the program, of which nothing else is known."""
-    name = facts.host.built_in.consul_unit
-    if facts.unit(name).is_starting and not facts.consul.agent.itself.is_refused:
+    if facts.consul_unit.is_starting and not facts.consul.agent.itself.is_refused:
         return starting("is starting")
-    return ok("runs") if facts.consul.is_running else reasons.stopped(facts, name)
+    return ok("runs") if facts.consul.is_running else reasons.stopped(facts, facts.consul_unit.name)
 
 
 def _invalid(reason: str) -> Finding:
@@ -163,7 +159,7 @@ def _lacks_address(reason: str) -> bool:
 def _waiting(facts: Facts) -> Finding | None:
     """Return what an agent in a container is waiting for, because its unit is active meanwhile."""
     name, image = facts.host.built_in.consul_unit, facts.host.values["CONSUL_IMAGE"]
-    if name == PACKAGED_UNIT or not facts.unit(name).is_running:
+    if name == PACKAGED_UNIT or not facts.consul_unit.is_running:
         return None
     if not facts.docker.is_answering:
         return broken("waits for Docker", 'fix "docker" first')

@@ -23,9 +23,7 @@ def check(facts: Facts) -> Iterator[Finding]:
             "Docker stopped answering, so no container was tested",
             "run the check again; if it still fails: journalctl -u docker",
         )
-    elif not docker.askable:
-        yield ok("there is no container on a bridge network to test from")
-    elif not facts.has_dns:
+    elif docker.askable and not facts.has_dns:
         yield warn("skipped: the host itself gets no answer", 'fix "dnsmasq" first')
     elif not docker.asked:
         yield ok("there is no container on a bridge network to test from")

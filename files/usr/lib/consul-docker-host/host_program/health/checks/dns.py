@@ -22,15 +22,15 @@ EMPTIES_TRUNCATED = "2.90"
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Check the answer for the name of Consul's own servers."""
-    built_in, reply = facts.host.built_in, facts.consul.reply
+    built_in, reply, unit = facts.host.built_in, facts.consul.reply, facts.consul_unit
     port = dns_port(facts.host, facts.consul.dns)
     if facts.consul.has_site_names and facts.consul.agent.leader:
         yield warn("the site's name servers still answer Consul's names, and not this agent", APPLY)
-    elif facts.consul.has_site_names and facts.dnsmasq.reply is not None and facts.dnsmasq.reply.is_known:
+    elif facts.consul.has_site_names and facts.dnsmasq.is_finding:
         yield ok("Consul's DNS is not asked until this host has joined: the site's name servers answer")
-    elif reply is None and (facts.unit(built_in.consul_unit).is_stopping or facts.consul.agent.is_leaving):
+    elif reply is None and (unit.is_stopping or facts.consul.agent.is_leaving):
         yield stopping("Consul's DNS has stopped", 'see "consul"')
-    elif reply is None and not facts.consul.agent.advertised and facts.unit(built_in.consul_unit).is_starting:
+    elif reply is None and not facts.consul.agent.advertised and unit.is_starting:
         yield starting("Consul's DNS does not answer yet")
     elif reply is None and facts.consul.effective.config.values and _is_elsewhere(facts):
         yield _elsewhere(facts)
@@ -41,10 +41,7 @@ def check(facts: Facts) -> Iterator[Finding]:
             'fix "consul" first' if facts.consul.is_left_alone else again,
         )
     elif not reply.is_known:
-        yield warn(
-            f"Consul's DNS answers at port {port}, but does not know {facts.consul_name}",
-            nameless(facts),
-        )
+        yield warn(f"Consul's DNS answers at port {port}, but does not know {facts.consul_name}", nameless(facts))
     else:
         yield from [*_truncation(facts), *_recursors(facts)] or [ok(f"Consul's DNS answers at port {port}")]
 
@@ -93,8 +90,8 @@ def _addresses_of_dnsmasq(facts: Facts) -> set[str]:
 
 def _is_elsewhere(facts: Facts) -> bool:
     """Return whether keys that people set make Consul's DNS listen somewhere else, or nowhere."""
-    built_in, endpoint = facts.host.built_in, facts.consul.dns
-    return bool(endpoint.reasons) and not endpoint.serves(built_in.address, endpoint.port or built_in.dns_port)
+    endpoint = facts.consul.dns
+    return bool(endpoint.reasons) and not endpoint.serves(facts.host.built_in.address, dns_port(facts.host, endpoint))
 
 
 def _elsewhere(facts: Facts) -> Finding:

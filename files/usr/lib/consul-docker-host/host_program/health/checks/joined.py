@@ -44,7 +44,7 @@ def _server(facts: Facts) -> Finding:
     if not _servers(facts) or not (error or facts.consul.agent.is_alone):
         return waiting
     # The servers of a new cluster start one after the other, so the first one has nobody to join.
-    if facts.unit(facts.host.built_in.consul_unit).is_younger_than(FORMING_SECONDS):
+    if facts.consul_unit.is_younger_than(FORMING_SECONDS):
         return waiting._replace(state=STARTING)
     return _without_answer(facts)
 
@@ -89,12 +89,10 @@ def _without_answer(facts: Facts) -> Finding:
     if facts.consul.join_error:
         return _not_joined(host, effective, facts.consul.join_error)
     shown = " ".join(without_secrets("retry_join", _servers(facts)))
+    remedy = f"start the servers, or correct {_place(host, effective, 'retry_join', 'RETRY_JOIN')}"
     if not facts.is_root:
-        return broken(f"not joined: no answer from {shown}", "sudo consul-docker-host check reports the reason")
-    return broken(
-        f"not joined: no answer from {shown}",
-        f"start the servers, or correct {_place(host, effective, 'retry_join', 'RETRY_JOIN')}",
-    )
+        remedy = "sudo consul-docker-host check reports the reason"
+    return broken(f"not joined: no answer from {shown}", remedy)
 
 
 def _not_joined(host: Host, effective: Effective, error: JoinError) -> Finding:

@@ -49,7 +49,7 @@ def held_dns(holder: Holder, address: str) -> Finding:
         remedy = f"docker ps --filter publish=53 names the container; {recreate}; dnsmasq then starts by itself"
         return broken(_holding(holder, 53), remedy)
     leave = LEAVE_ADDRESS.get(holder.program)
-    if leave is None and holder.at == address:
+    if leave is None and holder.address == address:
         return held(holder, 53, "dnsmasq")
     leave = (leave or "limit it to other addresses than {address}").format(address=address)
     again = f"systemctl restart {holder.unit}" if holder.unit.endswith(".service") else f"start {holder.program} again"
@@ -57,7 +57,7 @@ def held_dns(holder: Holder, address: str) -> Finding:
 
 
 def _holding(holder: Holder, port: int) -> str:
-    return f"{holder.at}:{port} is held by {holder.program} (process {holder.process})"
+    return f"{holder.address}:{port} is held by {holder.program} (process {holder.process})"
 
 
 def stopped(facts: Facts, name: str) -> Finding:

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Iterator
 
 from host_program.health.checks import reasons
 from host_program.health.finding import Finding, broken, ok, starting, warn
 from host_program.health.probes import Facts
-from host_program.health.probes.docker import REGISTRATOR
 from host_program.health.probes.published import Published
 from host_program.settings import APPLY, OTHER_REGISTRAR, SET
 from host_program.system import systemd
+from host_program.system.docker import REGISTRATOR_CONTAINER
 from host_program.system.output import shorten
 
 # Registrator's IDs have the form HOST:NAME:PORT.
@@ -31,24 +30,21 @@ def check(facts: Facts) -> Iterator[Finding]:
     is_active = is_native and facts.unit(systemd.REGISTRATOR).is_running
     if not facts.host.built_in.registrator or not (facts.docker.is_answering or is_active):
         return
-    names = {container.name for container in facts.docker.containers}
+    containers = facts.docker.containers
+    lacks_container = not is_native and all(each.name != REGISTRATOR_CONTAINER for each in containers)
     lost = sorted({shorten(name) for ident, name, address in facts.consul.agent.services if _is_lost(ident, address)})
-    local = [
-        container.name
-        for container in facts.docker.containers
-        if LOCAL_PORT.search(container.ports) and not OPEN_PORT.search(container.ports)
-    ]
-    if os.path.exists(facts.host.path(OTHER_REGISTRAR)):
+    local = [each.name for each in containers if LOCAL_PORT.search(each.ports) and not OPEN_PORT.search(each.ports)]
+    if OTHER_REGISTRAR.exists(facts.host):
         yield _left(facts)
     elif is_native and not is_active:
         yield _stopped(facts)
-    elif not is_native and REGISTRATOR not in names and facts.docker_unit.name == systemd.SNAP_DOCKER:
+    elif lacks_container and facts.docker_unit.name == systemd.SNAP_DOCKER:
         yield warn(
             "does not run with Docker's snap, whose command no unit with a sandbox can call: "
             "containers are not registered",
             "install docker.io or docker-ce in place of the snap",
         )
-    elif not is_native and REGISTRATOR not in names:
+    elif lacks_container:
         yield _missing(facts)
     elif any(each.name == "registrator" for each in facts.docker.other_registrars):
         yield warn(
@@ -110,7 +106,7 @@ def _differing(facts: Facts, published: Published) -> Finding | None:
         return warn(text + shorten(" ".join(published.wrong)), f"journalctl -u {systemd.REGISTRATOR} has the reasons")
     if not published.unsynced and not published.stale:
         return None
-    if facts.unit(facts.host.built_in.consul_unit).is_younger_than(SYNC_SECONDS):
+    if facts.consul_unit.is_younger_than(SYNC_SECONDS):
         return starting("Consul has just started, and has not written the containers' services into the catalogue yet")
     if published.unsynced:
         return warn(

@@ -20,39 +20,32 @@ INSISTING = {
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Check whether the host finds Consul by name."""
-    way, address = facts.resolver.way, facts.host.built_in.address
-    decision = facts.resolver.decision
+    way = facts.resolver.way
     if facts.resolver.is_finding is None:
         silence = "does not answer" if facts.consul.reply is None else f"does not know {facts.consul_name}"
         yield warn(f"{way}; skipped: Consul's DNS {silence}", 'fix "dns" first')
     elif facts.resolver.is_finding:
         yield ok(way)
-    elif decision.cause == "owner":
-        leaving = INSISTING[facts.resolver.owner]
-        yield warn(
-            f"{facts.consul_name} is not found: {way}", f"{leaving} into a file of /etc/dnsmasq.d, then: {APPLY}"
-        )
-    elif decision.cause:
-        yield warn(f"{facts.consul_name} is not found: {way}", names.unfit_remedy(facts.host, facts.dnsmasq.limits))
-    elif decision.mode is Mode.LEAVE:
-        yield warn(
-            f"{facts.consul_name} is not found: {way}",
-            f"configure the program that writes that file to use {address} as name server",
-        )
-    elif facts.resolver.bypass:
-        yield warn(
-            f"{facts.consul_name} is not found: programs ask {facts.resolver.bypass} first, not systemd-resolved",
-            f"put {address} before the other servers of DNS= in /etc/systemd/resolved.conf, "
-            "then: systemctl restart systemd-resolved",
-        )
-    elif decision.mode is Mode.RESOLVCONF:
-        yield warn(
-            f"{facts.consul_name} is not found: {way}, but resolvconf prefers the servers of an interface",
-            f"if a VPN sets exclusive servers (wg-quick: DNS=), set {address} there, then: "
-            f"{SET} UPSTREAMS=ADDRESSES (its servers)",
-        )
     else:
-        yield warn(
-            f"{facts.consul_name} is not found: {way}",
-            'consul-docker-host apply; if "dnsmasq" is broken, fix that first',
-        )
+        reason, remedy = _why_not_found(facts)
+        yield warn(f"{facts.consul_name} is not found: {reason}", remedy)
+
+
+def _why_not_found(facts: Facts) -> tuple[str, str]:
+    """Return the reason and the remedy."""
+    way, decision, address = facts.resolver.way, facts.resolver.decision, facts.host.built_in.address
+    if decision.cause == "owner":
+        return way, f"{INSISTING[facts.resolver.owner]} into a file of /etc/dnsmasq.d, then: {APPLY}"
+    if decision.cause:
+        return way, names.unfit_remedy(facts.host, facts.dnsmasq.limits)
+    if decision.mode is Mode.LEAVE:
+        return way, f"configure the program that writes that file to use {address} as name server"
+    if facts.resolver.bypass:
+        reason = f"programs ask {facts.resolver.bypass} first, not systemd-resolved"
+        remedy = f"put {address} before the other servers of DNS= in /etc/systemd/resolved.conf"
+        return reason, f"{remedy}, then: systemctl restart systemd-resolved"
+    if decision.mode is Mode.RESOLVCONF:
+        reason = f"{way}, but resolvconf prefers the servers of an interface"
+        remedy = f"if a VPN sets exclusive servers (wg-quick: DNS=), set {address} there"
+        return reason, f"{remedy}, then: {SET} UPSTREAMS=ADDRESSES (its servers)"
+    return way, f'{APPLY}; if "dnsmasq" is broken, fix that first'

@@ -17,8 +17,7 @@ from host_program.health.probes.ports import Holder
 from host_program.health.probes.published import Published
 from host_program.health.probes.settings import SettingsFile
 from host_program.settings import Host
-from host_program.system import systemd as units
-from host_program.system.dns_client import Reply
+from host_program.system import systemd
 from host_program.system.docker import choose_unit
 from host_program.system.systemd import DNSMASQ, DOCKER, GUARD, REGISTRATOR, SNAP_DOCKER, Unit
 from host_program.system.threads import Future
@@ -57,6 +56,11 @@ class Facts(NamedTuple):
         return self.units.get(name) or Unit(name)
 
     @property
+    def consul_unit(self) -> Unit:
+        """Consul's unit, which is our own if the agent runs in a container."""
+        return self.unit(self.host.built_in.consul_unit)
+
+    @property
     def docker_unit(self) -> Unit:
         """Docker's unit, which the snap names in its own way."""
         return choose_unit(self.units)
@@ -70,84 +74,63 @@ class Facts(NamedTuple):
 def gather(host: Host) -> Facts:
     """Gather all facts, as many as possible in parallel."""
     is_root = bool(host.root) or os.geteuid() == 0
-    later_units = Future(lambda: _show_units(host))
-    later_holders = Future(lambda: ports.look(host))
-    later_network = Future(lambda: network.look(host))
-    later_guard = Future(lambda: network.look_at_guard(host)) if is_root and host.built_in.guard else None
-    later_effective = Future(lambda: effective.read(host))
-    later_http = Future(lambda: endpoints.http(host, later_effective.get()))
-    later_agent = Future(lambda: consul.ask_agent(host, later_http.get(), later_effective.get()))
-    later_name = Future(lambda: consul.own_name(host, later_agent.get(), later_effective.get()))
-    later_asked = Future(lambda: _name_to_ask(host, later_name.get(), later_agent.get(), later_effective.get()))
-    later_replies = Future(
-        lambda: _ask_for_names(
-            host,
-            later_asked.get(),
-            later_agent.get(),
-            _unit(later_units, host.built_in.consul_unit),
-            endpoints.dns(host, later_effective.get()),
-        )
+    unit_names = (host.built_in.consul_unit, DNSMASQ, DOCKER, SNAP_DOCKER, REGISTRATOR, GUARD)
+    units_future = Future(lambda: systemd.show(*unit_names))
+    holders_future = Future(lambda: ports.look(host))
+    network_future = Future(lambda: network.look(host))
+    guard_future = Future(lambda: network.look_at_guard(host) if is_root and host.built_in.guard else None)
+    docker_future = Future(lambda: docker.look(host, choose_unit(units_future.get())))
+    published_future = Future(lambda: published.look(host) if is_root else None)
+    complaints_future = Future(lambda: journal.look(units_future.get()))
+
+    # Each of these steps needs the result of the previous one.
+    config = effective.read(host)
+    http, dns = endpoints.http(host, config), endpoints.dns(host, config)
+    agent = consul.ask_agent(host, http, config)
+    name = consul.own_name(host, agent, config)
+    has_cache = bool(config.get("dns_config.use_cache") or agent.itself.pick("DebugConfig", "DNSUseCache"))
+    query = names.name_to_ask(host, name, consul.dns_port(host, dns), has_cache=has_cache)
+    unit = units_future.get().get(host.built_in.consul_unit) or Unit(host.built_in.consul_unit)
+    reply = consul.ask_names(host, query, agent, unit, dns)
+    replies = reply, None if reply else consul.ask_names_elsewhere(query, agent, dns, ours=host.built_in.address)
+    consul_future = Future(
+        lambda: consul.look(host, agent=agent, replies=replies, unit=unit, is_root=is_root, effective_config=config)
     )
-    # Without an answer of anybody for it, the name is not asked elsewhere.
-    later_answered = Future(
-        lambda: later_asked.get() if any(later_replies.get()) or upstream_fallback.are_used(host) else ""
-    )
-    later_dnsmasq = Future(lambda: names.look_at_dnsmasq(host, later_answered.get()))
-    later_upstreams = Future(lambda: names.look_at_upstreams(host, later_dnsmasq.get()))
-    later_resolver = Future(
-        lambda: names.look_at_resolver(host, later_name.get(), *later_replies.get(), later_dnsmasq.get().reply)
-    )
-    later_docker = Future(lambda: docker.look(host, choose_unit(later_units.get())))
-    later_published = Future(lambda: published.look(host) if is_root else None)
-    later_complaints = Future(lambda: journal.look(later_units.get()))
-    later_consul = Future(
-        lambda: consul.look(
-            host,
-            agent=later_agent.get(),
-            replies=later_replies.get(),
-            unit=_unit(later_units, host.built_in.consul_unit),
-            is_root=is_root,
-            effective_config=later_effective.get(),
-        )
-    )
-    holders = later_holders.get()
-    has_usual_port = consul.has_usual_port(host, later_http.get())
+    # A name that nobody answers is not looked up elsewhere.
+    answered = query if any(replies) or upstream_fallback.are_used(host) else ""
+    dnsmasq = names.look_at_dnsmasq(host, answered)
+    upstreams_future = Future(lambda: names.look_at_upstreams(host, dnsmasq))
+    resolver_future = Future(lambda: names.look_at_resolver(host, name, *replies, dnsmasq.reply))
+
+    holders = holders_future.get()
+    has_usual_port = consul.has_usual_port(host, http)
     if not has_usual_port:
         holders.pop(host.built_in.http_port, None)
-    dnsmasq = later_dnsmasq.get()
     has_dns = _has_dns(dnsmasq, holders)
-    engine = later_docker.get()
+    engine = docker_future.get()
     if is_root and has_dns and engine.is_answering:
-        engine = docker.ask_inside(
-            host,
-            engine,
-            later_answered.get(),
-            has_api=later_agent.get().is_at_ours and access.level(host) != access.NAMES_ONLY,
-        )
+        has_api = agent.is_at_ours and access.level(host) != access.NAMES_ONLY
+        engine = docker.ask_inside(host, engine, answered, has_api=has_api)
+    is_host_answered = has_dns and (consul_future.get().is_served or not has_usual_port)
     return Facts(
         host=host,
         is_root=is_root,
         settings_file=settings.look(host, is_root=is_root),
-        units=later_units.get(),
-        complaints=later_complaints.get(),
+        units=units_future.get(),
+        complaints=complaints_future.get(),
         holders=holders,
-        network=later_network.get(),
-        guard=later_guard.get() if later_guard else None,
-        consul=later_consul.get(),
+        network=network_future.get(),
+        guard=guard_future.get(),
+        consul=consul_future.get(),
         dnsmasq=dnsmasq,
-        upstreams=later_upstreams.get(),
-        resolver=later_resolver.get(),
+        upstreams=upstreams_future.get(),
+        resolver=resolver_future.get(),
         has_variable=names.has_variable(host),
         proxies=proxies.look(host),
         docker=engine,
-        published=later_published.get(),
-        firewall=_look_at_firewall(
-            host,
-            engine,
-            is_root=is_root,
-            is_host_answered=has_dns and (later_consul.get().is_served or not has_usual_port),
-        ),
-        consul_name=later_name.get(),
+        published=published_future.get(),
+        firewall=_look_at_firewall(host, engine, is_host_answered=is_host_answered) if is_root else Firewall(),
+        consul_name=name,
     )
 
 
@@ -155,24 +138,10 @@ def _has_dns(dnsmasq: Dnsmasq, holders: dict[int, Holder]) -> bool:
     return dnsmasq.is_answering and (dnsmasq.is_finding or 53 not in holders)
 
 
-def _name_to_ask(host: Host, name: str, agent: consul.Agent, config: effective.Effective) -> str:
-    has_cache = bool(config.get("dns_config.use_cache") or agent.itself.pick("DebugConfig", "DNSUseCache"))
-    return names.name_to_ask(host, name, consul.dns_port(host, endpoints.dns(host, config)), has_cache=has_cache)
-
-
-def _ask_for_names(
-    host: Host, name: str, agent: consul.Agent, unit: Unit, endpoint: endpoints.Endpoint
-) -> tuple[Reply | None, Reply | None]:
-    """Ask Consul's DNS at our address and, without an answer, where it listens elsewhere."""
-    reply = consul.ask_names(host, name, agent, unit, endpoint)
-    other = None if reply else consul.ask_names_elsewhere(name, agent, endpoint, ours=host.built_in.address)
-    return reply, other
-
-
-def _look_at_firewall(host: Host, engine: Docker, *, is_root: bool, is_host_answered: bool) -> Firewall:
+def _look_at_firewall(host: Host, engine: Docker, *, is_host_answered: bool) -> Firewall:
     """Read the firewall's rules only if something gets no answer, because a large rule set takes time."""
     are_containers_answered = not engine.is_answering or engine.are_answered
-    if not is_root or (is_host_answered and are_containers_answered):
+    if is_host_answered and are_containers_answered:
         return Firewall()
     from host_program.firewall.trace import drops  # noqa: PLC0415 - a sound host does not need it
 
@@ -182,11 +151,3 @@ def _look_at_firewall(host: Host, engine: Docker, *, is_root: bool, is_host_answ
         are_containers_answered=are_containers_answered,
         container=engine.asked[-1].address if engine.asked else "",
     )
-
-
-def _show_units(host: Host) -> dict[str, Unit]:
-    return units.show(host.built_in.consul_unit, DNSMASQ, DOCKER, SNAP_DOCKER, REGISTRATOR, GUARD)
-
-
-def _unit(later_units: Future[dict[str, Unit]], name: str) -> Unit:
-    return later_units.get().get(name) or Unit(name)

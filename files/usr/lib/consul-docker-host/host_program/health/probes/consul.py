@@ -12,6 +12,7 @@ from host_program import state
 from host_program.consul import account, api, discovery, domains, private_api, upstream_fallback
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
 from host_program.consul.layers import DNSMASQ_PORT
@@ -28,9 +29,6 @@ from host_program.system.process import TIMED_OUT, have, run
 from host_program.system.process_table import Process
 from host_program.system.systemd import Unit
 
-# HashiCorp's unit; an agent in a container has our own unit.
-PACKAGED_UNIT = agent_config.PACKAGED_UNIT
-DIRECTORY = agent_config.DIRECTORY
 # The states of a member that leaves its cluster: https://github.com/hashicorp/serf/blob/master/serf/serf.go
 LEAVING = (2, 3)
 # More files than this would take longer to compare than the check itself takes.
@@ -214,10 +212,8 @@ def ask_names(host: Host, name: str, agent: Agent, unit: Unit, endpoint: Endpoin
 def ask_names_elsewhere(name: str, agent: Agent, endpoint: Endpoint, *, ours: str) -> Reply | None:
     """Ask Consul's DNS for Consul where it listens according to its configuration, if that is not our address."""
     for address in endpoint.connectable if endpoint.port and agent.advertised else ():
-        if address != ours:
-            reply = dns_client.resolve(address, endpoint.port, name)
-            if reply:
-                return reply
+        if address != ours and (reply := dns_client.resolve(address, endpoint.port, name)):
+            return reply
     return None
 
 
@@ -241,9 +237,7 @@ def look(
     is_silent = not agent.advertised
     may_validate = is_root and is_packaged and has_command and (is_silent or is_changed(host, effective_config))
     is_waiting = is_silent and not is_packaged and unit.is_running
-    endpoint = endpoints.dns(host, effective_config)
-    # Our own agent in a container has a unit of another name than its process.
-    foreign = tuple(each for each in process_table.agents(host) if each.unit != unit.name) if is_packaged else ()
+    foreign = foreign_agents(host, process_table.agents(host))
     return Consul(
         agent=agent,
         has_command=has_command,
@@ -256,13 +250,20 @@ def look(
         join_error=join.look(unit) if not is_silent and not agent.leader else None,
         effective=effective_config,
         http=endpoints.http(host, effective_config),
-        dns=endpoint,
+        dns=endpoints.dns(host, effective_config),
         waiting=_waiting(host, unit),
         foreign=foreign,
         has_site_names=upstream_fallback.are_used(host),
         is_private=private_api.is_kept(host, effective_config.theirs) and (unit.is_live or not foreign),
         is_moved=state.API_MOVED.exists(host),
     )
+
+
+def foreign_agents(host: Host, agents: list[Process]) -> tuple[Process, ...]:
+    """Return the agents that another unit, or a container that is not ours, runs."""
+    # Our own agent in a container has a unit of another name than its process.
+    is_packaged = host.built_in.consul_unit == PACKAGED_UNIT
+    return tuple(each for each in agents if is_packaged and each.unit != PACKAGED_UNIT)
 
 
 def _waiting(host: Host, unit: Unit) -> str:

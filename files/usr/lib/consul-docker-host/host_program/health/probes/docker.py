@@ -19,7 +19,6 @@ from host_program.system.threads import Future
 SECONDS = 8.0
 # At most this many containers are asked, one of each bridge network, because each bridge can be blocked separately.
 ASKED_LIMIT = 5
-REGISTRATOR = docker.REGISTRATOR_CONTAINER
 # The file that Docker writes for a container is short, but the container can write to it.
 RESOLV_CONF_LIMIT = 65536
 VERSION = re.compile(r"(\d{1,9})\.(\d{1,9})\.(\d{1,9})", re.ASCII)
@@ -115,14 +114,12 @@ def look(host: Host, unit: Unit) -> Docker:
         return engine
     networks = Future(_bridges)
     described = Future(lambda: _describe(host))
-    engine = engine._replace(
-        answer=run("docker", "ps", "--format", "{{.Names}}\\t{{.Networks}}\\t{{.Ports}}", seconds=SECONDS),
-        engine=described.get(),
-    )
-    if not engine.is_answering or engine.answer is None:
+    answer = run("docker", "ps", "--format", "{{.Names}}\\t{{.Networks}}\\t{{.Ports}}", seconds=SECONDS)
+    engine = engine._replace(answer=answer, engine=described.get())
+    if not answer.is_ok:
         return engine
-    containers = tuple(_parse(line) for line in engine.answer.out.splitlines() if line.strip())
-    is_registrator = any(container.name == REGISTRATOR for container in containers)
+    containers = tuple(_parse(line) for line in answer.out.splitlines() if line.strip())
+    is_registrator = any(container.name == docker.REGISTRATOR_CONTAINER for container in containers)
     image = host.values["REGISTRATOR_IMAGE"]
     bridges = networks.get()
     return engine._replace(
@@ -151,15 +148,8 @@ def ask_inside(host: Host, engine: Docker, name: str, *, has_api: bool) -> Docke
             host.path(f"/proc/{process}/ns/net"), lambda: _ask_from_here(host, name, has_api=has_api)
         ) or (False, False)
         is_answered = has_dns and not lacks_api
-        asked.append(
-            Asked(
-                str(container.get("Name", "")).lstrip("/"),
-                is_answered,
-                _is_led(host, container),
-                _address(container),
-                lacks_api,
-            )
-        )
+        container_name = str(container.get("Name", "")).lstrip("/")
+        asked.append(Asked(container_name, is_answered, _is_led(host, container), _address(container), lacks_api))
         if not is_answered:
             break
     return engine._replace(asked=tuple(asked))

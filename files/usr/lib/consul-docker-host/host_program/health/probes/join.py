@@ -15,62 +15,28 @@ LINES = "400"
 METADATA = "169.254.169.254"
 # One record has a line for each server that did not answer.
 LINES_LIMIT = 50
+CONFLICT, LOCKED, PROVIDER, DATACENTER = "conflict", "locked", "provider", "datacenter"
+WRONG_KEY, NO_KEY, NO_ENCRYPTION = "wrong key", "no key", "no encryption"
+NAME, DOWN, ADDRESS, OTHER = "name", "down", "address", "other"
+FAILED = r"Failed to join (?P<target>\S+): "
+UNREACHABLE = "i/o timeout|no route to host|network is unreachable|invalid argument|permission denied"
 # The causes, in the order in which they are more telling if servers give different reasons.
-CONFLICT, LOCKED, PROVIDER, WRONG_KEY, NO_KEY, NO_ENCRYPTION, DATACENTER, NAME, DOWN, ADDRESS, OTHER = (
-    "conflict",
-    "locked",
-    "provider",
-    "wrong key",
-    "no key",
-    "no encryption",
-    "datacenter",
-    "name",
-    "down",
-    "address",
-    "other",
-)
-ORDER = (CONFLICT, PROVIDER, WRONG_KEY, NO_KEY, NO_ENCRYPTION, DATACENTER, NAME, DOWN, ADDRESS, OTHER)
 REASONS = (
-    (CONFLICT, re.compile(r"Node name conflicts with another node at (?P<target>\S+?)\. ")),
+    (CONFLICT, r"Node name conflicts with another node at (?P<target>\S+?)\. "),
     # A server also logs this when another node's name is the one that is taken.
-    (
-        CONFLICT,
-        re.compile(r"(?:Syncing|sync remote).*Node name (?P<detail>\S+) is reserved by node .*?\((?P<target>[^)]+)\)"),
-    ),
-    (
-        PROVIDER,
-        re.compile(
-            r'Cannot discover address:(?: cluster=\w+)? address="?(?P<target>[^"]*?)"? error="?(?P<reason>[^"]*)'
-        ),
-    ),
-    (WRONG_KEY, re.compile(r"Failed to join (?P<target>\S+): (?P<reason>No installed keys could decrypt the message)")),
-    (
-        NO_KEY,
-        re.compile(r"Failed to join (?P<target>\S+): (?P<reason>Remote state is encrypted and encryption is not)"),
-    ),
-    (
-        NO_ENCRYPTION,
-        re.compile(r"Failed to join (?P<target>\S+): (?P<reason>Encryption is configured but remote state)"),
-    ),
-    # The detail becomes part of a remedy, and the other cluster chooses it.
-    (
-        DATACENTER,
-        re.compile(
-            r"Failed to join (?P<target>\S+): (?P<reason>Member '.*' part of wrong datacenter '(?P<detail>[\w-]+)')",
-            re.ASCII,
-        ),
-    ),
-    (NAME, re.compile(r"Failed to resolve (?P<target>\S+): (?P<reason>.*)")),
-    (DOWN, re.compile(r"Failed to join (?P<target>\S+): .*(?P<reason>connection refused)")),
-    (
-        ADDRESS,
-        re.compile(
-            r"Failed to join (?P<target>\S+): .*(?P<reason>i/o timeout|no route to host|network is unreachable|"
-            r"invalid argument|permission denied)"
-        ),
-    ),
-    (OTHER, re.compile(r"Failed to join (?P<target>\S+): (?P<reason>.*)")),
+    (CONFLICT, r"(?:Syncing|sync remote).*Node name (?P<detail>\S+) is reserved by node .*?\((?P<target>[^)]+)\)"),
+    (PROVIDER, r'Cannot discover address:(?: cluster=\w+)? address="?(?P<target>[^"]*?)"? error="?(?P<reason>[^"]*)'),
+    (WRONG_KEY, rf"{FAILED}(?P<reason>No installed keys could decrypt the message)"),
+    (NO_KEY, rf"{FAILED}(?P<reason>Remote state is encrypted and encryption is not)"),
+    (NO_ENCRYPTION, rf"{FAILED}(?P<reason>Encryption is configured but remote state)"),
+    # The detail becomes part of a remedy, and the other cluster chooses it, so it must be ASCII.
+    (DATACENTER, rf"(?a){FAILED}(?P<reason>Member '.*' part of wrong datacenter '(?P<detail>[\w-]+)')"),
+    (NAME, r"Failed to resolve (?P<target>\S+): (?P<reason>.*)"),
+    (DOWN, rf"{FAILED}.*(?P<reason>connection refused)"),
+    (ADDRESS, rf"{FAILED}.*(?P<reason>{UNREACHABLE})"),
+    (OTHER, rf"{FAILED}(?P<reason>.*)"),
 )
+ORDER = [cause for cause, _ in REASONS]
 # A record of the log: its level, and the part of Consul that writes it. The lines of a long value follow, indented.
 RECORD = re.compile(r"(?:\S+ ){0,2}\[\w+\]\s+[\w.-]+: (?:\w+: )?")
 # Other records have names and IDs of services, which a container may choose like a reason.
@@ -124,9 +90,7 @@ def parse(text: str) -> JoinError | None:
             conflict = error
         elif error:
             attempt.append(error)
-    if conflict:
-        return conflict
-    return min(attempt, key=lambda error: ORDER.index(error.cause)) if attempt else None
+    return conflict or min(attempt, key=lambda error: ORDER.index(error.cause), default=None)
 
 
 def _lines(text: str) -> Iterator[str]:
@@ -154,8 +118,7 @@ def _as_text(line: str) -> str:
 
 def _parse_line(line: str) -> JoinError | None:
     for cause, pattern in REASONS:
-        match = pattern.search(line)
-        if match:
+        if match := re.search(pattern, line):
             groups = match.groupdict()
             reason = groups.get("reason") or match[0][match[0].find("Node name") :]
             return JoinError(cause, shorten(groups["target"]), shorten(reason), shorten(groups.get("detail") or ""))

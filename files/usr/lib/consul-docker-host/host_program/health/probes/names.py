@@ -109,22 +109,24 @@ def look_at_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
     if not dnsmasq.is_answering:
         return None
     address = host.built_in.address
-    answered = dns_client.ask_dnsmasq_for_servers(address)
+    outside = outside_servers(host, dns_client.ask_dnsmasq_for_servers(address))
     forwards = (option.value for option in dnsmasq.options if option.key == "server" and option.domains)
     of_domains = {value.rpartition("/")[2].removesuffix("#53") for value in forwards}
-    outside = [server.removesuffix("#53") for server in answered if not server.startswith(f"{address}#")]
-    servers = tuple(server for server in outside if server not in of_domains) or tuple(outside)
-    later_address = Future(lambda: _ask_twice(address, dns_client.A))
+    servers = tuple(server for server in outside if server not in of_domains) or outside
+    address_future = Future(lambda: _ask_twice(address, dns_client.A))
     reply = _ask_twice(address, dns_client.NS)
     if reply is None or reply.code == dns_client.REFUSED:
-        reply = later_address.get() or reply
+        reply = address_future.get() or reply
     return Upstreams(servers, reply.code if reply else None)
 
 
-def _ask_twice(address: str, record_type: int) -> Reply | None:
-    return dns_client.ask(address, 53, ".", record_type=record_type) or dns_client.ask(
-        address, 53, ".", record_type=record_type
-    )
+def outside_servers(host: Host, servers: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the servers that dnsmasq has listed, without Consul."""
+    return tuple(each.removesuffix("#53") for each in servers if not each.startswith(f"{host.built_in.address}#"))
+
+
+def _ask_twice(address: str, kind: int) -> Reply | None:
+    return dns_client.ask(address, 53, ".", record_type=kind) or dns_client.ask(address, 53, ".", record_type=kind)
 
 
 def unfit_remedy(host: Host, limits: dict[str, str]) -> str:
@@ -139,9 +141,7 @@ def unfit_remedy(host: Host, limits: dict[str, str]) -> str:
         return _remedy_for_containers(host, limits)
     if "loop" in limits:
         return f"remove that line, then: {SET} UPSTREAMS=ADDRESSES (the servers of your network)"
-    line = f"nameserver {host.built_in.address}"
-    alternative = f"if this host needs none of these answers, put {line} first in /etc/resolv.conf"
-    return f"remove that line, then: consul-docker-host apply; or, {alternative}"
+    return f"remove that line, then: {APPLY}; or, if this host needs none of these answers, {_put_first(host)}"
 
 
 def _remedy_for_containers(host: Host, limits: dict[str, str]) -> str:
@@ -150,10 +150,11 @@ def _remedy_for_containers(host: Host, limits: dict[str, str]) -> str:
         return f"name {state.UPSTREAM_SERVERS} as the kubelet's resolvConf (k3s: resolv-conf), then: {APPLY}"
     if "firewall" in limits:
         return f"{firewall_block.remedy(host)}, then: {APPLY}"
-    return (
-        "start these containers with a server of their own (--dns), and put nameserver "
-        f"{host.built_in.address} first in /etc/resolv.conf"
-    )
+    return f"start these containers with a server of their own (--dns), and {_put_first(host)}"
+
+
+def _put_first(host: Host) -> str:
+    return f"put nameserver {host.built_in.address} first in /etc/resolv.conf"
 
 
 def look_at_resolver(host: Host, name: str, *replies: Reply | None) -> Resolver:

@@ -16,16 +16,7 @@ EVERYWHERE = ("127.0.0.1", "0.0.0.0", "*")  # noqa: S104 - nothing is bound
 
 
 class Holder(NamedTuple):
-    """A program that listens at an address and port, its process and its systemd unit, if it has one."""
-
-    at: str
-    program: str
-    process: int
-    unit: str
-
-
-class Listener(NamedTuple):
-    """A program that listens on port 53: the address, its name, its process and its unit, as far as they are known."""
+    """A program that listens at an address, with its process and its systemd unit, as far as they are known."""
 
     address: str
     program: str
@@ -55,10 +46,10 @@ def look(host: Host) -> dict[int, Holder]:
     return holders
 
 
-def on_port_53(host: Host) -> list[Listener]:
+def on_port_53(host: Host) -> list[Holder]:
     """Return the programs that listen on port 53, each with its address once."""
-    listeners: dict[tuple[str, str], Listener] = {}
+    listeners: dict[tuple[str, str], Holder] = {}
     for each in sockets.holders(53, seconds=1.0, root=host.root):
         name, process = each.processes[0] if each.processes else (each.unit.rpartition(".")[0], 0)
-        listeners.setdefault((each.address, name), Listener(each.address, name, process, each.unit))
+        listeners.setdefault((each.address, name), Holder(each.address, name, process, each.unit))
     return list(listeners.values())

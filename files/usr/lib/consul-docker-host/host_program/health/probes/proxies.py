@@ -22,11 +22,7 @@ FILE_LIMIT = 65536
 
 def look(host: Host) -> tuple[str, ...]:
     """Return the paths of the files, in the order in which they are read."""
-    paths = [
-        path
-        for path in _paths(host, (*SHELL_FILES, *SYSTEMD_FILES))
-        if path != OURS and _is_without_exception(host, path, read_text(host.path(path), FILE_LIMIT))
-    ]
+    paths = [path for path in _paths(host, (*SHELL_FILES, *SYSTEMD_FILES)) if _is_without_exception(host, path)]
     paths += [path for path in _paths(host, DOCKER_FILES) if _is_docker_without(host, path)]
     return tuple(paths)
 
@@ -37,14 +33,14 @@ def _paths(host: Host, patterns: tuple[str, ...]) -> list[str]:
     ]
 
 
-def _is_without_exception(host: Host, path: str, text: str) -> bool:
-    lines = [line for line in text.splitlines() if not line.lstrip().startswith("#")]
-    if path < OURS and path.startswith(("/etc/profile", "/etc/profile.d/")):
-        # Our own file is read later and adds the exception.
+def _is_without_exception(host: Host, path: str) -> bool:
+    if path <= OURS and path.startswith("/etc/profile"):
+        # Our own file is read after these, and adds the exception.
         return False
+    lines = [line for line in read_text(host.path(path), FILE_LIMIT).splitlines() if not line.lstrip().startswith("#")]
     if not any(PROXY.search(line) for line in lines):
         return False
-    return not any(_is_exception(host, match[1]) for line in lines for match in [EXCEPTION.search(line)] if match)
+    return not any(_is_exception(host, match[1]) for line in lines if (match := EXCEPTION.search(line)))
 
 
 def _is_exception(host: Host, value: str) -> bool:
