@@ -30,3 +30,9 @@ def test_an_unknown_module_is_not_found() -> None:
     assert compat.find("host_program.nothing") is None
     with pytest.raises(ModuleNotFoundError):
         importlib.import_module("host_program.registrar.nothing")
+
+
+def test_a_function_that_has_left_its_module_is_found_there() -> None:
+    for former, names in {**compat.LEFT, "dns": ["Reply", "ask"], "settings": ["is_ipv4"]}.items():
+        module = importlib.import_module(f"host_program.{former}")
+        assert all(callable(getattr(module, name)) for name in names)

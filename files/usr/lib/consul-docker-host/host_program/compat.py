@@ -75,6 +75,19 @@ MOVED = {
     "units": "system.systemd",
 }
 
+# Functions and classes that have left their former module: the new module, and the new name if it differs.
+_CHECKS = "keeps_data_in_memory find_absence find_mistake find_lost_servers find_silence"
+_COMMANDS = "main refuse_settings change_keyring send_to_keyring share_keys"
+LEFT = {
+    "agent_api": {"endpoint": "consul.discovery:usual"},
+    "background": {"Later": "system.threads:Future"},
+    "facts.processes": {"on_port_53": "health.probes.ports"},
+    "listeners": dict.fromkeys(("trusted", "stranger"), "consul.account"),
+    "plan": {"look": "health.survey", "make": "health.adoption", "is_changeable": "health.adoption"},
+    "restart_consul": dict.fromkeys(_CHECKS.split(), "consul.restart_checks"),
+    "root_agent": dict.fromkeys(_COMMANDS.split(), "consul.command"),
+}
+
 
 class Alias(Loader):
     """Loads a module under a second name."""
@@ -84,7 +97,10 @@ class Alias(Loader):
 
     def exec_module(self, module: ModuleType) -> None:
         """Put the moved module in the place of the empty one; the import statement returns what is there."""
-        sys.modules[module.__name__] = import_module(self.target)
+        moved = sys.modules[module.__name__] = import_module(self.target)
+        for name, place in LEFT.get(module.__name__.removeprefix("host_program."), {}).items():
+            source, _, renamed = place.partition(":")
+            vars(moved).setdefault(name, getattr(import_module(f"host_program.{source}"), renamed or name))
 
 
 def find(name: str) -> ModuleSpec | None:

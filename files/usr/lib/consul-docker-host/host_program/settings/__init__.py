@@ -17,6 +17,8 @@ from host_program.settings.values import PORT_LIMIT as PORT_LIMIT
 from host_program.settings.values import Key as Key
 from host_program.settings.values import character_fault, normalise, shown
 from host_program.settings.values import is_address as is_address
+from host_program.settings.values import is_ipv4 as is_ipv4
+from host_program.settings.values import is_ipv6 as is_ipv6
 from host_program.system.files import open_regular, read_text
 from host_program.system.output import Failure
 
