@@ -84,7 +84,8 @@ def test_dns_keeps_answering(upgrade, client):
     """The restart of dnsmasq with its new arguments takes less than the 5 s for which a resolver waits."""
     figures = json.loads(upgrade.observed[client])
     assert figures["asked"] > 50
-    assert is_within(figures["wrong"] / 1000, 3), figures
+    journal = upgrade.host.output("journalctl --output=short-precise --no-hostname --unit=dnsmasq.service --lines=25")
+    assert is_within(figures["wrong"] / 1000, 3), f"{figures}\n{journal}"
 
 
 def test_the_guard_is_never_absent(upgrade):
