@@ -29,7 +29,7 @@ PLACES = (
     ".github/workflows/",
 )
 # What a contributor creates, or a build; and keys of TOML files.
-MADE = re.compile(r"(package|project)\.|(dist|build|docs)/|.*(NAME|ROOM|SUITE|FILE|GROUP)|locks/(test|build)\.txt")
+MADE = re.compile(r"(package|project)\.|(dist|build|docs)/|.*(NAME|SUITE|FILE|GROUP)|locks/(test|build)\.txt")
 
 
 def text_of(name: str) -> str:
@@ -48,6 +48,17 @@ def test_every_file_that_is_named_exists(name: str) -> None:
     missing = {path for path in named if not any((ROOT / place / path).exists() for place in PLACES)}
     assert {path for path in missing if not MADE.match(path)} <= {KEY_FILE, ".venv"}
     assert named or name.startswith(".github")
+
+
+def test_the_page_of_the_host_program_names_its_files_and_layers() -> None:
+    program = ROOT / HOST / "host_program"
+    page = text_of("docs/concepts/host-program.md")
+    named = set(re.findall(r"`(\w[\w./-]*(?:/|\.py|\.sh))`", page))
+    directories = (ROOT, ROOT / HOST, program, ROOT / "tests/host")
+    assert {path for path in named if not any((each / path).exists() for each in directories)} == set()
+    subpackages = {path.parent.name for path in program.glob("*/__init__.py")}
+    assert subpackages <= {path.partition("/")[0] for path in named}
+    assert subpackages <= set(re.findall(r">(\w+)</text>", text_of("docs/pictures/program.svg")))
 
 
 def test_every_task_that_contributors_read_of_exists() -> None:
