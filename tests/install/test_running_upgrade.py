@@ -37,7 +37,6 @@ OBSERVERS = {
     "rules": "nft monitor",
 }
 STORED = f"find /var/lib/{NAME} -mindepth 1 -maxdepth 1"
-RENAMED = {"away.service": "dns-failfast.service", "held.service": "port-wait.service", "late.path": "reapply.path"}
 
 
 @dataclass(frozen=True)
@@ -104,14 +103,13 @@ def test_settings_data_and_stored_files_are_kept_and_the_check_passes(upgrade):
     assert_check_passes(host)
 
 
-def test_renamed_units_replace_the_former_ones(upgrade):
+def test_the_units_keep_their_names_and_the_watch_is_the_new_one(upgrade):
     host = upgrade.host
-    former = " ".join(f"'{NAME}-{name.partition('.')[0]}.*'" for name in RENAMED)
-    assert host.output(f"systemctl list-units --plain --no-legend {former}") == ""
-    for name in RENAMED.values():
+    for name in ("away.service", "held.service"):
         assert host.output(f"systemctl show --value --property=LoadState {NAME}-{name}") == "loaded"
-    for name in ("reapply.path", "watch.service"):
+    for name in ("late.path", "watch.service"):
         assert host.service(f"{NAME}-{name}").is_active
+    host.wait_until(f"systemctl status {NAME}-watch.service | grep -q 'python3 .* watch$'", 20)
 
 
 def test_nothing_is_left_to_apply(upgrade):
