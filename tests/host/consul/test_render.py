@@ -76,3 +76,18 @@ def test_without_python_consul_does_not_start_without_a_protection_that_is_asked
     host.configure(lines)
     host.replace("python3", "exit 1")
     host.script("render", "consul", code=code)
+
+
+@pytest.mark.parametrize("name", ["etc/default/consul-docker-host", "etc/token"])
+def test_the_marker_becomes_newer_than_an_edit_that_changes_no_value(host, name):
+    """Every release of the deploy takes an older marker for settings that are not applied."""
+    host.put("/etc/token", "sesame\n", mode=0o600)
+    host.configure("DNS_TOKEN_FILE=/etc/token\n")
+    loaded, marker = load_host(str(host.root)), host.root / state.CONSUL_COMPLETE[1:]
+    execute(render.plan(loaded, mode="now").changes)
+    for path in (marker, host.root / "etc/token", host.root / "etc/default/consul-docker-host"):
+        os.utime(path, (1, 1))
+    assert not render.plan(loaded, mode="now").changes
+    os.utime(host.root / name, (2, 2))
+    execute(render.plan(loaded, mode="now").changes)
+    assert marker.stat().st_mtime > 2

@@ -9,7 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from host_program import state
-from host_program.settings import Host
+from host_program.settings import FILE, Host
 from host_program.system import changes
 from host_program.system.changes import Change
 from host_program.system.files import give_to_group, read_bytes, write_private
@@ -89,9 +89,21 @@ def if_written(host: Host, wanted: Mapping[str, bytes], change: Change) -> Chang
 
 
 def mark_complete(host: Host) -> Iterator[Change]:
-    """Yield the change that lets Consul start with the files."""
-    if not state.CONSUL_COMPLETE.exists(host):
+    """Yield the change that lets Consul start with the files.
+
+    A deploy runs `apply` while the settings or a secret are newer than this marker file.
+    """
+    inputs = (FILE, *(host.values[key] for key in host.built_in.secrets if host.values[key].startswith("/")))
+    written = _modified(host, state.CONSUL_COMPLETE)
+    if written < 0 or any(_modified(host, path) > written for path in inputs):
         yield Change(SUBJECT, f"write {state.CONSUL_COMPLETE}", partial(_write, host, state.CONSUL_COMPLETE, ""))
+
+
+def _modified(host: Host, path: str) -> int:
+    try:
+        return os.stat(host.path(path)).st_mtime_ns
+    except OSError:
+        return -1
 
 
 def save(host: Host, wanted: Mapping[str, bytes], group: int) -> Iterator[Change]:
