@@ -46,6 +46,14 @@ def test_every_command_is_a_task_with_one_line_of_help(work: Workspace) -> None:
         assert "".join(first.split()) in words, f"{function.__name__} is no task, or hides its help"
 
 
+def test_the_list_has_the_tasks_of_users_before_those_of_developers(capsys: pytest.CaptureFixture[str]) -> None:
+    Inv(tasks.ns).run(["inv", "--list"], exit=False)
+    parts = capsys.readouterr().out.split("Tasks for developing consul-docker-host:")
+    users, developers = ({line.split()[0] for line in part.splitlines() if line.strip()} for part in parts)
+    assert {"build", "build.deb", "image.ami", "repo.key", "test.own"} <= users
+    assert {"bench.build", "lint", "release", "test.unit"} <= developers - users
+
+
 @pytest.mark.parametrize(
     "task",
     [

@@ -78,9 +78,9 @@ def checkout_commands() -> Mapping[str, Command]:
 
 
 def tasks_with_help() -> Iterator[TaskHelp]:
-    """Yield every task, the common ones first, and say which program has it."""
+    """Yield every task, in the order of --list, and say which program has it."""
     from consul_docker_host.commands.options import help_of
-    from consul_docker_host.commands.program import COMMON
+    from consul_docker_host.commands.program import sections
     from consul_docker_host.commands.short_flags import hide_deprecated
     from consul_docker_host.docs.commands_page import TaskHelp
 
@@ -88,7 +88,7 @@ def tasks_with_help() -> Iterator[TaskHelp]:
     of_users = {IN_CHECKOUT.get(name, name) for name in OF_USERS}
     tasks = Wiring(prepare=lambda *_: None).collection({**OF_USERS, **of_checkout})
     contexts = {str(context.name).removesuffix(".all"): context for context in tasks.to_contexts()}
-    for name in (*COMMON, *sorted(set(contexts) - set(COMMON))):
+    for name in (name for names in sections(contexts).values() for name in names):
         # Invoke gives an argument its help only once, so the texts are taken from our own table.
         options = []
         for flags, _ in hide_deprecated(name, contexts[name].help_tuples()):

@@ -19,6 +19,7 @@ from invoke.program import Program
 
 from consul_docker_host.commands.options import SETTINGS, given_of
 from consul_docker_host.commands.short_flags import hide_deprecated
+from consul_docker_host.commands.table import IN_CHECKOUT, OF_USERS
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.workspace import ROOT, Workspace
@@ -147,15 +148,15 @@ class Inv(Program):
         print(f"consul-docker-host {settings['package']['version']}")
 
     def display_with_columns(self, pairs: Sequence[tuple[str, str | None]], extra: str = "") -> None:
-        """Print the tasks, the common ones first."""
+        """Print the common tasks, the users' other tasks, and last those for working on this project."""
         if extra or self.list_root or self.list_depth:
             super().display_with_columns(pairs, extra)
             return
         tasks = {DEFAULT_TASK.sub(r"\g<group>", name): text for name, text in pairs}
-        print("Common tasks:\n")
-        self.print_columns([(name, tasks.pop(name)) for name in self.common if name in tasks])
-        print("Other tasks:\n")
-        self.print_columns(sorted(tasks.items()))
+        for title, names in sections(tasks, self.common).items():
+            if names:
+                print(f"{title}:\n")
+                self.print_columns([(name, tasks[name]) for name in names])
 
     def task_list_opener(self, extra: str = "") -> str:
         """Return the heading of the list of tasks."""
@@ -177,6 +178,17 @@ class Inv(Program):
         for context in self.collection.to_contexts():
             named |= {name: context for name in (context.name, *context.aliases) if name}
         return named
+
+
+def sections(tasks: Mapping[str, object], common: Sequence[str] = COMMON) -> dict[str, list[str]]:
+    """Return the names of tasks by the headings of the list, in its order."""
+    of_users = {*OF_USERS, *IN_CHECKOUT.values()}
+    others = sorted(set(tasks) - set(common))
+    return {
+        "Common tasks": [name for name in common if name in tasks],
+        "Other tasks": [name for name in others if name in of_users],
+        "Tasks for developing consul-docker-host": [name for name in others if name not in of_users],
+    }
 
 
 def first_line(task: object) -> str:
