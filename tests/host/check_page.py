@@ -18,18 +18,18 @@ PAGE = ROOT / "docs" / "reference" / "check.md"
 REWRITE = "./inv test.unit --args='tests/host/health/test_checks.py --rewrite-golden'"
 HEADS = ["if", "state", "it prints, with the remedy"]
 INTRODUCTION = """\
-`consul-docker-host check` prints a line or more for each of these links, from the top of the chain. Look up the link of
-your line, and then its words. Names and addresses are those of an example: its Consul has the address 10.0.0.5, its
-name server is 10.0.0.2, and a container is named `web`.
+`consul-docker-host check` prints at least one line for each of these items, in this order. Find the item, then the
+message. In the examples, Consul has the address 10.0.0.5, the upstream DNS server is 10.0.0.2, and a container is
+named `web`.
 
 | state | means | exit code |
 | --- | --- | --- |
-| ok | the link works | 0 |
+| ok | the item works | 0 |
 | warn | it works with a fault, or could not be checked | 1 |
 | starting, stopping | Consul is not ready yet, or leaves its cluster | 1 |
 | broken | it does not work | 2 |
 
-The worst line decides the exit code; 3 means that no check could run."""
+The worst item determines the exit code; 3 means that no check could run."""
 
 
 def row_of(name: str, line: Mapping[str, str]) -> str:

@@ -559,7 +559,7 @@ FAULTS = {
         ),
         also_not_ok="docker",
     ),
-    "a container that the guard refuses, because a firewall drops its questions": Fault(
+    "a container that the guard refuses, because a firewall drops its queries": Fault(
         link="container",
         state="broken",
         text="packets are dropped by chain INPUT of iptables (policy DROP)",

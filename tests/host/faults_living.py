@@ -278,7 +278,7 @@ FAULTS = {
         remedy="set the same in Consul's own configuration, then: consul-docker-host unset DATACENTER NODE_NAME",
         files=(*living("", "/opt/start-consul"), *settings("DATACENTER=eu-1\nNODE_NAME=a\n")),
     ),
-    "a flag of Consul's unit outranks the file": Fault(
+    "a flag of Consul's unit overrides the file": Fault(
         link="settings",
         state="warn",
         text='DATACENTER= has no effect on Consul: -datacenter "eu-1" in consul.service outranks it',

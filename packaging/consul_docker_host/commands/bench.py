@@ -81,7 +81,7 @@ def bench_registrar(*, rounds: str = "3", registrator: str = "") -> None:
 
 
 def bench_guard(*, rounds: str = "15") -> None:
-    """Benchmark what the guard costs containers: questions for names, and answers by HTTP."""
+    """Benchmark the guard's overhead on containers' DNS queries and HTTP requests."""
     _figures("guard", "unit", "host/bench_guard.py", rounds=rounds)
 
 

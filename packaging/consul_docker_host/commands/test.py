@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 def verify(*, settings: Given = NOTHING_GIVEN, strict: bool = False) -> None:
     """Run all validators of the tree and the packages.
 
-    Those that this machine lacks are named; with --strict they are installed, and a missing one is a fault.
+    Missing validators are listed; with --strict they are installed, and the task fails if one is still missing.
     """
     from consul_docker_host.backends import choose_backend
     from consul_docker_host.core.programs import find_fpm
@@ -211,7 +211,7 @@ def _verify_step(settings: Given) -> dict[str, str]:
 
 
 def repeat_test(name: str, *, times: str = "20", load: str = "0", long: bool = False) -> None:
-    """Run one story many times beside a load, and report how often it passed."""
+    """Run one test many times under CPU load, and report how often it passed."""
     from consul_docker_host.prove import repeat, suites
 
     work = Workspace()

@@ -11,8 +11,8 @@ from typing import Any, Protocol
 from consul_docker_host.docs.markdown import block, code, page, plain, table
 
 INTRODUCTION = (
-    "Each exits with 0 on success, 1 on failure, and 3 for an unknown command or option, or if python3 is missing;"
-    " `check` has exit codes of its own. `man consul-docker-host` is on every host."
+    "Each command exits with 0 on success, 1 on failure, and 3 for an unknown command or option, or if python3 is"
+    " missing; `check` has exit codes of its own. On a host, see also `man consul-docker-host`."
 )
 
 
@@ -115,8 +115,8 @@ def _meaning(value: Mapping[str, Any]) -> str:
 def tasks_page(tasks: Sequence[TaskHelp]) -> str:
     """Return the page of the tasks of cdh and ./inv."""
     parts = [
-        "`cdh` is the installed builder, `./inv` that of a checkout; `cdh test` is the checkout's `./inv test.own`.",
-        "Alone, each shows its common tasks; `--list` shows all of them, `--help TASK` the options of one.",
+        "`cdh` is the installed builder, and `./inv` the builder in a checkout, where `cdh test` is `./inv test.own`.",
+        "Without arguments, each prints its common tasks. `--list` prints all, and `--help TASK` a task's options.",
         table(
             ["task", "does"],
             [[f"[{task.name}](#{task.name.replace('.', '')})", plain(task.text.partition("\n")[0])] for task in tasks],

@@ -8,8 +8,8 @@ from consul_docker_host.docs.markdown import code, page, plain, table
 from pyinfra_deploy.data import DEPLOY_KEYS, KEYS, SECRETS, name_in_inventory
 
 INTRODUCTION = (
-    "Set these keys in an inventory's host or group data. Paths start at the working directory. "
-    "A key for /etc/default/consul-docker-host that is not set keeps the package's value."
+    "Set these keys in an inventory's host or group data. Paths are relative to the working directory. "
+    "A host setting that you leave out keeps the package's value."
 )
 
 
@@ -39,7 +39,7 @@ def inventory_keys_page() -> str:
     """Return the page of the manual."""
     cells = [[code(name), code(default), plain(meaning)] for name, default, meaning in rows()]
     return page(
-        "Keys of an inventory",
+        "Inventory keys",
         "pyinfra_deploy/data.py",
         INTRODUCTION,
         "`cdh deploy.keys` prints this list.",

@@ -23,15 +23,14 @@ from consul_docker_host.settings.names import table_of
 FURTHER = "consul.extra"
 INTRODUCTION = (
     "Write the keys that differ into your project's `cdh.toml`. You can also pass a file, `--settings my.toml`, or a "
-    "single key as `--set consul.datacenter=eu-1`. [Build](../guides/build.md) has examples. Where a second name "
-    "in capitals follows, the key can be set on each host as well: [keys of a host](host-keys.md). Never put "
-    "secrets in the settings: they name files on the host."
+    "single key as `--set consul.datacenter=eu-1`. [Build](../guides/build.md) has examples. A key with a second name "
+    "in capitals is also a [host setting](host-keys.md). Never put secrets in the settings, only the paths of secret "
+    "files on the host."
 )
 HOST_INTRODUCTION = (
-    "`/etc/default/consul-docker-host` has what differs between the hosts of a fleet: lines `KEY=value`, which "
-    "are not shell. A line outranks Consul's own files; without a line, these outrank the values that the package"
-    " was built with. No upgrade changes the file. `consul-docker-host set KEY=VALUE` changes a key and applies it;"
-    " [File syntax](file-syntax.md) describes the lines."
+    "`/etc/default/consul-docker-host` has the settings of one host, as `KEY=value` lines"
+    " ([syntax](file-syntax.md)). They override Consul's own files, which override the package's built-in values."
+    " `consul-docker-host set KEY=VALUE` changes a setting and applies it. Upgrades never change the file."
 )
 
 
@@ -75,7 +74,7 @@ def settings_page(work: Workspace) -> str:
             rows.append([names, code(_toml(values[name])), meaning])
         parts += [plain(comments.tables[home])] if comments.tables[home] else []
         parts.append(table(["key", "default", "meaning"], rows))
-    return page("Settings of a build", "packaging/settings.toml and the settings' model", *parts, *_services(comments))
+    return page("Build settings", "packaging/settings.toml and the settings' model", *parts, *_services(comments))
 
 
 def _further_keys(comment: str) -> Iterator[str]:
@@ -115,7 +114,7 @@ def host_keys_page(defaults: Settings, names: Mapping[str, str]) -> str:
         meaning = _with_values(plain(key.explanation), host_values(key))
         rows.append([f"{code(key.name)}<br>{code(names[key.name])}", code(key.built_in(defaults)), meaning])
     return page(
-        "Keys of a host",
+        "Host settings",
         "packaging/host-keys.toml",
         HOST_INTRODUCTION,
         "`consul-docker-host config` prints every value in effect, and where it comes from.",

@@ -53,9 +53,9 @@ COMMANDS = {
         usage="[OPTIONS]",
         details="""
 Exit codes:
-  0  all links are ok
-  1  a link has a warning, is starting or is stopping
-  2  a link is broken
+  0  all items are ok
+  1  an item has a warning, is starting or is stopping
+  2  an item is broken
   3  usage error, or no check could run""",
     ),
     "config": Command(
@@ -64,7 +64,7 @@ Exit codes:
         words=(Word("--json", "Print the settings as JSON"),),
         details="""
 Sources: built in, FILE:LINE, a flag of Consul's unit, or the running agent.
-Secrets are printed by their names alone.""",
+The values of secrets are hidden.""",
     ),
     "plan": Command(
         target="cli.plan:main",
@@ -80,8 +80,8 @@ It changes nothing.""",
         parses=True,
         usage="[--no-apply] KEY=VALUE...",
         details="""
-It keeps comments and other lines. After a mistake it changes nothing and exits
-with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""",
+It keeps comments and other lines. If a value is invalid, it changes nothing and
+exits with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""",
     ),
     "unset": Command(
         target="cli.set:unset_keys",
@@ -101,12 +101,12 @@ Docker is never restarted.""",
     ),
     "consul": Command(
         target="consul.command:main",
-        summary="Run a command of Consul that only root may run, such as keyring",
+        summary="Run a Consul command that is blocked for others, such as keyring",
         parses=True,
         usage="COMMAND [ARGUMENTS]",
         details="""
-A command that this host's agent accepts runs as without "consul-docker-host".
-For one that it blocks, root gets a second agent for a moment. Without ACLs:
+A command that is not blocked goes to this host's agent. A blocked one needs
+root, and goes through a temporary second agent. Blocked without ACLs:
   acl bootstrap, config, connect ca, force-leave, intention, join, keyring,
   peering, snapshot, and parts of operator
 With @FILE in place of a key, keyring reads it from the file.
@@ -116,7 +116,7 @@ and stops it, unless the cluster would lose its quorum.""",
     "services": Command(
         target="containers.registrar.services:main",
         summary="Show which containers are published as which services",
-        words=(Word("--json", "Print the same as JSON"),),
+        words=(Word("--json", "Print the services as JSON"),),
         details="""
 It also shows what is not published, and why.""",
     ),
@@ -129,16 +129,16 @@ containers still run. At its next start it registers them again.""",
     ),
     "env": Command(
         target="cli.env:main",
-        summary="Print the variables by which programs find Consul, for eval",
+        summary="Print Consul's environment variables, for eval",
         words=(
-            Word("--docker", "Print the same as options of `docker run`"),
-            Word("--compose", "Print the same as lines of a service in a compose file"),
-            Word("--nomad", "Print the dns block for the network of a job in Nomad"),
+            Word("--docker", "Print them as options of `docker run`"),
+            Word("--compose", "Print them as keys of a Compose service"),
+            Word("--nomad", "Print the dns block for the network of a Nomad job"),
         ),
     ),
     "docker-dns": Command(
         target="containers.docker_dns:main",
-        summary="Make all containers of Docker use this host's DNS",
+        summary="Make all Docker containers use this host's DNS",
         words=(
             Word("on", "Add its address to Docker's daemon.json, for containers without --dns"),
             Word("off", "Restore Docker's daemon.json"),
@@ -149,7 +149,7 @@ containers still run. At its next start it registers them again.""",
     ),
     "podman-dns": Command(
         target="containers.podman_dns:main",
-        summary="Make all containers of Podman use this host's DNS",
+        summary="Make all Podman containers use this host's DNS",
         words=(
             Word("on", "Add a file in containers.conf.d, for containers without --dns"),
             Word("off", "Remove that file"),

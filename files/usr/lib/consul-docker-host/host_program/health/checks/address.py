@@ -1,4 +1,4 @@
-"""Check the link "address": it must be on our interface, and on no other."""
+"""Check the item "address": the address is on the package's interface, and on no other."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Check the link "api": Consul's HTTP API, at our address unless it is private."""
+"""Check the item "api": Consul's HTTP API, at the address unless it is private."""
 
 from __future__ import annotations
 

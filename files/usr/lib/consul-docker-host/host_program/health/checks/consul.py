@@ -1,4 +1,4 @@
-"""Check the link "consul": the agent's program."""
+"""Check the item "consul": the Consul agent runs, and could be restarted."""
 
 from __future__ import annotations
 

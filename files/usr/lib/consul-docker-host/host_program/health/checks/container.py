@@ -1,4 +1,4 @@
-"""Check the link "container": DNS from inside containers."""
+"""Check the item "container": DNS from inside containers."""
 
 from __future__ import annotations
 

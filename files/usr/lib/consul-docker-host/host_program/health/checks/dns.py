@@ -1,4 +1,4 @@
-"""Check the link "dns": Consul's own DNS, which dnsmasq asks."""
+"""Check the item "dns": Consul's own DNS, to which dnsmasq forwards."""
 
 from __future__ import annotations
 

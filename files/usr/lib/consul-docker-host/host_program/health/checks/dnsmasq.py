@@ -1,4 +1,4 @@
-"""Check the link "dnsmasq": port 53 at our address, for containers and the host."""
+"""Check the item "dnsmasq": port 53 of the address, for containers and the host."""
 
 from __future__ import annotations
 

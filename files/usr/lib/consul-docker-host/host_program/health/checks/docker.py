@@ -1,4 +1,4 @@
-"""Check the link "docker": the engine, which the check never starts."""
+"""Check the item "docker": the engine, which the check never starts."""
 
 from __future__ import annotations
 

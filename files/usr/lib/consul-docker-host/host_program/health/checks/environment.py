@@ -1,4 +1,4 @@
-"""Check the link "environment": the variable by which the host's own programs find Consul."""
+"""Check the item "environment": the variable by which the host's own programs find Consul."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Check the link "guard": the rules that block access to the address from the network."""
+"""Check the item "guard": the rules that block access to the address from the network."""
 
 from __future__ import annotations
 

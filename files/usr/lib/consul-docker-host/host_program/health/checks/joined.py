@@ -1,4 +1,4 @@
-"""Check the link "joined": this host knows the cluster's leader."""
+"""Check the item "joined": this host knows the cluster's leader."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Check the link "link": the interface."""
+"""Check the item "link": the interface."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Check the link "registrator", which registers containers with published ports."""
+"""Check the item "registrator": containers with published ports are registered in Consul."""
 
 from __future__ import annotations
 

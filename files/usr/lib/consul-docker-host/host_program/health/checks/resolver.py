@@ -1,4 +1,4 @@
-"""Check the link "resolver": the host's own names are resolved by dnsmasq."""
+"""Check the item "resolver": the host's own programs resolve Consul's names."""
 
 from __future__ import annotations
 

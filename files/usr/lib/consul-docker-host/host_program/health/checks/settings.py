@@ -1,4 +1,4 @@
-"""Check the link "settings": /etc/default/consul-docker-host and the files that it names."""
+"""Check the item "settings": /etc/default/consul-docker-host and the files that it names."""
 
 from __future__ import annotations
 

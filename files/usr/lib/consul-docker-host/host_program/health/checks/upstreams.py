@@ -1,4 +1,4 @@
-"""Check the link "upstreams": the servers that dnsmasq asks for all names outside Consul."""
+"""Check the item "upstreams": the DNS servers for all names outside Consul."""
 
 from __future__ import annotations
 
