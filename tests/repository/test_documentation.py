@@ -11,6 +11,7 @@ from tests.repository.webdriver import Browser, browser
 from tests.unit.kit import built_site
 
 PHONE = (390, 844)
+LAPTOP = (1300, 800)
 # The site has the directory's own page as its start page.
 START = ROOT / "docs" / "README.md"
 PAGES = sorted(
@@ -60,3 +61,10 @@ def test_a_phone_shows_every_column_in_a_width_for_words(window: Browser, site: 
     assert window.run("return document.documentElement.scrollWidth") == PHONE[0]
     assert window.run(HIDDEN) == []
     assert window.run(NARROW) == []
+
+
+@pytest.mark.parametrize("page", ["reference/settings", "reference/host-keys"])
+def test_a_long_value_pushes_no_column_out_of_view(window: Browser, site: str, page: str) -> None:
+    window.resize(*LAPTOP)
+    window.open(f"{site}/{page}.html")
+    assert window.run(HIDDEN) == []
