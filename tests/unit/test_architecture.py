@@ -110,6 +110,8 @@ def test_one_module_alone_starts_programs(path: Path) -> None:
     found = {name for name in used if name in doors or name.startswith(("os.exec", "os.spawn", "asyncio.create_sub"))}
     # speed.py measures how long the bare start of a process takes.
     allowed = {BUILDER / "core" / "run.py": {"subprocess"}, BUILDER / "testbed" / "speed.py": {"os.posix_spawn"}}
+    # These run on hosts of every release, whose own module for it has different names.
+    allowed |= {ROOT / "pyinfra_deploy/scripts" / name: {"subprocess"} for name in ("agent.py", "healthy.py")}
     assert found == allowed.get(path, set())
     assert "shell=" not in used
 
