@@ -69,7 +69,7 @@ def test_inline_carries_every_file_of_the_package_but_documentation_byte_for_byt
 def test_inline_is_readable(plan: Plan) -> None:
     """Comments and line breaks are those of the files, so that a reader of user data sees what will run.
 
-    A file that is not ASCII stands in one escaped line: none of ours but the one with an arrow.
+    A file that is not ASCII stands in one escaped line: none of ours.
     """
     text = cloudinit.inline_snippet(plan, SCRIPTS)
     escaped = set()
@@ -79,7 +79,7 @@ def test_inline_is_readable(plan: Plan) -> None:
             assert all(f"    {line}\n" in text for line in own.splitlines() if line), entry.path
         else:
             escaped.add(entry.path)
-    assert escaped <= {"usr/lib/consul-docker-host/resolver"}
+    assert escaped == set()
 
 
 def test_a_snippet_is_ascii_whatever_the_settings_say(work: Workspace) -> None:

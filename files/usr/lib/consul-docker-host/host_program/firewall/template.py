@@ -2,8 +2,8 @@
 
 # text             a comment
 $name              a value; if it is a tuple, the line is repeated for each item
-%if a !b … %end    only if a is true and b is not
-%for a b in c … %end
+%if a !b ... %end    only if a is true and b is not
+%for a b in c ... %end
 %use name          the lines of another template
 """
 

@@ -20,7 +20,7 @@ REPORTED = 10
 class Change(NamedTuple):
     """One step that brings the host to its wanted state.
 
-    ``text`` is an imperative such as "write /run/…" or "restart dnsmasq". ``execute`` raises Failure or OSError.
+    ``text`` is an imperative such as "write /run/..." or "restart dnsmasq". ``execute`` raises Failure or OSError.
     ``path`` is the file that it writes or removes, without the host's prefix. ``done`` is printed afterwards.
     """
 
