@@ -77,7 +77,9 @@ def agent(text: str) -> dict[str, object]:
 
 JOIN = "Failed to join 10.0.0.9:8301: "
 WRONG_DATACENTER = f"{JOIN}Member 'srv' part of wrong datacenter '%s'"
-LISTENER = f'tcp LISTEN 0 128 {ADDRESS}:8500 0.0.0.0:* users:(("%s",pid=77,fd=3))\n'
+LISTENER = "".join(
+    f'tcp LISTEN 0 128 {at} 0.0.0.0:* users:(("%s",pid=77,fd=3))\n' for at in (f"{ADDRESS}:8500", "127.0.0.1:53")
+)
 PLACES: dict[str, Put] = {
     "a service": answers("agent.services", service),
     "a member": answers("agent.members", lambda t: [{"Name": t, "Addr": t, "Status": 4, "Tags": {"role": t, t: t}}]),
