@@ -251,7 +251,9 @@ def place_samples(root: Path) -> None:
 def ask_nft(plan: Plan, program: Path, scratch: Path) -> Iterator[Finding]:
     """Yield nft's findings in the guard's rules for the built-in settings, and in those for a host without Python."""
     library = plan.tree / "usr/lib/consul-docker-host"
-    argv = [sys.executable, "-ISB", str(library), "guard", "rules"]
+    # A build that has dropped its privileges may be unable to start its own interpreter again.
+    python = sys.executable if os.access(sys.executable, os.X_OK) else "python3"
+    argv = [python, "-ISB", str(library), "guard", "rules"]
     rules = run(argv, env={"CONSUL_DOCKER_HOST_ROOT": str(plan.tree)}, timeout=PARSER_TIMEOUT)
     text = scratch / "guard.nft"
     text.write_text(rules.stdout + (library / "guard.nft").read_text(encoding="utf-8"))
