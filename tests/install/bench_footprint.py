@@ -228,8 +228,8 @@ def test_a_boot(start, pair, rounds):
     bare.container.kill()
     former, today, without = (statistics.median(each) for each in zip(*taken, strict=True))
     what = f"the first {BOOT_SECONDS} s of a boot, CPU seconds"
-    compare(what, former, today, "<= 1.00")
-    tell(f"{what}: {today:.3g} / {without:.3g} without the package", f"{today / without:.2f}", "")
+    compare(what, former, today, "")
+    tell(f"{what}: {today:.3g} / {without:.3g} without the package", f"{today / without:.2f}", "<= 1.05")
     tell(f"the same with {SECOND}: {former:.3g} / {without:.3g}", f"{former / without:.2f}", "")
 
 
