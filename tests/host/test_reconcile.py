@@ -22,9 +22,10 @@ def planned(host: FakeHost) -> list[str]:
     return [change["text"] for change in json.loads(host.call(COMMAND, "plan", "--json").stdout)["changes"]]
 
 
-def files_of(host: FakeHost) -> dict[str, bytes]:
+def files_of(host: FakeHost) -> dict[str, tuple[bytes, int]]:
     paths = (path for name in ("etc", "run", "var") for path in (host.root / name).rglob("*") if path.is_file())
-    return {f"/{path.relative_to(host.root)}": path.read_bytes() for path in paths if path.suffix != ".lock"}
+    written = (path for path in paths if path.suffix != ".lock")
+    return {f"/{path.relative_to(host.root)}": (path.read_bytes(), path.stat().st_mtime_ns) for path in written}
 
 
 @pytest.mark.needs("iproute2")
