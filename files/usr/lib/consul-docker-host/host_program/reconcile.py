@@ -112,7 +112,7 @@ class Reconciliation:
             yield RELOAD
         units = self._show_units()
         # A target that the administrator has disabled and stopped is not started.
-        if not _is_up(units, TARGET) and not run("systemctl", "--quiet", "is-enabled", TARGET, seconds=30).is_ok:
+        if not _is_up(units, TARGET) and not systemd.is_enabled(TARGET):
             yield from self._reload(units)
             return
         if self.mode is Mode.PACKAGE:

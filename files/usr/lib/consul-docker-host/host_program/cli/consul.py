@@ -10,9 +10,9 @@ from host_program.consul import autojoin, credentials, secret_files, storage
 from host_program.consul.render import plan
 from host_program.settings import APPLY, Host, load_host, shell
 from host_program.system import systemd
-from host_program.system.changes import REPORTED, execute
+from host_program.system.changes import REPORTED, execute, optional
 from host_program.system.files import locked, read_text
-from host_program.system.output import Failure, report, warn
+from host_program.system.output import report, warn
 from host_program.system.process import run
 
 # https://docs.kernel.org/networking/ip-sysctl.html
@@ -51,9 +51,7 @@ def render(host: Host, arguments: list[str]) -> int:
             return REPORTED
         restarts.record(host, restarts.consul(host))
         # The first boot of an image runs no apply. A full disk has been reported for the copy of Consul's files.
-        for change in shell.save(host):
-            with contextlib.suppress(OSError, Failure):
-                change.execute()
+        execute(optional(shell.save(host)))
     # From this start on Consul answers at our address, so the package is applied again a moment later.
     if state.API_ELSEWHERE.exists(host) and systemd.is_booted(host):
         run("systemctl", "--no-block", "start", "consul-docker-host-late.service")

@@ -81,7 +81,7 @@ def _reload(host: Host, inputs: restarts.Inputs) -> Iterator[Change]:
                 restarts.record(host, inputs)
                 say("consul reloads its tokens and certificates")
 
-    if run("systemctl", "--quiet", "is-active", inputs.unit, seconds=30).is_ok:
+    if systemd.is_active(inputs.unit):
         yield request._replace(execute=execute)
 
 

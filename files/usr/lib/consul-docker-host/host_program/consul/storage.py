@@ -140,15 +140,9 @@ def save(host: Host, wanted: Mapping[str, bytes], group: int) -> Iterator[Change
 
 def note(host: Host, path: str, text: str | None) -> Iterator[Change]:
     """Yield the change that writes a state file, or removes it (None); Consul does without it if that fails."""
-
-    def execute(change: Change) -> None:
-        with contextlib.suppress(OSError, Failure):
-            change.execute()
-
     content = None if text is None else text.encode(errors="replace")
     found = changes.remove(host, SUBJECT, path) if content is None else changes.write(host, SUBJECT, path, content)
-    for change in found:
-        yield change._replace(execute=partial(execute, change))
+    return changes.optional(found)
 
 
 def overwrite(host: Host, path: str, text: str) -> Change:

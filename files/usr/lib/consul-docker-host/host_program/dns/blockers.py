@@ -22,7 +22,7 @@ from typing import NamedTuple
 
 from host_program import state
 from host_program.dns.dnsmasq_conf import Config, last
-from host_program.dns.port53 import EVERY, STUBS, Port53, is_enabled
+from host_program.dns.port53 import EVERY, STUBS, Port53
 from host_program.settings import Host
 from host_program.system import systemd
 from host_program.system.files import matching, read_bytes, read_text
@@ -108,7 +108,7 @@ def _of_answers(config: Config, *, has_upstreams: bool) -> Iterator[tuple[str, s
 def _is_left_off(host: Host) -> bool:
     if not state.DNSMASQ_OFF.exists(host):
         return False
-    return not systemd.is_booted(host) or not (systemd.is_up(systemd.DNSMASQ) or is_enabled(systemd.DNSMASQ))
+    return not systemd.is_booted(host) or not (systemd.is_up(systemd.DNSMASQ) or systemd.is_enabled(systemd.DNSMASQ))
 
 
 def _has_pods(host: Host) -> bool:

@@ -66,7 +66,7 @@ def put_copy(host: Host, path: str, text: str, *, original: str) -> Iterator[Cha
 
 def is_active(host: Host, unit: str) -> bool:
     """Return whether the unit has completed its start."""
-    return systemd.is_booted(host) and run("systemctl", "--quiet", "is-active", unit, seconds=30).is_ok
+    return systemd.is_booted(host) and systemd.is_active(unit)
 
 
 def reload_dnsmasq(host: Host) -> None:

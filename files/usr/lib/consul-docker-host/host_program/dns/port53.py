@@ -11,7 +11,6 @@ from host_program.dns import files
 from host_program.settings import Host
 from host_program.system import sockets, systemd
 from host_program.system.changes import Change, optional
-from host_program.system.process import run
 
 EVERY = "*"
 LOOPBACK = "127.0.0.1"
@@ -109,17 +108,14 @@ def _is_coming(host: Host, name: str, seen: str) -> bool:
     unit = next(iter(systemd.show(name).values()), systemd.Unit(name))
     if unit.active == "active":
         return files.is_recent(str(unit.since // 1_000_000), OPENING_SECONDS)
-    return unit.active in {"activating", "deactivating"} or (unit.active in {"inactive", "failed"} and is_enabled(name))
+    return unit.active in {"activating", "deactivating"} or (
+        unit.active in {"inactive", "failed"} and systemd.is_enabled(name)
+    )
 
 
 def _expected_at_loopback(host: Host, consul_servers: str) -> str:
     former = state.LOOPBACK_SERVER.read(host).strip()
-    if former and (not systemd.is_booted(host) or is_enabled(former) or systemd.is_up(former)):
+    if former and (not systemd.is_booted(host) or systemd.is_enabled(former) or systemd.is_up(former)):
         return former
     # Consul does not start if its configuration has its DNS there, and dnsmasq is first.
     return host.built_in.consul_unit if re.search(r"(?m)/127\.0\.0\.1#53$", consul_servers) else ""
-
-
-def is_enabled(unit: str) -> bool:
-    """Return whether a boot starts the unit."""
-    return run("systemctl", "--quiet", "is-enabled", unit, seconds=30).is_ok

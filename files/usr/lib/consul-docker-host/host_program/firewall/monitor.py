@@ -16,10 +16,9 @@ from host_program.firewall import facts, nft, plan
 from host_program.firewall.events import Events, Subscription, replace_address
 from host_program.firewall.policy import decide
 from host_program.settings import LIBRARY, Host, load_host
-from host_program.system import changes
+from host_program.system import changes, scripts
 from host_program.system.files import locked, read_text
 from host_program.system.output import say, warn
-from host_program.system.process import run
 
 INTERVAL = 60
 # One action causes many notifications, which are handled together.
@@ -150,7 +149,7 @@ class Monitor:
         return (self.host.built_in.interface, self.host.built_in.address) in self.facts.network.addresses
 
     def _heal_link(self) -> None:
-        done = run(self.host.path(f"{LIBRARY}/link"), "heal", seconds=30)
+        done = scripts.ask(self.host, "link", "heal", seconds=30)
         if not done.is_ok:
             warn(f"link could not be restored: {done.err.strip()}")
         elif done.out:

@@ -19,10 +19,11 @@ from host_program.settings.values import character_fault, normalise, shown
 from host_program.settings.values import is_address as is_address
 from host_program.settings.values import is_ipv4 as is_ipv4
 from host_program.settings.values import is_ipv6 as is_ipv6
+from host_program.system import scripts
 from host_program.system.files import open_regular, read_text
 from host_program.system.output import Failure
 
-LIBRARY = "/usr/lib/consul-docker-host"
+LIBRARY = scripts.LIBRARY
 RUN, STATE = state.RUN, state.STATE
 ON_LOOPBACK, OTHER_LINK, ELSEWHERE = state.ON_LOOPBACK, state.OTHER_LINK, state.API_ELSEWHERE
 OTHER_AGENT, OTHER_REGISTRAR = state.OTHER_AGENT, state.OTHER_REGISTRAR

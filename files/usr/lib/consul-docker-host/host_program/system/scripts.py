@@ -10,7 +10,7 @@ LIBRARY = "/usr/lib/consul-docker-host"
 
 
 def ask(host: Prefixed, script: str, *arguments: str, seconds: float = 5.0) -> Done:
-    """Run a script that changes nothing, and return its result."""
+    """Run a script, and return its result without printing it."""
     return run(host.path(f"{LIBRARY}/{script}"), *arguments, seconds=seconds)
 
 

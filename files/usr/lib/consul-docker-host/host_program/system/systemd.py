@@ -112,6 +112,16 @@ def is_up(name: str) -> bool:
     return run("systemctl", "is-active", name, seconds=30).out.strip() in UP
 
 
+def is_active(name: str) -> bool:
+    """Return whether a unit has completed its start."""
+    return run("systemctl", "--quiet", "is-active", name, seconds=30).is_ok
+
+
+def is_enabled(name: str) -> bool:
+    """Return whether a boot starts a unit."""
+    return run("systemctl", "--quiet", "is-enabled", name, seconds=30).is_ok
+
+
 def show(*names: str, seconds: float = 5.0) -> dict[str, Unit]:
     """Return the units by name, in systemd's order; empty if systemd does not answer."""
     output = run("systemctl", "show", *(f"--property={name}" for name in PROPERTIES), *names, seconds=seconds).out
