@@ -15,6 +15,10 @@ mount -t tmpfs upper "$1/upper"
 mkdir "$1/upper/etc" "$1/upper/work"
 mount -t overlay etc -o "lowerdir=$1/root/etc:/etc,upperdir=$1/upper/etc,workdir=$1/upper/work" /etc
 mount -t overlay usr -o "lowerdir=$1/root/usr:/usr" /usr
+# Tests that run at the same time must not share the package's state.
+mkdir "$1/upper/lib" "$1/upper/lib-work"
+mount -t overlay lib -o "lowerdir=/var/lib,upperdir=$1/upper/lib,workdir=$1/upper/lib-work" /var/lib
+rm -rf /var/lib/consul-docker-host
 mount -t tmpfs run /run
 mkdir -p /run/systemd/system
 # systemd is asked only about units that the machine has.
