@@ -29,6 +29,7 @@ Kind = Literal[
     "count",
     "choice",
     "text",
+    "path",
     "gossip-key-file",
     "certificate-file",
     "private-key-file",

@@ -154,6 +154,9 @@ class Consul(Table):
     agent_token_file: v.HostFile
     dns_token_file: v.HostFile
     services_token_file: v.HostFile
+    management_token_file: v.HostFile = ""
+    join_token_file: v.HostFile = ""
+    join_token_command: v.Text = ""
     ports: Ports
     extra: v.FurtherKeys
 
@@ -258,6 +261,20 @@ class Guard(Table):
     bridges: tuple[v.BridgePattern, ...]
 
 
+class Backup(Table):
+    """The backups that a server makes by a timer."""
+
+    directory: v.HostFile = ""
+    keep: Annotated[StrictInt, Field(ge=0, le=99)] = 14
+    command: v.Text = ""
+
+
+class Metrics(Table):
+    """The metrics that a timer writes."""
+
+    file: v.HostFile = ""
+
+
 class Repository(Table):
     """The repository that serves the packages."""
 
@@ -335,6 +352,8 @@ class Settings(Table):
     registrator: Registrator
     environment: Environment
     guard: Guard
+    backup: Backup = Backup()
+    metrics: Metrics = Metrics()
     repository: Repository
     cloud_init: CloudInit
     services: tuple[Service, ...] = ()

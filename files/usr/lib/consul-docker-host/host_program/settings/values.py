@@ -50,7 +50,7 @@ def normalise(key: Key, value: str, dnsmasq: Collection[str] = ()) -> str:
         if key.required:
             raise ValueError("is empty; give it a value, or remove it to get the built-in one")
         return ""
-    if key.is_file:
+    if key.is_file or key.kind == "path":
         # The value is not shown, because it may be the secret itself.
         if not value.startswith("/"):
             raise ValueError("must be an absolute path")
