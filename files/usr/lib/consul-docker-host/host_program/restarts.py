@@ -37,7 +37,7 @@ def consul(host: Host) -> Inputs:
 
 
 def consul_ours(host: Host) -> Inputs:
-    """Return what we render for Consul, without what it reads again on a reload."""
+    """Return what we render for Consul, without token-*.json, which a reload reads, and transient.json."""
     unit = host.built_in.consul_unit
     layers = (state.CONSUL_BELOW, state.CONSUL_ABOVE)
     patterns = tuple(f"{layer}/{name}" for layer in layers for name in ("[!t]*", "tls.json"))

@@ -105,6 +105,9 @@ ADMIN_AGENT = _runtime("root-agent", "consul")  # with -NUMBER: directory of a t
 CONSUL_DATA = _stored("consul", "agent")  # directory: the data of an agent in a container
 USER_MADE = _stored("user-made", "agent")  # marker: we created Consul's user
 
+# The cluster. The membership itself is in /etc: settings/membership.py.
+CLUSTER_LOCK = _runtime("cluster.lock", "cluster")  # held while a command creates, changes or removes the membership
+
 # The firewall.
 GUARD_RULES = _runtime("guard.nft", "firewall")  # the loaded rules
 GUARD_RULES_SAVED = _stored("guard.nft", "firewall")  # the same for the next boot

@@ -38,6 +38,44 @@ OPTIONS = (
     Word("--version", "Print the version"),
 )
 COMMANDS = {
+    "init": Command(
+        target="cli.join:init",
+        summary="Start a new cluster with encryption and ACLs on this host",
+        details="""
+This host becomes the first server. The gossip key, the CA and the tokens are
+created in /etc/consul-docker-host/cluster. Set DATACENTER, NODE_NAME or HOST_IP
+before, if the defaults do not fit. Running it again replaces no secret.""",
+    ),
+    "token": Command(
+        target="cli.token:main",
+        summary="Print a token with which hosts join this server's cluster",
+        words=(
+            Word("--server", "Make a token for servers, which gives all rights"),
+            Word("--ttl", "Let it expire after TIME, such as 30m, 7d or never (default: 24h)", "TIME"),
+            Word("--list", "List the valid tokens, without their secrets"),
+            Word("--revoke", "Revoke a token; hosts that have joined with it stay", "ID"),
+        ),
+        parses=True,
+        usage="[OPTIONS]",
+        details="""
+Any number of hosts can join with one token. Keep it secret, also after it has
+expired: it contains the gossip key.""",
+    ),
+    "join": Command(
+        target="cli.join:join",
+        summary="Join a cluster with a token, as a client or a server",
+        parses=True,
+        usage="[- | FILE]",
+        details="""
+It reads the token from FILE, or with - from standard input or a prompt. Without
+an argument it uses JOIN_TOKEN_FILE or JOIN_TOKEN_COMMAND, if one is set.
+If the cluster does not accept the token, this host is unchanged.""",
+    ),
+    "leave": Command(
+        target="cli.leave:main",
+        summary="Take this host out of its cluster for good",
+        parses=True,
+    ),
     "status": Command(
         target="cli.status:main",
         summary="Show this host, its units, its cluster and its services",
@@ -98,6 +136,21 @@ exits with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""
         details="""
 It returns when a restarted Consul answers again, or after 60 s.
 Docker is never restarted.""",
+    ),
+    "backup": Command(
+        target="cli.backup:backup",
+        summary="Save the cluster's data and secrets, on a server",
+        parses=True,
+    ),
+    "restore": Command(
+        target="cli.backup:restore",
+        summary="Restore a cluster from a backup, also on a new host",
+        parses=True,
+    ),
+    "recover": Command(
+        target="cli.recover:main",
+        summary="Make a cluster that has lost its quorum work again",
+        parses=True,
     ),
     "consul": Command(
         target="consul.command:main",
@@ -175,4 +228,5 @@ INTERNAL = {
     "registrator-token": Command("cli.consul:registrator_token"),
     "render-consul": Command("cli.consul:render", hidden=("--now", "--render")),
     "shell-settings": Command("cli.internal:print_settings"),
+    "upkeep": Command("cluster.upkeep:main"),
 }

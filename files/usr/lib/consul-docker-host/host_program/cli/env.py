@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import shlex
+
 from host_program.settings import ELSEWHERE, Host
 from host_program.system.files import read_text
 from host_program.system.output import say
@@ -25,4 +28,7 @@ def main(host: Host, arguments: list[str]) -> int:
     else:
         port = host.built_in.http_port
         say(f"export CONSUL_HTTP_ADDR={address}:{port} CONSUL_RPC_ADDR={address}:{RPC_PORT}")
+        token = host.values["MANAGEMENT_TOKEN_FILE"]
+        if token.startswith("/") and os.access(host.path(token), os.R_OK):
+            say(f"export CONSUL_HTTP_TOKEN_FILE={shlex.quote(token)}")
     return 0

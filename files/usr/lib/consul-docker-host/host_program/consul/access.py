@@ -130,7 +130,9 @@ def document(host: Host, theirs: AgentConfig, merged: Mapping[str, Any], chosen:
     http: dict[str, Any] = {}
     # A list of their own replaces ours, because Consul would join the two.
     has_own_list = "CONSUL_ACCESS" not in host.lines and LIST in theirs.values
-    if not has_own_list and chosen != FULL:
+    # A cluster of `init` has had its management token from the start, so `acl/bootstrap` gives nothing away.
+    is_covered = host.member is not None and denies_by_default(host, theirs, merged)
+    if not has_own_list and chosen != FULL and not is_covered:
         http["block_endpoints"] = list(BLOCKED_UNDER_ACLS if denies_by_default(host, theirs, merged) else BLOCKED)
     if chosen == READ:
         http["allow_write_http_from"] = ["127.0.0.0/8", "::1/128", f"{host.built_in.address}/32"]

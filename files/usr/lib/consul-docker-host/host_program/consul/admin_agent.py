@@ -13,7 +13,7 @@ import shutil
 import socket
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 from host_program import state
@@ -82,15 +82,19 @@ def running(host: Host, *, join: list[str] | None = None) -> Iterator[RootAgent]
     """Run the second agent, joined to the cluster by this host's agent or other members, until the block ends."""
     with own_directory(host) as directory:
         socket_path = f"{directory}/http.sock"
-        with open(os.open(f"{directory}/agent.json", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-            json.dump(configuration(host, effective.read(host), directory, join or []), file)
-        start, command = commands(host, directory)
         variables = {name: value for name, value in os.environ.items() if name not in API_VARIABLES}
         variables["CONSUL_HTTP_ADDR"] = f"unix://{socket_path}"
-        without_tokens = {name: value for name, value in variables.items() if not name.startswith("CONSUL_")}
-        with background(*start, log=f"{directory}/log", environment=without_tokens) as process:
+        with started(host, directory, configuration(host, effective.read(host), directory, join or [])) as process:
             wait_for_cluster(host, socket_path, process, f"{directory}/log")
-            yield RootAgent(socket_path, command, variables)
+            yield RootAgent(socket_path, commands(host, directory)[1], variables)
+
+
+def started(host: Host, directory: str, document: Mapping[str, Any]) -> AbstractContextManager[Any]:
+    """Run an agent with this configuration until the block ends, and give its process; its log is DIRECTORY/log."""
+    with open(os.open(f"{directory}/agent.json", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
+        json.dump(document, file)
+    without_tokens = {name: value for name, value in os.environ.items() if not name.startswith("CONSUL_")}
+    return background(*commands(host, directory)[0], log=f"{directory}/log", environment=without_tokens)
 
 
 @contextmanager

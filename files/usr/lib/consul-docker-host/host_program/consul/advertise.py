@@ -117,7 +117,7 @@ def _choose(host: Host, network: Network, last: str) -> str:
         return last
     if host.root or network.default_interface:
         return DEFAULT_ROUTE
-    servers = join_addresses(host.values["RETRY_JOIN"])
+    servers = [*join_addresses(host.values["RETRY_JOIN"]), *(host.member.servers if host.member else ())]
     return _address_to(servers) or _only(network.foreign(has_inner=False)) or _source("-6")
 
 

@@ -9,6 +9,7 @@ from host_program import state
 from host_program.consul import access, account, admin_agent, api, discovery, private_api, quorum, subcommands
 from host_program.consul.admin_agent import RootAgent, program, run_consul
 from host_program.consul.config import agent_config, effective
+from host_program.consul.credentials import MANAGEMENT
 from host_program.consul.leave import leave
 from host_program.settings import APPLY, FILE, Host
 from host_program.system import sockets
@@ -39,6 +40,9 @@ def main(host: Host, arguments: list[str]) -> int:
     if not (name and state.EXISTING_CONSUL.exists(host)):
         # The search does not find another user's program, because the agent's token is not sent there.
         refuse_stranger(host, found or discovery.usual(host))
+    # sudo and cron have not read the profile, which gives root this token.
+    if not subcommands.token(arguments) and api.read_token(host, MANAGEMENT):
+        os.environ["CONSUL_HTTP_TOKEN_FILE"] = host.path(host.values[MANAGEMENT])
     caller = quorum.Api(host, place, subcommands.token(arguments))
     variables = {} if chosen else subcommands.variables(place)
     own = RootAgent("", program(host), {**variables, **os.environ}, place)

@@ -24,6 +24,7 @@ TOKENS = {
 CERTIFICATES = {"CA_FILE": "ca.pem", "CERT_FILE": "cert.pem", "KEY_FILE": "key.pem"}
 ENCRYPTION = ("GOSSIP_KEY_FILE", *CERTIFICATES)
 REGISTRATOR = "REGISTRATOR_TOKEN_FILE"
+MANAGEMENT = "MANAGEMENT_TOKEN_FILE"
 
 
 class Credentials(NamedTuple):
@@ -42,7 +43,7 @@ class Credentials(NamedTuple):
 
 def observe(host: Host, *, has_tls: bool) -> Credentials:
     """Read all secrets; the certificates only if they apply."""
-    keys = [*TOKENS, *([REGISTRATOR] if host.built_in.registrator else [])]
+    keys = [*TOKENS, MANAGEMENT, *([REGISTRATOR] if host.built_in.registrator else [])]
     problems = [f"{problem.place}: {key}: the line has a mistake; {KEPT}" for key, problem in host.unprotected]
     kept: tuple[str, ...] = ENCRYPTION if problems else ()
     if not kept:

@@ -37,7 +37,7 @@ def document(host: Host, merged: Mapping[str, Any], servers: list[str], *, is_se
 
 def _may_cache(host: Host, given: Mapping[str, Any]) -> bool:
     # Without servers a query waits for the cache, instead of failing at once.
-    has_servers = bool(host.values["RETRY_JOIN"] or given.get("retry_join"))
+    has_servers = bool(host.member or host.values["RETRY_JOIN"] or given.get("retry_join"))
     # Each name in the cache takes memory on the servers, which containers that get only DNS must not fill.
     is_trusting = host.values["CONSUL_ACCESS"] != access.NAMES_ONLY
     return has_servers and is_trusting and not any(given.get(key) is False for key in CACHE_NEEDS)

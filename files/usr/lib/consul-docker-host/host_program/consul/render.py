@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from host_program import state
@@ -18,6 +18,7 @@ from host_program.consul import (
     credentials,
     domains,
     layers,
+    member,
     private_api,
     storage,
     upstream_fallback,
@@ -39,12 +40,13 @@ Files = dict[str, "bytes | None"]
 
 
 class Facts(NamedTuple):
-    """The layers without secrets and what they were decided by, the secrets, and the line of version.observe."""
+    """The layers without secrets and their facts, the secrets, the line of version.observe, and a member's part."""
 
     host: layers.Facts
     layers: layers.Layers
     credentials: Credentials
     version: str
+    member: member.Documents = member.Documents({})
 
 
 class Plan(NamedTuple):
@@ -93,8 +95,8 @@ def plan(host: Host, *, mode: str) -> Plan:
 
     # Consul names the file that it cannot read, but not the line.
     fault = find_fault(host.root, *theirs.files) if mode == "start" and theirs.faults else ""
-    problems = (*secrets.problems, *([f"{PROGRAM}: {fault}"] if fault else []))
-    return Plan(tuple(changes), servers if is_new else None, not secrets.unusable, problems)
+    problems = (*secrets.problems, *facts.member.problems, *([f"{PROGRAM}: {fault}"] if fault else []))
+    return Plan(tuple(changes), servers if is_new else None, not (secrets.unusable or facts.member.problems), problems)
 
 
 def observe(host: Host, *, mode: str) -> Facts:
@@ -110,7 +112,8 @@ def observe(host: Host, *, mode: str) -> Facts:
         del grpc["grpc_tls"]
     # A built-in certificate does not apply to a pre-existing Consul.
     has_tls = not facts.is_existing or _layer_of(host, *CERTIFICATES) == ABOVE
-    return Facts(facts, decided, credentials.observe(host, has_tls=has_tls), line)
+    secrets = credentials.observe(host, has_tls=has_tls)
+    return Facts(facts, decided, secrets, line, member.observe(host, secrets.words))
 
 
 def render(host: Host, facts: Facts, present: storage.Stored) -> Files:
@@ -146,13 +149,16 @@ def render(host: Host, facts: Facts, present: storage.Stored) -> Files:
         copies = {f"{state.CONSUL_TLS}/{CERTIFICATES[key]}": content for key, content in secrets.certificates.items()}
         former = (path for path in present.contents if os.path.dirname(path) == state.CONSUL_TLS)
         files.update({**dict.fromkeys(former), **copies})
-        put("tls", _layer_of(host, *CERTIFICATES), tls_settings(host.path(state.CONSUL_TLS)) if copies else None)
+        tls = tls_settings(host.path(state.CONSUL_TLS), secrets.certificates) if copies else None
+        put("tls", _layer_of(host, *CERTIFICATES), tls)
+    if not host.unprotected:
+        files.update({path: _line(document) for path, document in facts.member.by_path.items()})
     return files
 
 
-def tls_settings(directory: str) -> dict[str, Any]:
-    """Return the settings that make Consul use the certificates in ``directory``."""
-    files = {key.lower(): f"{directory}/{name}" for key, name in CERTIFICATES.items()}
+def tls_settings(directory: str, keys: Iterable[str] = CERTIFICATES) -> dict[str, Any]:
+    """Return the settings that make Consul use the certificates of these keys, whose copies are in ``directory``."""
+    files = {key.lower(): f"{directory}/{CERTIFICATES[key]}" for key in keys}
     defaults = {**files, "verify_incoming": True, "verify_outgoing": True}
     return {"tls": {"defaults": defaults, "internal_rpc": {"verify_server_hostname": True}}}
 

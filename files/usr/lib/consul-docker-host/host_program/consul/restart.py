@@ -66,6 +66,11 @@ def _for_administrator(host: Host, pending: tuple[Change, ...]) -> Iterator[Chan
         else:
             yield restarts.restart(host, inputs, check=check)
     # A restart that was executed has made these up to date; one that was refused has not.
+    yield from reload_if_stale(host, pending)
+
+
+def reload_if_stale(host: Host, pending: Iterable[Change] = ()) -> Iterator[Change]:
+    """Yield the reload of a Consul that runs with other tokens or certificates than those rendered."""
     reloaded = restarts.consul_reloaded(host)
     if state.CONSUL_STARTED.exists(host) and restarts.is_stale(host, reloaded, pending):
         yield from _reload(host, reloaded)

@@ -98,6 +98,9 @@ def line_problem(host: Host) -> Problem | None:
 def tls_problem(host: Host) -> Problem | None:
     """Return the problem if only some files of TLS are named, or if openssl finds that the key is another one's."""
     named = [key for key in TLS_KEYS if host.values[key]]
+    # A client that has joined by a token gets its certificate from the servers.
+    if named == ["CA_FILE"] and host.member and not host.member.is_server:
+        return None
     if named and len(named) < len(TLS_KEYS):
         return host.problem(named[0], "CA_FILE, CERT_FILE and KEY_FILE go together")
     if not named or not have("openssl") or any(file_fault(host, key) for key in named):

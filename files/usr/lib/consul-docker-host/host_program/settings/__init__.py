@@ -1,5 +1,7 @@
 """Load the settings of this host: the package's built-in values, overridden by /etc/default/consul-docker-host.
 
+Between the two are the values that follow from `init` or `join` (membership.py).
+
 The file is parsed and never executed. A wrong line affects only its own key, unless it was meant to protect Consul
 (protections.py). parser.py has the syntax, values.py the rules for the values, and edit.py changes the file.
 """
@@ -11,7 +13,8 @@ import os
 from typing import NamedTuple
 
 from host_program import state
-from host_program.settings import protections
+from host_program.settings import membership, protections
+from host_program.settings.membership import Member
 from host_program.settings.parser import Line, decode, parse_line, split_lines
 from host_program.settings.values import PORT_LIMIT as PORT_LIMIT
 from host_program.settings.values import Key as Key
@@ -77,8 +80,8 @@ class Problem(NamedTuple):
 class Host(NamedTuple):
     """One host: the prefix of every path (empty on a running host), and its settings.
 
-    ``lines`` has the line number of each key that the settings file sets. ``unprotected`` has each protecting key that
-    only a wrong line tries to set, with that line's problem.
+    ``lines`` has the line number of each key that the settings file sets, and NO_LINE for those of the membership.
+    ``unprotected`` has each protecting key that only a wrong line tries to set, with that line's problem.
     """
 
     root: str
@@ -87,6 +90,7 @@ class Host(NamedTuple):
     problems: tuple[Problem, ...]
     lines: dict[str, int]
     unprotected: tuple[tuple[str, Problem], ...] = ()
+    member: Member | None = None
 
     def path(self, place: str) -> str:
         """Return the path with the host's prefix."""
@@ -94,6 +98,8 @@ class Host(NamedTuple):
 
     def source(self, key: str) -> str:
         """Return the file and the line that set a key; without a line, the value is built in."""
+        if self.lines.get(key) == membership.NO_LINE:
+            return membership.DIRECTORY
         return f"{FILE}:{self.lines[key]}" if key in self.lines else FILE
 
     def problem(self, key: str, reason: str) -> Problem:
@@ -116,10 +122,13 @@ def load_host(root: str) -> Host:
     if os.path.exists(f"{root}{ON_LOOPBACK}"):
         built_in = built_in._replace(interface="lo")
     host = Host(root, built_in, {name: key.value for name, key in built_in.keys.items()}, (), {})
+    place = membership.path(membership.RECORD)
     try:
+        host = with_settings(host._replace(member=membership.read(host)), "")
+        place = FILE
         return with_settings(host, decode(read_file(host)))
     except ValueError as error:
-        problem = Problem(FILE, "", str(error))
+        problem = Problem(place, "", str(error))
         return host._replace(problems=(problem,), unprotected=((protections.KEYS[0], problem),))
 
 
@@ -143,8 +152,12 @@ def with_settings(host: Host, text: str) -> Host:
     """Return the host with the built-in values overridden by this text; raise ValueError if too much is wrong."""
     keys = host.built_in.keys
     values = {name: key.value for name, key in keys.items()}
+    of_member = membership.values(host.member) if host.member else {}
+    if host.member and host.member.is_server and not values["BACKUP_DIR"]:
+        of_member["BACKUP_DIR"] = membership.BACKUP_DIR
+    values.update(of_member)
     problems = []
-    lines: dict[str, int] = {}
+    lines = dict.fromkeys(of_member, membership.NO_LINE)
     unprotected: dict[str, Problem] = {}
     for number, written in enumerate(split_lines(text), start=1):
         line, place = parse_line(written), f"{FILE}:{number}"

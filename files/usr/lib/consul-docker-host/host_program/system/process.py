@@ -32,7 +32,7 @@ class Done(NamedTuple):
         return self.code == 0
 
 
-def run(*argv: str, seconds: float = 5.0, text: str = "", has_terminal: bool = True) -> Done:
+def run(*argv: str, seconds: float = 5.0, text: str = "", has_terminal: bool = True, directory: str = "") -> Done:
     """Run a program with ``text`` on its standard input and return its result; never raise.
 
     A program that is missing exits with 127, one that takes longer than ``seconds`` is killed and exits with 124.
@@ -52,6 +52,7 @@ def run(*argv: str, seconds: float = 5.0, text: str = "", has_terminal: bool = T
             errors="replace",
             timeout=seconds,
             check=False,
+            cwd=directory or None,
             start_new_session=not has_terminal,
             # The output of programs is parsed, so it must not be translated.
             env={**os.environ, "LC_ALL": "C"},

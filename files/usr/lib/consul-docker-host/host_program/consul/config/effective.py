@@ -35,6 +35,7 @@ KEYS = {
     "acl.tokens.agent": "AGENT_TOKEN_FILE",
     "acl.tokens.config_file_service_registration": "SERVICES_TOKEN_FILE",
     "acl.tokens.dns": "DNS_TOKEN_FILE",
+    "acl.tokens.initial_management": "MANAGEMENT_TOKEN_FILE",
     "acl": "ACL",
     "advertise_addr": "HOST_IP",
     "bind_addr": "HOST_IP",

@@ -1,0 +1,131 @@
+"""The commands "init" and "join": make this host a member, and wait until `check` finds it working."""
+
+from __future__ import annotations
+
+import getpass
+import sys
+
+from host_program.cli.check import as_text
+from host_program.cluster import activate, create, enrol, join_token, manage, peers, preconditions, store
+from host_program.cluster.join_token import PREFIX, SIZE_LIMIT, JoinToken
+from host_program.health.checks import Line, walk
+from host_program.health.finding import OK, WARN
+from host_program.health.probes import gather
+from host_program.settings import Host, membership
+from host_program.settings.values import shown
+from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.process import run
+
+USAGE = 3
+CHECK_SECONDS = 90
+COMMAND_SECONDS = 120
+# The items of `check` that have warnings for a moment after Consul's start.
+SETTLING = {"consul", "api", "joined", "dns", "registrator"}
+SETTLE_SECONDS = 20
+
+
+def init(host: Host, arguments: list[str]) -> int:
+    """Start a cluster, or complete what an earlier run has begun."""
+    del arguments
+    with store.exclusive(host, "init") as found:
+        if found.member and not found.member.is_server:
+            raise Failure(f"this host is a client of a cluster, and is unchanged; to leave first: {PROGRAM} leave")
+        member = create.complete(_resume(found) if found.member else create.create(found))
+    report(member)
+    say(
+        "",
+        "To add a host, print a token here and give it to that host:",
+        f"  {PROGRAM} token | ssh root@HOST {PROGRAM} join -",
+        "With token --server the host becomes a server; three servers survive the loss of one.",
+        f'For consul commands in this shell: eval "$({PROGRAM} env)"',
+    )
+    return 0
+
+
+def join(host: Host, arguments: list[str]) -> int:
+    """Join the token's cluster, or complete what an earlier run has begun."""
+    source = _source(arguments)
+    store.require_root(host, "join")
+    is_set = bool(host.values["JOIN_TOKEN_FILE"] or host.values["JOIN_TOKEN_COMMAND"])
+    # A member needs no token, and a secret store may have forgotten it.
+    token = None if host.member and is_set and not source else _read(host, source or ("" if is_set else "-"))
+    with store.exclusive(host, "join") as found:
+        if found.member and token:
+            enrol.require_same(found, token)
+        member = enrol.enrol(found, token) if token and not found.member else _resume(found)
+        manage.wait_until(lambda: peers.addresses(member), CHECK_SECONDS)
+        if peers.refresh(member):
+            activate.reload_consul(member)
+    report(member)
+    return 0
+
+
+def _resume(host: Host) -> Host:
+    preconditions.require_running(host)
+    activate.apply(host)
+    return host
+
+
+def _source(arguments: list[str]) -> str:
+    source = "".join(arguments[:1])
+    if any(PREFIX in each for each in arguments):
+        reason = "every user can read a command's arguments, so the token is not taken from there"
+        raise Failure(f"{reason}; run {PROGRAM} join - and paste it", USAGE)
+    if len(arguments) > 1 or (source.startswith("-") and source != "-"):
+        raise Failure(f"join takes - or a file with the token; see {PROGRAM} join --help", USAGE)
+    return source
+
+
+def _read(host: Host, source: str) -> JoinToken:
+    """Read the token from standard input ("-"), a file, or where the settings say (empty)."""
+    key = "" if source else "JOIN_TOKEN_FILE" if host.values["JOIN_TOKEN_FILE"] else "JOIN_TOKEN_COMMAND"
+    try:
+        if source == "-":
+            name = "the input"
+            is_typed = sys.stdin.isatty()
+            content = getpass.getpass("Join token: ").encode() if is_typed else sys.stdin.buffer.read(SIZE_LIMIT + 1)
+        elif key == "JOIN_TOKEN_COMMAND":
+            name = f"{host.source(key)}: the output of {key}"
+            content = _output(host)
+        else:
+            name = f"{host.source(key)}: {key}: {host.values[key]}" if key else shown(source, "the file")
+            with open(host.path(host.values[key]) if key else source, "rb") as file:
+                content = file.read(SIZE_LIMIT + 1)
+        return join_token.parse(content)
+    except EOFError:
+        raise Failure("no token was given", USAGE) from None
+    except OSError as error:
+        raise Failure(f"{name} cannot be read: {error.strerror}") from None
+    except ValueError as error:
+        raise Failure(f"{name} {error}") from None
+
+
+def _output(host: Host) -> bytes:
+    done = run("/bin/sh", "-c", host.values["JOIN_TOKEN_COMMAND"], seconds=COMMAND_SECONDS)
+    if not done.is_ok:
+        reason = shorten(done.err.partition(PREFIX)[0])
+        raise Failure(str(host.problem("JOIN_TOKEN_COMMAND", f"exited with {done.code}: {reason}")))
+    return done.out.encode()
+
+
+def report(host: Host) -> None:
+    """Wait until the check passes, and print what it still finds; raise Failure if that is more than a warning."""
+    open_lines: list[Line] = []
+
+    def look() -> list[Line]:
+        open_lines[:] = (line for line in walk(gather(host)) if line.finding.state != OK)
+        return open_lines
+
+    def works() -> bool:
+        return all(line.finding.state == WARN and line.link != "joined" for line in open_lines)
+
+    def is_settled() -> bool:
+        return SETTLING.isdisjoint(line.link for line in open_lines)
+
+    if manage.wait_until(lambda: not look() or works(), CHECK_SECONDS) and not is_settled():
+        manage.wait_until(lambda: not look() or is_settled(), SETTLE_SECONDS)
+    say(*as_text(tuple(open_lines)))
+    role = f"a {host.values['ROLE']} of the cluster in {host.values['DATACENTER']}"
+    if not works():
+        raise Failure(f"this host is {role}, but does not work yet; correct the above, then: {PROGRAM} check")
+    say(f"This host is {role}. Its secrets are in {membership.DIRECTORY}.")

@@ -1,0 +1,70 @@
+"""The command "token": print, list and revoke join tokens."""
+
+from __future__ import annotations
+
+import re
+
+from host_program.cluster import invitations, join_token, store
+from host_program.cluster.invitations import Issued
+from host_program.cluster.reach import shown_time
+from host_program.settings import Host
+from host_program.settings.values import shown
+from host_program.system.output import PROGRAM, Failure, say
+
+USAGE = 3
+FLAGS, VALUED = ("--server", "--list"), ("--ttl", "--revoke")
+UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+# Consul accepts no shorter time, and the CA does not last longer.
+SHORTEST, LONGEST = 60, 7300 * 86400
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Run the command; a new token is the only output."""
+    options = parse(arguments)
+    seconds = duration(options.get("--ttl", "24h"))
+    store.require_root(host, "token")
+    if host.member is None:
+        raise Failure(f"this host is in no cluster of {PROGRAM} init; run this on a server of one, or start one here")
+    if not host.member.is_server:
+        raise Failure(f"this host is a client; run this on a server: {' '.join(host.member.servers)}")
+    if host.member.is_forming:
+        raise Failure(f"the cluster is not complete yet; run again: {PROGRAM} init")
+    if "--list" in options:
+        say(f"{'ID':10}{'ROLE':8}{'CREATED':25}EXPIRES", *map(_line, invitations.valid(host)))
+    elif "--revoke" in options:
+        revoked = invitations.revoke(host, options["--revoke"])
+        say(f"The {revoked.role} token {revoked.id} is revoked. Hosts that have joined with it stay.")
+    else:
+        say(join_token.encode(invitations.issue(host, "server" if "--server" in options else "client", seconds)))
+    return 0
+
+
+def parse(arguments: list[str]) -> dict[str, str]:
+    """Return the options with their values; a mistake raises Failure."""
+    options, rest = {}, iter(arguments)
+    for argument in rest:
+        name, equals, value = argument.partition("=")
+        if name not in VALUED and argument not in FLAGS:
+            raise Failure(f"token does not take {shown(name, 'that argument')}; see {PROGRAM} token --help", USAGE)
+        options[name] = value if equals or name in FLAGS else next(rest, "")
+        if name in VALUED and not options[name]:
+            raise Failure(f"{name} needs a value; see {PROGRAM} token --help", USAGE)
+    if len(options) > 1 and not {"--server", "--ttl"}.issuperset(options):
+        raise Failure("--list and --revoke go with no other option", USAGE)
+    return options
+
+
+def duration(text: str) -> int:
+    """Return the seconds of a time such as 1h30m; 0 for never."""
+    if text.lower() in {"never", "0"}:
+        return 0
+    is_time = re.fullmatch("([0-9]{1,12}[smhd])+", text)
+    seconds = sum(int(number) * UNITS[unit] for number, unit in re.findall("([0-9]+)(.)", text)) if is_time else 0
+    if not SHORTEST <= seconds <= LONGEST:
+        raise Failure(f"--ttl {shown(text)} is not a time from 1m to 7300d, such as 30m or 7d, nor never", USAGE)
+    return seconds
+
+
+def _line(token: Issued) -> str:
+    expires = shown_time(token.expires) if token.expires else "never"
+    return f"{token.id:10}{token.role:8}{shown_time(token.created):25}{expires}"

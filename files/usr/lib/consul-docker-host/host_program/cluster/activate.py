@@ -1,0 +1,45 @@
+"""Put a new or changed membership into effect on the running host."""
+
+from __future__ import annotations
+
+from host_program import state
+from host_program.consul import render, restart
+from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.settings import Host, load_host
+from host_program.system import changes, scripts
+from host_program.system.files import locked
+from host_program.system.output import PROGRAM, Failure, report, shorten
+from host_program.system.process import run
+
+
+def start_consul(host: Host) -> None:
+    """Replace an agent that is in no cluster by one with the new membership, and start all that belongs to it."""
+    unit = host.built_in.consul_unit
+    if unit == PACKAGED_UNIT:
+        # Asked to stop, it would take five seconds to leave a cluster that it does not have.
+        run("systemctl", "kill", "--kill-who=main", "--signal=KILL", unit)
+    done = run("systemctl", "--no-block", "restart", unit, seconds=30)
+    if not done.is_ok:
+        raise Failure(f"{unit} does not start: {shorten(done.err)}")
+    restart.wait_until_ready(host, 60)
+    apply(host)
+
+
+def apply(host: Host) -> None:
+    """Apply the settings, and print only what fails."""
+    done = scripts.ask(host, "apply", seconds=300)
+    if not done.is_ok:
+        for line in done.err.splitlines():
+            report(line)
+        raise Failure(f"this host is a member, but its settings are not applied; correct that, then: {PROGRAM} apply")
+
+
+def reload_consul(host: Host) -> bool:
+    """Render Consul's files, and let it reload certificates and tokens if they differ; return whether all worked."""
+    with locked(host.path(state.CONSUL_LOCK)):
+        host = load_host(host.root)
+        planned = render.plan(host, mode="now")
+        is_written = changes.execute(planned.changes)
+    for line in planned.problems:
+        report(line)
+    return changes.execute(restart.reload_if_stale(host)) and is_written and planned.is_ok

@@ -1,0 +1,58 @@
+"""Start a new cluster on this host. Every secret is on the disk before Consul sees it, so each step can be repeated."""
+
+from __future__ import annotations
+
+import uuid
+
+from host_program.cluster import acl, activate, manage, pki, preconditions, store
+from host_program.consul import member as member_settings
+from host_program.settings import Host, membership
+from host_program.settings.membership import Member
+from host_program.system.output import PROGRAM, Failure
+
+LEADER_SECONDS = 60
+# The description of the token that `acl/bootstrap` gives to its caller.
+BOOTSTRAPPED = "Bootstrap Token (Global Management)"
+
+
+def create(host: Host) -> Host:
+    """Make the secrets and start Consul as the first server; return the host as a member."""
+    member = Member("server", host.values["DATACENTER"])
+    preconditions.require_free(host, member)
+    ca, ca_key = pki.server_ca(host)
+    files = {
+        membership.RECORD: f"{member.record}\n",
+        membership.FORMING: "",
+        membership.GOSSIP_KEY: pki.gossip_key(host),
+        membership.CA: ca,
+        membership.CA_KEY: ca_key,
+        membership.CERTIFICATE: pki.server_certificate(host, member.datacenter, ca, ca_key),
+        membership.CLIENT_CA: pki.client_ca(host, member_settings.cluster_id(ca)),
+        **{name: f"{uuid.uuid4()}\n" for name in (*acl.MEMBER_FILES, membership.MANAGEMENT_TOKEN)},
+    }
+    host = store.create(host, files)
+    activate.start_consul(host)
+    return host
+
+
+def wait_for_leader(host: Host) -> None:
+    """Wait until this server's cluster has a leader that accepts the management token."""
+    if not manage.wait_until(lambda: manage.ask(host, "acl/token/self").is_ok, LEADER_SECONDS):
+        raise Failure(f"the cluster has no leader that accepts this server's token; see {PROGRAM} check")
+
+
+def complete(host: Host) -> Host:
+    """Create the tokens of a cluster that is forming, and return the host, which then uses them."""
+    if not (host.member and host.member.is_forming):
+        return host
+    wait_for_leader(host)
+    # Consul answers that endpoint for a moment between its election and its creation of our token.
+    if any(each["Description"] == BOOTSTRAPPED for each in manage.call(host, "GET", "acl/tokens")):
+        raise Failure(f"another program has taken a management token; stop it, run {PROGRAM} leave, and start again")
+    acl.create_tokens(host)
+    # The clients' CA is stored by now, unless this fails.
+    if not manage.wait_until(lambda: manage.ask(host, "connect/ca/roots").pick("Roots"), LEADER_SECONDS):
+        raise Failure(f"Consul has not set up the CA for clients; see journalctl -u {host.built_in.consul_unit}")
+    host = store.end_forming(host)
+    activate.apply(host)
+    return host

@@ -1,0 +1,151 @@
+"""Fetch a cluster's secrets with a join token, through a temporary agent: a refusal leaves the host unchanged."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import socket
+import ssl
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from host_program.cluster import acl, manage, reach
+from host_program.cluster.join_token import NEW_ONE, JoinToken
+from host_program.consul import admin_agent, advertise, api, render
+from host_program.consul.config import effective
+from host_program.settings import SET, Host
+from host_program.system import certificates
+from host_program.system.files import read_text, write_private
+from host_program.system.http import with_port
+from host_program.system.output import PROGRAM, Failure, shorten
+
+# The policy of a client's join token may register nodes of this name alone.
+NODE_PREFIX = f"{PROGRAM}-join-"
+SECONDS = 30
+# Consul dates the certificate of a client a minute back.
+BACKDATED = 60
+SKEW_LIMIT = 300
+ALIVE = 1
+# Consul's own words for a token that does not exist, in its API and its log.
+NO_SUCH_TOKEN = "ACL not found"  # noqa: S105
+
+
+@contextlib.contextmanager
+def fetched(host: Host, token: JoinToken) -> Iterator[dict[str, str]]:
+    """Give the files of the membership that the cluster has, by name. The agent leaves while the block runs."""
+    servers, source = _reachable(host, token)
+    with admin_agent.own_directory(host) as directory:
+        write_private(f"{directory}/ca.pem", token.ca.encode(), group=-1, mode=0o600)
+        with admin_agent.started(host, directory, _configuration(token, directory, servers, source)) as process:
+            at = f"{directory}/http.sock"
+            _wait(host, token, directory, process)
+            _require_clock(f"{directory}/https.sock")
+            _require_name(host, api.ask(host, "agent/members", token=token.secret, at=at).value or [])
+            files = _files(host, token, at)
+            process.terminate()
+            yield files
+            # A second signal would end it before it has left.
+            manage.wait_until(lambda: process.poll() is not None, 10)
+
+
+def _reachable(host: Host, token: JoinToken) -> tuple[list[str], str]:
+    """Return where to join, and this host's address there. RETRY_JOIN finds servers that are newer than the token."""
+    entries = advertise.join_addresses(host.values["RETRY_JOIN"])
+    plain = [each for each in entries if " " not in each and "provider=" not in each and each.count(":") != 1]
+    probes = reach.probe_all(token, list(dict.fromkeys((*token.servers, *plain))))
+    good = [each for each in probes if each.source]
+    if good:
+        return [each.server for each in good], host.values["HOST_IP"] or good[0].source
+    others = [each for each in entries if each not in plain]
+    if not others or any(each.code for each in probes):
+        raise reach.failure(token, probes)
+    return others, host.values["HOST_IP"] or advertise.Network(host).default_address
+
+
+def _configuration(token: JoinToken, directory: str, servers: list[str], source: str) -> dict[str, Any]:
+    server_port, gossip_port, _ = token.ports.split()
+    document = admin_agent.isolated(directory, admin_agent.free_port(source))
+    document["ports"].update(server=int(server_port), https=8501, grpc_tls=-1)
+    document["addresses"]["https"] = f"unix://{directory}/https.sock"
+    tls = render.tls_settings(directory, ["CA_FILE"])["tls"]
+    # Without a port, an agent looks for others at its own.
+    join = [each if " " in each or each.count(":") == 1 else with_port(each, gossip_port) for each in servers]
+    return {
+        **document,
+        "node_name": f"{NODE_PREFIX}{os.urandom(4).hex()}",
+        "datacenter": token.datacenter,
+        "domain": token.domain,
+        "bind_addr": source,
+        "encrypt": token.gossip_key,
+        "disable_keyring_file": True,
+        "tls": {**tls, "https": {"verify_incoming": False}},
+        "auto_encrypt": {"tls": True},
+        "acl": {"enabled": True, "default_policy": "deny", "tokens": {"agent": token.secret}},
+        "retry_join": join,
+        "retry_interval": "1s",
+        "leave_on_terminate": True,
+        "advertise_reconnect_timeout": "1s",
+    }
+
+
+def _wait(host: Host, token: JoinToken, directory: str, process: Any) -> None:
+    """Wait until the agent reaches the servers; raise Failure with the reason. It has no API before its certificate."""
+    at, log = f"{directory}/http.sock", f"{directory}/log"
+
+    def is_connected() -> bool:
+        return os.path.exists(at) and api.ask(host, "acl/token/self", token=token.secret, at=at).is_ok
+
+    manage.wait_until(lambda: is_connected() or NO_SUCH_TOKEN in read_text(log) or process.poll() is not None, SECONDS)
+    if is_connected():
+        return
+    # It has not joined, so it has nothing to leave.
+    process.kill()
+    lines = read_text(log).splitlines()
+    if any(NO_SUCH_TOKEN in line for line in lines):
+        if 0 < token.expires <= time.time():
+            raise Failure(f"the join token expired at {reach.shown_time(token.expires)}; {NEW_ONE}")
+        raise Failure(f"the join token was revoked; {NEW_ONE}")
+    complaints = [line.partition("] ")[2] or line for line in lines if "rror" in line]
+    reason = shorten(complaints[-1] if complaints else "they are silent")
+    ports = f"TCP and UDP {token.ports.split()[1]} must be open"
+    raise Failure(f"the servers do not let this host in: {reason}; they need a leader, and {ports}")
+
+
+def _require_clock(path: str) -> None:
+    """Compare this host's clock with the servers', which have just dated the agent's certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with socket.socket(socket.AF_UNIX) as plain:
+        plain.settimeout(SECONDS)
+        plain.connect(path)
+        with context.wrap_socket(plain) as secure:
+            theirs = certificates.read_der(secure.getpeercert(binary_form=True) or b"").begin + BACKDATED
+    if abs(time.time() - theirs) > SKEW_LIMIT:
+        clocks = f"this host's clock says {reach.shown_time()}, and the servers' {reach.shown_time(theirs)}"
+        raise Failure(f"{clocks}; {reach.SET_CLOCK}")
+
+
+def _require_name(host: Host, members: list[Any]) -> None:
+    name = host.values["NODE_NAME"] or effective.read(host).get("node_name") or socket.gethostname()
+    for each in members:
+        if each["Name"].lower() == name.lower() and each["Status"] == ALIVE:
+            raise Failure(
+                f"the member at {each['Addr']} has this host's name, {name}; choose one: {SET} NODE_NAME=NAME"
+            )
+
+
+def _files(host: Host, token: JoinToken, at: str) -> dict[str, str]:
+    def read(path: str) -> Any:
+        return api.ask(host, path, token=token.secret, at=at, seconds=SECONDS).value
+
+    try:
+        tokens = read(f"kv/{acl.MEMBER_SECRETS}?raw")
+        files = {name: tokens[name] for name in acl.MEMBER_FILES}
+        if token.role == "server":
+            secrets = json.loads(acl.find_server_secrets(read("query"))["Token"])
+            files.update({name: secrets[name] for name in acl.SERVER_FILES})
+    except (KeyError, TypeError, ValueError):
+        raise Failure(f"the cluster no longer has the secrets for this token; {NEW_ONE}") from None
+    return files

@@ -1,0 +1,65 @@
+"""Write and read a join token: what a host needs to reach a cluster, and an ACL token with which it fetches the rest.
+
+A token is PREFIX, the role, a dash, and compressed JSON in base64url. Later releases read the tokens of this one.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+import zlib
+from typing import NamedTuple
+
+from host_program.settings.parser import BYTE_ORDER_MARK, decode
+from host_program.system.output import PROGRAM
+
+PREFIX = "CDH1-"
+SIZE_LIMIT = 64 * 1024
+NEW_ONE = f"print one on a server: {PROGRAM} token"
+
+
+class JoinToken(NamedTuple):
+    """A join token; ``expires`` is in seconds since the epoch (0: never), and ``ports`` are those of the package."""
+
+    role: str
+    datacenter: str
+    domain: str
+    ports: str
+    servers: list[str]
+    ca: str
+    gossip_key: str
+    secret: str
+    expires: int
+
+
+def encode(token: JoinToken) -> str:
+    """Return the token as one word."""
+    packed = zlib.compress(json.dumps(token._asdict(), separators=(",", ":")).encode(), 9)
+    return f"{PREFIX}{token.role}-{base64.urlsafe_b64encode(packed).decode().rstrip('=')}"
+
+
+def parse(content: bytes) -> JoinToken:
+    """Read a token, also one that was quoted or wrapped; raise ValueError with the reason, which never shows it."""
+    if len(content) > SIZE_LIMIT:
+        raise ValueError("is larger than 64 KB, so it is not a join token alone")
+    word = "".join(decode(content).replace(BYTE_ORDER_MARK, "").split()).strip("\"'")
+    if not word:
+        raise ValueError(f"is empty; {NEW_ONE}")
+    if re.match(r"CDH(?!1-)[0-9]+-", word):
+        raise ValueError(f"is a join token of a later version of {PROGRAM}; upgrade the package on this host")
+    if word.count(f"{PREFIX}client-") + word.count(f"{PREFIX}server-") > 1:
+        raise ValueError("has more than one join token")
+    if not word.startswith(PREFIX):
+        raise ValueError(f"is not a join token of {PROGRAM}, which begins with {PREFIX}; {NEW_ONE}")
+    role, _, body = word.removeprefix(PREFIX).partition("-")
+    try:
+        unpacker = zlib.decompressobj()
+        fields = json.loads(unpacker.decompress(base64.b64decode(f"{body}==", b"-_"), SIZE_LIMIT))
+        token = JoinToken(**{name: fields[name] for name in JoinToken._fields})
+        # zlib has verified its checksum only if it has reached the end.
+        if unpacker.eof and not unpacker.unused_data and role == token.role:
+            return token
+    except (ValueError, KeyError, TypeError, zlib.error):
+        pass
+    raise ValueError(f"is a damaged or incomplete join token; copy all of it, or {NEW_ONE}")

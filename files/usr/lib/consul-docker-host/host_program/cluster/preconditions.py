@@ -1,0 +1,76 @@
+"""Refuse to make a host a member if that would lose data or contradict its configuration. Nothing is changed."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from host_program import state
+from host_program.consul import admin_agent
+from host_program.consul.config import effective
+from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.consul.config.effective import Effective
+from host_program.settings import FILE, UNSET, Host, membership
+from host_program.settings.membership import Member
+from host_program.system import systemd
+from host_program.system.files import read_text
+from host_program.system.output import PROGRAM, Failure
+from host_program.system.process import have
+
+# The keys of Consul that the membership decides.
+DECIDED = re.compile(
+    r"encrypt|bootstrap(_expect)?|auto_(config|encrypt)\..*|acl\.tokens\..*|(ca|cert|key)_(file|path)"
+    r"|tls\.(defaults|internal_rpc)\..*"
+)
+
+
+def require_free(host: Host, member: Member) -> None:
+    """Raise Failure unless the host can become this member."""
+    require_running(host)
+    config = effective.read(host)
+    if not config.has_ours or state.OTHER_AGENT.exists(host):
+        raise Failure(f"this host's Consul does not read {FILE}; see {PROGRAM} check")
+    if directory := other_data(host, config):
+        raise Failure(
+            f"{directory} has the data of another cluster, and this host is unchanged; to give that cluster up here:"
+            f" {PROGRAM} leave"
+        )
+    wanted = membership.values(member)
+    if keys := [key for key, value in wanted.items() if key in host.lines and host.values[key] != value]:
+        places = ", ".join(f"{host.source(key)}: {key}" for key in keys)
+        raise Failure(f"{places}: the cluster decides this for a {member.role}; remove it: {UNSET} {' '.join(keys)}")
+    for key, value in config.theirs.values.items():
+        if DECIDED.fullmatch(key) and value.value:
+            raise Failure(f"{config.theirs.source(key)}: {key}: the cluster decides this; remove it")
+
+
+def require_running(host: Host) -> None:
+    """Raise Failure unless systemd runs, Consul is installed, and the settings can be read."""
+    if host.problems:
+        raise Failure(f"{host.problems[0]}; correct that first")
+    if not systemd.is_booted(host):
+        raise Failure(f"systemd does not run here; in an image, set JOIN_TOKEN_FILE or JOIN_TOKEN_COMMAND in {FILE}")
+    program = admin_agent.program(host)[0]
+    if not have(program):
+        raise Failure(f"{program} is not installed; install it first")
+
+
+def data_directory(host: Host, config: Effective) -> str:
+    """Return the directory of Consul's data, without the host's prefix."""
+    return config.config.text("data_dir") if host.built_in.consul_unit == PACKAGED_UNIT else state.CONSUL_DATA
+
+
+def other_data(host: Host, config: Effective) -> str:
+    """Return Consul's data directory if the agent is or was a server, or knows other members; else empty."""
+    directory = data_directory(host, config)
+    if not directory:
+        return ""
+    members: set[str] = set()
+    # https://github.com/hashicorp/serf/blob/master/serf/snapshot.go
+    for line in read_text(host.path(f"{directory}/serf/local.snapshot")).splitlines():
+        event, _, rest = line.partition(": ")
+        if event == "alive":
+            members.add(rest.rpartition(" ")[0])
+        elif event == "leave":
+            members.clear()
+    return directory if len(members) > 1 or os.path.isdir(host.path(f"{directory}/raft")) else ""

@@ -1,0 +1,89 @@
+"""Create a host's membership all at once, and read and replace its files (settings/membership.py)."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import shutil
+from collections.abc import Iterator, Mapping
+
+from host_program import state
+from host_program.settings import Host, load_host, membership
+from host_program.settings.membership import DIRECTORY
+from host_program.system.files import read_bytes, write_private
+from host_program.system.output import Failure
+
+STAGED = f"{DIRECTORY}.new"
+
+
+def require_root(host: Host, command: str) -> None:
+    """Raise Failure unless root runs the command."""
+    if not host.root and os.geteuid():
+        raise Failure(f"{command} needs root")
+
+
+@contextlib.contextmanager
+def exclusive(host: Host, command: str) -> Iterator[Host]:
+    """Wait until no other command changes the membership, and give the host as it is then; this needs root."""
+    require_root(host, command)
+    os.makedirs(host.path(state.RUN), exist_ok=True)
+    with open(os.open(host.path(state.CLUSTER_LOCK), os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600), "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield load_host(host.root)
+
+
+def create(host: Host, files: Mapping[str, str]) -> Host:
+    """Make the host a member with these files, by name, and return it; an existing membership is never replaced."""
+    staged = host.path(STAGED)
+    # What is there is of a command that was killed before Consul saw any of it.
+    shutil.rmtree(staged, ignore_errors=True)
+    try:
+        os.makedirs(staged)
+        for name, text in files.items():
+            _write(f"{staged}/{name}", text)
+        _sync(staged)
+        os.rename(staged, host.path(DIRECTORY))
+        _sync(os.path.dirname(staged))
+    except OSError as error:
+        shutil.rmtree(staged, ignore_errors=True)
+        raise Failure(f"{DIRECTORY} cannot be written, and this host is unchanged: {error.strerror}") from None
+    return load_host(host.root)
+
+
+def read(host: Host, name: str) -> str:
+    """Return the text of a file of the membership; raise Failure if it cannot be read."""
+    content = read_bytes(host.path(membership.path(name)))
+    if not content:
+        raise Failure(f"{membership.path(name)} is missing or empty; copy it from another server, or from a backup")
+    return content.decode(errors="replace")
+
+
+def replace(host: Host, name: str, text: str) -> bool:
+    """Replace a file of the membership atomically, and return whether it changed."""
+    try:
+        return _write(host.path(membership.path(name)), text)
+    except OSError as error:
+        raise Failure(f"{membership.path(name)} cannot be written and is unchanged: {error.strerror}") from None
+
+
+def end_forming(host: Host) -> Host:
+    """Record that the cluster exists, so that this server never starts another one, and return the host."""
+    for name in (membership.CLIENT_CA, membership.FORMING):
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(host.path(membership.path(name)))
+    _sync(host.path(DIRECTORY))
+    return load_host(host.root)
+
+
+def _write(path: str, text: str) -> bool:
+    mode = 0o644 if os.path.basename(path) in membership.PUBLIC else 0o600
+    return write_private(path, text.encode(), group=-1, mode=mode, is_synced=True)
+
+
+def _sync(directory: str) -> None:
+    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(handle)
+    finally:
+        os.close(handle)

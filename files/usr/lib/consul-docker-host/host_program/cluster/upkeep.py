@@ -1,0 +1,44 @@
+"""The command of consul-docker-host-upkeep.timer: renew a server's certificate, and note the present servers."""
+
+from __future__ import annotations
+
+import time
+
+from host_program.cluster import activate, peers, pki, store
+from host_program.settings import Host, membership
+from host_program.system import certificates
+from host_program.system.files import read_text
+from host_program.system.output import say
+
+# That leaves two months to notice a renewal that fails, before `check` warns.
+RENEW_SECONDS = 90 * 24 * 3600
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Do what is due; Consul is never restarted."""
+    del arguments
+    with store.exclusive(host, "upkeep") as current:
+        if current.member is None or current.member.is_forming:
+            return 0
+        peers.refresh(current)
+        if current.member.is_server and is_due(current):
+            renew(current)
+        # Also without a change: the last run may have been killed after it had stored one.
+        return 0 if activate.reload_consul(current) else 1
+
+
+def is_due(host: Host) -> bool:
+    """Return whether the server's certificate is unusable, or expires soon."""
+    try:
+        (begin, end), *_ = certificates.read_pem(read_text(host.path(membership.path(membership.CERTIFICATE))))
+    except ValueError:
+        return True
+    # It may have been made while the clock was ahead.
+    return not begin <= time.time() < end - RENEW_SECONDS
+
+
+def renew(host: Host) -> None:
+    """Give the server a new certificate and key."""
+    ca, ca_key = store.read(host, membership.CA), store.read(host, membership.CA_KEY)
+    store.replace(host, membership.CERTIFICATE, pki.server_certificate(host, host.values["DATACENTER"], ca, ca_key))
+    say("the server's certificate is renewed")
