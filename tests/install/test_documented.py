@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
@@ -56,6 +56,17 @@ class Reader:
     page: Path
     hosts: tuple[Host, Host]
     addresses: dict[str, str]
+    clipboard: list[str] = field(default_factory=list)
+
+    def run(self, host: Host, command: str, *, check: bool = True) -> str:
+        """Run a command; a join token is copied from its output, and pasted where one is asked for."""
+        if command == f"{NAME} join -":
+            host.put("/root/pasted", self.clipboard[-1], mode=0o600)
+            command += " </root/pasted"
+        output = run(host, command, check=check)
+        if command == f"{NAME} token":
+            self.clipboard.append(output)
+        return output
 
     def follow(self, step: Step) -> None:
         """Run the commands of a step; the last one prints what the page shows, at once or soon."""
@@ -65,14 +76,14 @@ class Reader:
             load_images(host)
         *first, last = (replaced(command, self.addresses) for command in step.commands)
         for command in first:
-            run(host, command)
+            self.run(host, command)
         if not shown:
-            run(host, last)
+            self.run(host, last)
             return
         printed: list[str] = []
 
         def is_as_shown() -> bool:
-            printed.append(run(host, last, check=False))
+            printed.append(self.run(host, last, check=False))
             return is_shown(printed[-1], shown)
 
         try:
@@ -149,6 +160,16 @@ def test_install_sh_again_keeps_the_programs_and_the_settings(reader: Reader) ->
     before = host.output(state)
     run(host, "sh install.sh")
     assert host.output(state) == before
+
+
+def test_both_hosts_leave_and_make_a_cluster_by_hand(reader: Reader) -> None:
+    server, client = reader.hosts
+    for host in (client, server):
+        run(host, f"{NAME} leave --yes")
+    run(server, f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=1")
+    run(client, f"{NAME} set RETRY_JOIN={server.address()}")
+    for host in reader.hosts:
+        host.wait_until(BOTH_ALIVE, 60, what="both hosts are members")
 
 
 def test_the_guide_s_gossip_key_encrypts_the_cluster(reader: Reader) -> None:

@@ -102,10 +102,13 @@ def test_the_check_says_what_a_host_without_tokens_needs(cluster: Cluster) -> No
 
 
 def test_the_documented_commands_make_the_tokens(cluster: Cluster) -> None:
-    """The manual page has the same ones."""
+    """Pasting them a second time replaces none."""
     server = cluster.server
     commands = block_with(ROOT / "docs" / "guides" / "secrets.md", "acl bootstrap")
     server.run(["bash", "-c", f"set -e; cd /root; {commands}"])
+    made = server.output("cd /root; sha256sum bootstrap.txt *.token")
+    server.run(["bash", "-c", f"set -e; cd /root; {commands}"])
+    assert server.output("cd /root; sha256sum bootstrap.txt *.token") == made
     cluster.secrets.insert(0, server.output("awk '/^SecretID/ { print $2 }' /root/bootstrap.txt"))
     for name in ("agent", "dns", "services", "registrator"):
         token = server.file(f"/root/{name}.token").text

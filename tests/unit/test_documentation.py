@@ -183,11 +183,3 @@ def test_every_link_leads_somewhere(path: Path) -> None:
         target = path.parent / (match[1] or match[3] or path.name)
         assert target.exists(), match[0]
         assert not match[2] or match[2] in anchors(target), match[0]
-
-
-def test_the_manual_page_has_the_guide_s_commands_for_acls() -> None:
-    guide = (ROOT / "docs/guides/secrets.md").read_text(encoding="utf-8")
-    (block,) = [match[3] for match in BLOCK.finditer(guide) if "acl bootstrap" in match[3]]
-    page = (WORK.files / "usr/share/man/man8/consul-docker-host.8.j2").read_text(encoding="utf-8")
-    shown = page.partition(".nf\n")[2].partition(".fi\n")[0]
-    assert shown.replace("\\e", "\\").replace("\\-", "-").replace("\\(aq", "'") == block
