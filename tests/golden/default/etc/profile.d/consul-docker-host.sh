@@ -6,6 +6,11 @@ if [ -e /usr/lib/consul-docker-host/defaults ]; then
         : "${CONSUL_HTTP_ADDR:=169.254.1.1:8500}"
         : "${CONSUL_RPC_ADDR:=169.254.1.1:8400}"
         export CONSUL_HTTP_ADDR CONSUL_RPC_ADDR
+        # Only root on a server of `init` or `join` can read this token.
+        if [ -z "${CONSUL_HTTP_TOKEN:-}${CONSUL_HTTP_TOKEN_FILE:-}" ] &&
+            [ -r /etc/consul-docker-host/cluster/management.token ]; then
+            export CONSUL_HTTP_TOKEN_FILE=/etc/consul-docker-host/cluster/management.token
+        fi
     fi
 
     # No proxy reaches an address of this host. Programs read one of the two variables.

@@ -6,6 +6,10 @@ function __consul_docker_host_at
     test (count $words) -ge 2; and test $words[2] = $argv[1]; and test "$argv[2]" = any -o (count $words) -eq 2
 end
 complete -c consul-docker-host -f
+complete -c consul-docker-host -n __fish_is_first_token -a init -d 'Start a new cluster with encryption and ACLs on this host'
+complete -c consul-docker-host -n __fish_is_first_token -a token -d 'Print a token with which hosts join this server'"'"'s cluster'
+complete -c consul-docker-host -n __fish_is_first_token -a join -d 'Join a cluster with a token, as a client or a server'
+complete -c consul-docker-host -n __fish_is_first_token -a leave -d 'Take this host out of its cluster for good'
 complete -c consul-docker-host -n __fish_is_first_token -a status -d 'Show this host, its units, its cluster and its services'
 complete -c consul-docker-host -n __fish_is_first_token -a check -d 'Check the whole set-up: what is broken, why, and how to fix it'
 complete -c consul-docker-host -n __fish_is_first_token -a config -d 'Print every setting in effect, and where it is set'
@@ -13,6 +17,9 @@ complete -c consul-docker-host -n __fish_is_first_token -a plan -d 'Print what i
 complete -c consul-docker-host -n __fish_is_first_token -a set -d 'Set keys in /etc/default/consul-docker-host, and apply them'
 complete -c consul-docker-host -n __fish_is_first_token -a unset -d 'Remove keys from /etc/default/consul-docker-host, and apply'
 complete -c consul-docker-host -n __fish_is_first_token -a apply -d 'Apply /etc/default/consul-docker-host, and restart what changed'
+complete -c consul-docker-host -n __fish_is_first_token -a backup -d 'Save the cluster'"'"'s data and secrets, on a server'
+complete -c consul-docker-host -n __fish_is_first_token -a restore -d 'Restore a cluster from a backup, also on a new host'
+complete -c consul-docker-host -n __fish_is_first_token -a recover -d 'Make a cluster that has lost its quorum work again'
 complete -c consul-docker-host -n __fish_is_first_token -a consul -d 'Run a Consul command that is blocked for others, such as keyring'
 complete -c consul-docker-host -n __fish_is_first_token -a services -d 'Show which containers are published as which services'
 complete -c consul-docker-host -n __fish_is_first_token -a forget -d 'Remove the services of a stopped registrar from Consul'
@@ -21,6 +28,16 @@ complete -c consul-docker-host -n __fish_is_first_token -a docker-dns -d 'Make a
 complete -c consul-docker-host -n __fish_is_first_token -a podman-dns -d 'Make all Podman containers use this host'"'"'s DNS'
 complete -c consul-docker-host -n __fish_is_first_token -l help -d 'Print this help'
 complete -c consul-docker-host -n __fish_is_first_token -l version -d 'Print the version'
+complete -c consul-docker-host -n '__consul_docker_host_at init' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at token any' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at token any' -l server -d 'Make a token for servers, which gives all rights'
+complete -c consul-docker-host -n '__consul_docker_host_at token any' -l ttl -r -F -d 'Let it expire after TIME, such as 30m, 7d or never (default: 24h)'
+complete -c consul-docker-host -n '__consul_docker_host_at token any' -l list -d 'List the valid tokens, without their secrets'
+complete -c consul-docker-host -n '__consul_docker_host_at token any' -l revoke -r -F -d 'Revoke a token; hosts that have joined with it stay'
+complete -c consul-docker-host -n '__consul_docker_host_at join any' -F
+complete -c consul-docker-host -n '__consul_docker_host_at join any' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at leave any' -F
+complete -c consul-docker-host -n '__consul_docker_host_at leave any' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at status' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at check any' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at check any' -l json -d 'Print the report as JSON'
@@ -36,6 +53,12 @@ complete -c consul-docker-host -n '__consul_docker_host_at unset any' -l help -d
 complete -c consul-docker-host -n '__consul_docker_host_at unset any' -l no-apply -d 'Only write the file, as in an image or a script'
 complete -c consul-docker-host -n '__consul_docker_host_at apply' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at apply' -l render -d 'Only write the files below /run'
+complete -c consul-docker-host -n '__consul_docker_host_at backup any' -F
+complete -c consul-docker-host -n '__consul_docker_host_at backup any' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at restore any' -F
+complete -c consul-docker-host -n '__consul_docker_host_at restore any' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at recover any' -F
+complete -c consul-docker-host -n '__consul_docker_host_at recover any' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at consul any' -F
 complete -c consul-docker-host -n '__consul_docker_host_at consul any' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at services' -l help -d 'Print this help'
