@@ -37,9 +37,11 @@ class Api(NamedTuple):
         value = self.read(path).value
         return value if isinstance(value, list) else []
 
-    def send(self, method: str, path: str) -> tuple[int, str]:
+    def send(self, method: str, path: str, content: bytes = b"") -> tuple[int, str]:
         """Send a change with the caller's token, and return the status and the body."""
-        status, body = api.fetch(self.host, path, method=method, token=self.token, at=self.place, seconds=15)
+        status, body = api.fetch(
+            self.host, path, method=method, token=self.token, content=content, at=self.place, seconds=15
+        )
         return status, shorten(body.decode(errors="replace"))
 
 
@@ -63,7 +65,7 @@ def require_quorum_without(caller: Api, own: str, members: list[Any]) -> None:
     gone = {raft_address(each) for each in members if each.get("Status") != ALIVE}
     gone -= {raft_address(each) for each in members if each.get("Status") == ALIVE}
     # Gossip takes several seconds to notice a failure.
-    down = [each for each in others if each in gone or not _is_listening(each)]
+    down = [each for each in others if each in gone or not is_listening(each)]
     if own in voters and len(others) - len(down) <= len(others) // 2:
         raise Failure(
             f"not leaving: the cluster would lose its quorum, because {shorten(', '.join(down))} is down;"
@@ -71,7 +73,8 @@ def require_quorum_without(caller: Api, own: str, members: list[Any]) -> None:
         )
 
 
-def _is_listening(address: str) -> bool:
+def is_listening(address: str) -> bool:
+    """Return whether a server accepts connections at its ADDRESS:PORT."""
     name, _, port = address.rpartition(":")
     try:
         with socket.create_connection((name.strip("[]"), int(port)), timeout=2 * patience()):

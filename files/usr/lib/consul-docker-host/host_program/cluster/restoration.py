@@ -1,0 +1,186 @@
+"""Restore a backup: into the running cluster, or on a host that is in none and becomes the only server."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable
+from functools import partial
+
+from host_program.cluster import activate, archive, backups, local, manage, peers, pki, preconditions, snapshot, store
+from host_program.cluster.archive import Backup
+from host_program.consul import api, quorum, subcommands
+from host_program.consul.config import effective
+from host_program.consul.credentials import MANAGEMENT
+from host_program.settings import SET, Host, membership
+from host_program.settings.membership import Member
+from host_program.system.files import write_private
+from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.threads import Future
+
+LEADER_SECONDS = 60
+CLIENT_SECONDS = 30
+UNCHANGED = "nothing is changed"
+
+
+def restore(host: Host, backup: Backup, confirm: Callable[[str], None]) -> None:
+    """Do what this host needs; after a kill it can be repeated."""
+    preconditions.require_running(host)
+    saved = backup.manifest
+    if local.is_forming(host):
+        _require_same(host, backup)
+        _rebuild(host, backup)
+    elif host.member or preconditions.other_data(host, effective.read(host)):
+        _require_same(host, backup)
+        snapshot.describe(snapshot.own_api(host))
+        if not snapshot.has_leader(host):
+            raise Failure(
+                f"the cluster has no leader, and {UNCHANGED}; first run {PROGRAM} recover, or to start again from the"
+                f" backup alone: {PROGRAM} leave"
+            )
+        confirm(f"This replaces all keys, services and ACLs by those that {saved.node} saved at {saved.created}.")
+        _load(host, backup)
+        say(f"The cluster has the data of {saved.created}.")
+    else:
+        _require_gone(host, backup)
+        _rebuild(_install_membership(host, backup) if saved.cluster else _install_settings(host, backup), backup)
+
+
+def _require_same(host: Host, backup: Backup) -> None:
+    if not snapshot.is_server(host):
+        raise Failure(f"this host is a client, and {UNCHANGED}; run this on a server, or first: {PROGRAM} leave")
+    own = backups.identity(host), effective.read(host).get("datacenter")
+    if own != (backup.manifest.cluster, backup.manifest.datacenter):
+        raise Failure(
+            f"{backup.path} is of another cluster than this host's, and {UNCHANGED}; to give this one up here:"
+            f" {PROGRAM} leave"
+        )
+
+
+def _require_gone(host: Host, backup: Backup) -> None:
+    """Raise Failure unless this host can be the only server; the clients would mix two clusters with the same keys."""
+    saved, built_in = backup.manifest, host.built_in
+    if (saved.domain, saved.ports) != (built_in.domain, built_in.cluster_ports):
+        raise Failure(
+            f"the cluster has the domain {saved.domain} and the ports {saved.ports}, but this package was built with"
+            f" {built_in.domain} and {built_in.cluster_ports}; install the package that the servers had"
+        )
+    probes = {name: Future(partial(quorum.is_listening, address)) for name, address in saved.servers.items()}
+    if running := [f"{name} at {saved.servers[name]}" for name, probe in probes.items() if probe.get()]:
+        raise Failure(
+            f"a server of the backup still answers ({shorten(', '.join(running))}), and {UNCHANGED}; restore there, or"
+            f" first run there: {PROGRAM} leave"
+        )
+
+
+def _install_membership(host: Host, backup: Backup) -> Host:
+    member = Member("server", _value(host, backup, "DATACENTER", backup.manifest.datacenter))
+    files = {name: backup.files.get(f"{archive.MEMBERSHIP}/{name}", b"").decode() for name in backups.SHARED_FILES}
+    if missing := [name for name, text in files.items() if not text]:
+        raise Failure(f"{backup.path} lacks {archive.MEMBERSHIP}/{missing[0]}; {UNCHANGED}")
+    preconditions.require_free(host, member)
+    certificate = pki.server_certificate(host, member.datacenter, files[membership.CA], files[membership.CA_KEY])
+    own = {membership.RECORD: f"{member.record}\n", membership.FORMING: "", membership.CERTIFICATE: certificate}
+    return store.create(host, files | own)
+
+
+def _install_settings(host: Host, backup: Backup) -> Host:
+    """Make this host the only server of a cluster that was set up by hand."""
+    saved = backup.manifest
+    if saved.lacks or not effective.read(host).has_ours:
+        raise Failure(
+            f"a new server needs {saved.lacks or 'its own configuration'}, which is not in the backup; {UNCHANGED};"
+            " start a server with it and BOOTSTRAP_EXPECT=1, and then restore"
+        )
+    secrets = {key: text for key in host.built_in.secrets if (text := backup.files.get(f"{archive.SECRETS}/{key}"))}
+    values = {key: saved.settings.get(key, "") for key in backups.SHARED_KEYS} | {"DATACENTER": saved.datacenter}
+    values = {key: _value(host, backup, key, value) for key, value in values.items()}
+    if values["ACL"] != "off" and MANAGEMENT not in secrets and not subcommands.token(()):
+        raise Failure(f"{backup.path} has no management token, and {UNCHANGED}; set CONSUL_HTTP_TOKEN to the cluster's")
+    values.update(dict.fromkeys(host.built_in.secrets, ""), ROLE="server", BOOTSTRAP_EXPECT="1", RETRY_JOIN="")
+    os.makedirs(host.path(local.RESTORED), exist_ok=True)
+    for key, content in secrets.items():
+        values[key] = f"{local.RESTORED}/{key.lower().removesuffix('_file')}"
+        write_private(host.path(values[key]), content, group=-1, mode=0o600, is_synced=True)
+    write_private(host.path(local.RESTORING), b"", group=-1, mode=0o600, is_synced=True)
+    return local.set_keys(host, {key: value for key, value in values.items() if value != host.values[key]})
+
+
+def _value(host: Host, backup: Backup, key: str, value: str) -> str:
+    try:
+        return host.normalise(key, value)
+    except ValueError as error:
+        raise Failure(f"{backup.path}: {key}: {error}; {UNCHANGED}") from None
+
+
+def _rebuild(host: Host, backup: Backup) -> None:
+    """Start an empty cluster, load the data, and restart: the server forgets its caches, and joins the clients."""
+    activate.start_consul(host)
+    _wait_for_leader(host)
+    if host.values["ACL"] != "off":
+        _create_token(host)
+    _load(host, backup)
+    clients = backup.manifest.clients.values()
+    local.consul(host, "stop")
+    if host.member:
+        store.replace(host, membership.SERVERS, peers.as_text(clients))
+        host = store.end_forming(host)
+    else:
+        joined = _value(host, backup, "RETRY_JOIN", ",".join(clients))
+        host = local.set_keys(host, {"BOOTSTRAP_EXPECT": "", "RETRY_JOIN": joined})
+        os.unlink(host.path(local.RESTORING))
+    activate.start_consul(host)
+    _wait_for_leader(host)
+    _report(host, backup)
+
+
+def _wait_for_leader(host: Host) -> None:
+    if not manage.wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
+        raise Failure(f"Consul has not become the leader; see {PROGRAM} check, and then restore again")
+
+
+def _create_token(host: Host) -> None:
+    """Make the empty cluster accept the management token; a member has it in its configuration."""
+    own = snapshot.own_api(host)
+
+    def is_accepted() -> bool:
+        return api.ask(host, "acl/token/self", token=own.token).is_ok
+
+    if not host.member and not is_accepted():
+        with snapshot.unblocked(host, "acl/bootstrap") as agent:
+            _put(agent._replace(token=""), "acl/bootstrap", {"BootstrapSecret": own.token})
+    if not manage.wait_until(is_accepted, LEADER_SECONDS):
+        raise Failure(f"Consul does not accept the management token; run {PROGRAM} leave, and restore again")
+
+
+def _load(host: Host, backup: Backup) -> None:
+    with snapshot.unblocked(host, "snapshot") as agent:
+        snapshot.upload(agent, backup.snapshot, backup.size)
+        # A node of the snapshot would reserve its name for ever against the host that has replaced it.
+        present = {each["Name"]: each["Tags"].get("id") for each in agent.items("agent/members")}
+        for node in agent.items("catalog/nodes"):
+            if present.get(node["Node"], node["ID"]) != node["ID"]:
+                _put(agent, "catalog/deregister", {"Node": node["Node"]})
+
+
+def _put(agent: quorum.Api, path: str, document: dict[str, str]) -> None:
+    status, reason = agent.send("PUT", path, api.Secret(json.dumps(document).encode()))
+    if status != api.OK:
+        raise Failure(f"Consul has not accepted PUT /v1/{path}: {reason}; see {PROGRAM} check, and then restore again")
+
+
+def _report(host: Host, backup: Backup) -> None:
+    agent = snapshot.own_api(host)
+
+    def missing() -> list[str]:
+        alive = {each["Name"] for each in agent.items("agent/members") if each["Status"] == quorum.ALIVE}
+        return sorted(backup.manifest.clients.keys() - alive)
+
+    manage.wait_until(lambda: not missing(), CLIENT_SECONDS)
+    address = agent.read("agent/self").text("Member", "Addr")
+    add = f"{PROGRAM} token --server" if host.member else f"ROLE=server and RETRY_JOIN={address}"
+    say(f"This host is the only server, with the data of {backup.manifest.created}. Add others with {add}.")
+    if names := missing():
+        say(f"These clients are not back: {shorten(', '.join(names))}.")
+    which = "that was restarted without a server" if host.member else "of the cluster"
+    say(f"On each client {which}, run: {SET} RETRY_JOIN={address}")

@@ -1,0 +1,106 @@
+"""Take this host out of its cluster for good, and leave an idle client. Data and secrets are moved, not deleted."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+
+from host_program import settings, state
+from host_program.cluster import local, preconditions, snapshot
+from host_program.consul import command, leave, restart
+from host_program.consul.config import effective
+from host_program.settings import FILE, Host, membership
+from host_program.system import scripts
+from host_program.system.files import write_private
+from host_program.system.output import PROGRAM, Failure, report, say
+from host_program.system.process import run
+
+# The values with which a host neither joins nor starts a cluster.
+IDLE = {"ROLE": "client", "RETRY_JOIN": "", "JOIN_TOKEN_FILE": "", "JOIN_TOKEN_COMMAND": ""}
+# The same in Consul's own files, which this program never edits.
+JOINING = ("server", "retry_join", "start_join", "auto_config.enabled")
+# What Consul keeps in its data directory. The last two mark a cluster's data, so a killed run can be repeated.
+DATA = (
+    *("acl-tokens.json", "auto-config.json", "checks", "services", "proxy", "server_metadata.json", "node-id"),
+    *("serf", "raft"),
+)
+UNITS = tuple(f"{PROGRAM}-{name}" for name in ("join.service", "upkeep.timer", "backup.timer"))
+
+
+def retire(host: Host, confirm: Callable[[str], None]) -> None:
+    """Leave without costing the cluster its quorum, and remove all that would bring this host back."""
+    # A damaged membership is moved like any other.
+    problems = tuple(each for each in host.problems if not each.place.startswith(membership.DIRECTORY))
+    preconditions.require_running(host._replace(problems=problems))
+    config = effective.read(host)
+    if not config.has_ours or state.OTHER_AGENT.exists(host):
+        raise Failure(f"this host's Consul does not read {FILE}; take it out with: {PROGRAM} consul leave")
+    for key in JOINING:
+        if config.theirs.given.get(key):
+            raise Failure(f"{config.theirs.source(key)}: {key} would bring this host back; remove it first")
+    secrets = [path for path in (membership.DIRECTORY, local.RESTORED) if os.path.isdir(host.path(path))]
+    if not secrets and not preconditions.other_data(host, config) and IDLE.items() <= host.values.items():
+        _apply(host)
+        say("This host is in no cluster.")
+        return
+    directory = preconditions.data_directory(host, config)
+    _leave(host, confirm, has_raft=os.path.isdir(host.path(f"{directory}/raft")))
+    local.consul(host, "stop")
+    for unit in UNITS:
+        run("systemctl", "stop", unit, seconds=30)
+    run("systemctl", "reset-failed", f"{PROGRAM}-backup.service", seconds=30)
+
+    aside = local.new_directory(host, f"{os.path.dirname(membership.DIRECTORY)}/left")
+    write_private(host.path(f"{aside}/settings"), settings.read_file(host), group=-1, mode=0o600, is_synced=True)
+    if changes := idle_keys(host):
+        local.set_keys(host, changes)
+        say(f"Reset in {FILE}: {' '.join(changes)}")
+    data = [f"{directory}/{name}" for name in DATA if os.path.lexists(host.path(f"{directory}/{name}"))]
+    if directory and data:
+        # It stays on its file system, so that no space is needed.
+        say(f"Consul's data is moved to {_move(host, data, local.new_directory(host, f'{directory}/left'))}.")
+    say(f"The former settings{' and the secrets' if secrets else ''} are in {_move(host, secrets, aside)}.")
+    _apply(settings.load_host(host.root))
+    say("This host is in no cluster, and can init or join again.")
+
+
+def idle_keys(host: Host) -> dict[str, str | None]:
+    """Return the changes of the settings file after which the host is idle; None removes a key."""
+    written = [key for key, line in host.lines.items() if line != membership.NO_LINE]
+    of_cluster = {*IDLE, *host.built_in.secrets, "BOOTSTRAP_EXPECT", "ACL"}
+    changes: dict[str, str | None] = {key: None for key in written if key in of_cluster}
+    return changes | {key: value for key, value in IDLE.items() if host.built_in.keys[key].value != value}
+
+
+def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> None:
+    """Let a running agent leave its cluster, or ask if a server cannot do so."""
+    agent = snapshot.own_api(host)
+    itself = agent.read("agent/self")
+    if not (itself.pick("Config", "Server") if itself.is_ok else has_raft):
+        # Where no API answers, the stop makes a client leave.
+        if itself.is_ok and snapshot.has_leader(host):
+            leave.leave(agent, ["leave"], None)
+    elif not snapshot.has_leader(host):
+        confirm("This server knows no leader, so it cannot hand over; the cluster may need its data to recover.")
+    elif agent.items("status/peers") == [agent.read("status/leader").text()]:
+        confirm("This is the last server: the cluster ends, with all its keys and services.")
+    else:
+        # The variable may name another agent.
+        os.environ.pop("CONSUL_HTTP_ADDR", None)
+        if command.main(host, ["leave"]):
+            raise Failure(f"Consul has not left its cluster; see {PROGRAM} check")
+
+
+def _move(host: Host, paths: list[str], target: str) -> str:
+    for path in paths:
+        os.rename(host.path(path), host.path(f"{target}/{os.path.basename(path)}"))
+    return target
+
+
+def _apply(host: Host) -> None:
+    done = scripts.ask(host, "apply", seconds=300)
+    if not done.is_ok:
+        for line in done.err.splitlines():
+            report(line)
+        raise Failure(f"this host has left, but its settings are not applied; correct that, then: {PROGRAM} apply")
+    restart.wait_until_ready(host, 60)

@@ -1,0 +1,118 @@
+"""Stream a snapshot of Consul's data from and to this host's agent, and verify one by its own checksums."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import shutil
+import tarfile
+import zlib
+from collections.abc import Iterator
+from http.client import HTTPException, HTTPResponse
+from typing import IO
+
+from host_program.cluster import manage
+from host_program.consul import access, account, admin_agent, api, discovery, quorum, subcommands
+from host_program.consul.config import effective
+from host_program.settings import SET, Host
+from host_program.system import http
+from host_program.system.output import Failure, shorten
+
+# For each part of an answer. Consul is silent while it writes or loads all its data.
+SECONDS = 600.0
+PART = 1024 * 1024
+# What the readers of gzip and tar raise for a damaged file.
+DAMAGED = (OSError, EOFError, KeyError, ValueError, tarfile.TarError, zlib.error)
+NEEDS_TOKEN = f"name a file with a management token: {SET} MANAGEMENT_TOKEN_FILE=FILE"
+
+
+def is_server(host: Host) -> bool:
+    """Return whether Consul is configured as a server."""
+    return bool(effective.read(host).get("server"))
+
+
+def has_leader(host: Host) -> bool:
+    """Return whether this host's agent knows a leader."""
+    return bool(api.ask(host, "status/leader").text())
+
+
+def own_api(host: Host) -> quorum.Api:
+    """Return the API of this host's agent with the management token, or else with the caller's."""
+    return quorum.Api(host, api.find(host) or discovery.usual(host), manage.token(host) or subcommands.token(()))
+
+
+def describe(agent: quorum.Api) -> api.Answer:
+    """Return the agent's description of itself; raise Failure if it gives none."""
+    itself = agent.read("agent/self")
+    if itself.is_refused:
+        raise Failure(f"Consul requires a token; {NEEDS_TOKEN}")
+    if not itself.is_ok:
+        raise Failure(f"Consul does not answer; start it first: systemctl start {agent.host.built_in.consul_unit}")
+    return itself
+
+
+@contextlib.contextmanager
+def unblocked(host: Host, path: str) -> Iterator[quorum.Api]:
+    """Give an API that serves /v1/PATH: that of this host's agent, or of a second one if that blocks it."""
+    own = own_api(host)
+    if f"/v1/{path}".startswith(tuple(access.blocked_by(own.read("agent/self"), effective.read(host)))):
+        with admin_agent.running(host) as agent:
+            yield own._replace(place=agent.socket)
+    else:
+        yield own
+
+
+def download(agent: quorum.Api, file: IO[bytes], *, is_stale: bool) -> None:
+    """Write a snapshot into a file; a stale one needs no leader."""
+    with _answer(agent, "GET", "snapshot?stale" if is_stale else "snapshot", None, 0) as answer:
+        shutil.copyfileobj(answer, file, PART)
+
+
+def upload(agent: quorum.Api, file: IO[bytes], size: int) -> None:
+    """Replace the cluster's data by a snapshot."""
+    with _answer(agent, "PUT", "snapshot", file, size):
+        pass
+
+
+@contextlib.contextmanager
+def _answer(agent: quorum.Api, method: str, path: str, body: IO[bytes] | None, size: int) -> Iterator[HTTPResponse]:
+    host = agent.host
+    headers = {"Host": host.built_in.address, "Content-Length": size, "X-Consul-Token": agent.token}
+    users = account.trusted(host) if agent.token and not host.root else frozenset()
+    with http.opened(agent.place, api.SECONDS, users=users) as link:
+        link.settimeout(SECONDS)
+        # Consul refuses a request without reading its body, and its answer says why.
+        with contextlib.suppress(ConnectionError):
+            link.sendall(http.request(method, f"/v1/{path}", headers))
+            while body and (part := body.read(PART)):
+                link.sendall(part)
+        with HTTPResponse(link) as answer:
+            try:
+                answer.begin()
+            except (OSError, HTTPException) as error:
+                raise Failure(f"Consul has not answered {method} /v1/{path}: {shorten(str(error))}") from None
+            if answer.status != http.OK:
+                remedy = f"; {NEEDS_TOKEN}" if answer.status in api.REFUSED else ""
+                reason = shorten(answer.read(PART).decode(errors="replace"))
+                raise Failure(f"Consul has not accepted {method} /v1/{path}: {reason}{remedy}")
+            yield answer
+
+
+def verify(file: IO[bytes]) -> None:
+    """Raise one of DAMAGED unless the file is a complete snapshot.
+
+    https://github.com/hashicorp/consul/blob/main/snapshot/archive.go
+    """
+    found, listed = set(), set()
+    with tarfile.open(fileobj=file, mode="r|gz") as parts:
+        for entry in parts:
+            content = parts.extractfile(entry) if entry.isfile() else None
+            if content and entry.name == "SHA256SUMS":
+                listed = set(content.read(PART).decode().splitlines())
+            elif content:
+                digest = hashlib.sha256()
+                while part := content.read(PART):
+                    digest.update(part)
+                found.add(f"{digest.hexdigest()}  {entry.name}")
+    if not found or found != listed:
+        raise ValueError("the snapshot does not match its checksums")
