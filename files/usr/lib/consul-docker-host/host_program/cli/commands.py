@@ -37,6 +37,7 @@ OPTIONS = (
     Word("--help", "Print this help"),
     Word("--version", "Print the version"),
 )
+YES = Word("--yes", "Do not ask for a confirmation")
 COMMANDS = {
     "init": Command(
         target="cli.join:init",
@@ -74,7 +75,11 @@ If the cluster does not accept the token, this host is unchanged.""",
     "leave": Command(
         target="cli.leave:main",
         summary="Take this host out of its cluster for good",
-        parses=True,
+        words=(YES,),
+        details="""
+A server leaves only if the others keep their quorum. The last server, or one
+without a leader, asks first. Data and secrets are moved aside, and the keys of
+the settings that would rejoin are reset. The host can then init or join again.""",
     ),
     "status": Command(
         target="cli.status:main",
@@ -141,16 +146,29 @@ Docker is never restarted.""",
         target="cli.backup:backup",
         summary="Save the cluster's data and secrets, on a server",
         parses=True,
+        usage="[FILE]",
+        details="""
+It writes one verified tar.gz that only root can read; without FILE, into
+BACKUP_DIR. Without a leader it saves what this server has.""",
     ),
     "restore": Command(
         target="cli.backup:restore",
         summary="Restore a cluster from a backup, also on a new host",
+        words=(YES,),
         parses=True,
+        usage="FILE [--yes]",
+        details="""
+On a server of the same cluster it replaces all data, after a confirmation.
+A host that is in no cluster becomes the only server, and the clients that still
+run come back. A damaged backup, or one of another cluster, changes nothing.""",
     ),
     "recover": Command(
         target="cli.recover:main",
         summary="Make a cluster that has lost its quorum work again",
-        parses=True,
+        words=(YES,),
+        details="""
+Run it on the surviving server, if the others are lost for good. After a
+confirmation and a copy of its data, it becomes the only server.""",
     ),
     "consul": Command(
         target="consul.command:main",
@@ -227,6 +245,7 @@ INTERNAL = {
     "registrator-missed": Command("containers.registrar.image:decide"),
     "registrator-token": Command("cli.consul:registrator_token"),
     "render-consul": Command("cli.consul:render", hidden=("--now", "--render")),
+    "scheduled-backup": Command("cluster.backups:main"),
     "shell-settings": Command("cli.internal:print_settings"),
     "upkeep": Command("cluster.upkeep:main"),
 }

@@ -42,9 +42,9 @@ def create(host: Host, files: Mapping[str, str]) -> Host:
         os.makedirs(staged)
         for name, text in files.items():
             _write(f"{staged}/{name}", text)
-        _sync(staged)
+        sync(staged)
         os.rename(staged, host.path(DIRECTORY))
-        _sync(os.path.dirname(staged))
+        sync(os.path.dirname(staged))
     except OSError as error:
         shutil.rmtree(staged, ignore_errors=True)
         raise Failure(f"{DIRECTORY} cannot be written, and this host is unchanged: {error.strerror}") from None
@@ -72,7 +72,7 @@ def end_forming(host: Host) -> Host:
     for name in (membership.CLIENT_CA, membership.FORMING):
         with contextlib.suppress(FileNotFoundError):
             os.unlink(host.path(membership.path(name)))
-    _sync(host.path(DIRECTORY))
+    sync(host.path(DIRECTORY))
     return load_host(host.root)
 
 
@@ -81,7 +81,8 @@ def _write(path: str, text: str) -> bool:
     return write_private(path, text.encode(), group=-1, mode=mode, is_synced=True)
 
 
-def _sync(directory: str) -> None:
+def sync(directory: str) -> None:
+    """Write a directory's entries to the disk."""
     handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(handle)

@@ -13,6 +13,7 @@ import re
 import struct
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple, Union
 
 from host_program.system import sockets
@@ -81,7 +82,17 @@ def parse(answer: bytes) -> tuple[int, bytes]:
 def exchange(
     at: Address, sent: bytes, seconds: float, *, is_own: bool = True, users: frozenset[int] = frozenset()
 ) -> bytes:
-    """Send a request and return the answer; raise OSError if the server refuses it or does not answer in time.
+    """Send a request and return the answer; raise OSError if the server refuses it or does not answer in time."""
+    end = time.monotonic() + seconds * patience()
+    with opened(at, seconds, is_own=is_own, users=users) as link:
+        return _converse(link, sent, end)
+
+
+@contextmanager
+def opened(
+    at: Address, seconds: float, *, is_own: bool = True, users: frozenset[int] = frozenset()
+) -> Iterator[socket.socket]:
+    """Give a connection for one request; raise OSError if there is none in time.
 
     A request may have a token, so it is sent only to an address of this host, unless the address is not ``is_own``, and
     only to a program of the ``users``, if there are any.
@@ -90,14 +101,14 @@ def exchange(
     if is_own and isinstance(target, tuple) and not sockets.is_local(target[0]):
         raise OSError(errno.EADDRNOTAVAIL, "is not an address of this host")
     seconds *= patience()
-    end = time.monotonic() + seconds
-    with connect(target, end) as link:
+    with connect(target, time.monotonic() + seconds) as link:
         if users and _owner(link, target, seconds) not in users:
             raise PermissionError(errno.EACCES, "is a program of another user")
         if not isinstance(at, Secure):
-            return _converse(link, sent, end)
+            yield link
+            return
         with _encrypt(link, at) as encrypted:
-            return _converse(encrypted, sent, end)
+            yield encrypted
 
 
 def receive(path: str, sent: bytes, end: float) -> Iterator[bytes]:
