@@ -40,6 +40,7 @@ NOT_SETTINGS = {"consul.rol"}
 MADE = re.compile(
     r"/etc/default/consul-docker-host|/etc/apt/.*|/usr/share/keyrings/.*|/var/lib/node_exporter/.*"
     r"|/(run|var/lib)/consul-docker-host(/.*)?|/etc/consul-docker-host/secrets"
+    r"|/etc/consul-docker-host/cluster.*|/var/backups/consul-docker-host.*"
     r"|/etc/systemd/system/consul\.service\.d/51-consul-docker-host-sandbox\.conf"
 )
 # What a build, a test run or a user makes in a checkout.
@@ -113,9 +114,9 @@ def test_every_command_of_a_host_has_these_options(path: Path) -> None:
         assert command, shown
         accepted = {"--help", *(word.name for word in command.words), *command.hidden}
         takes_value = any(word.value for word in command.words)
-        takes_value |= "KEY" in command.usage
+        takes_value |= "KEY" in command.usage or "FILE" in command.usage
         given = [word for word in words[1:] if not command.usage.startswith("COMMAND")]
-        given = [word for word in given if word.startswith("-") or not takes_value]
+        given = [word for word in given if re.match("-.", word) or not takes_value]
         assert not [word for word in given if word not in accepted], shown
 
 
@@ -129,7 +130,7 @@ def setting_names() -> set[str]:
 def test_every_setting_exists(path: Path) -> None:
     names = setting_names()
     tops = "|".join(sorted({name for name in names if "." not in name}))
-    files = r"(?:service|hcl|json|conf|d|example|env|toml|yaml|md|target|deb|io|tar)\b"
+    files = r"(?:service|hcl|json|conf|d|example|env|toml|yaml|md|target|deb|io|tar|token|snap)\b"
     dotted = re.compile(rf"(?<![\w./-])(?:{tops})\.(?!{files})[a-z_]+(?:\.[a-z_]+)*")
     if path.name in {"check.md", "commands.md"}:  # they have keys of Consul's own files, and of JSON
         return

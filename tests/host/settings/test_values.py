@@ -36,6 +36,13 @@ SAMPLES = {
     "image": ("r.example:5000/a/b:1.2", "--privileged|a b", "a/B:1"),
     "text": ("-explicit", "-\x1b", "-tags a"),
     "file": ("/etc/a.pem", "a|~/a", "/etc/a b"),
+    "path": ("/var/backups/consul", "a|~/a", "/etc/a b"),
+}
+# The builder has no narrower rule for these keys.
+OWN_SAMPLES = {
+    "JOIN_TOKEN_COMMAND": ("cat /run/token", "-\x1b", ""),
+    "BACKUP_COMMAND": ('cp "$BACKUP_FILE" /mnt', "-\x1b", ""),
+    "BACKUP_KEEP": ("0|2|99", "three|-1|100", ""),
 }
 
 
@@ -59,10 +66,8 @@ def test_the_host_follows_the_builder(key):
     def host(text):
         return normalise(Key(key.kind, key.required, key.choices), text)
 
-    both, neither, only_host = (
-        list(filter(None, each.split("|")))
-        for each in SAMPLES[key.kind.rpartition("-")[2] if key.kind.endswith("-file") else key.kind]
-    )
+    samples = OWN_SAMPLES.get(key.name) or SAMPLES["file" if key.kind.endswith("-file") else key.kind]
+    both, neither, only_host = (list(filter(None, each.split("|"))) for each in samples)
     for text in (*both, *key.choices, *map(str.upper, key.choices), key.built_in(settings)):
         assert host(text) == builder(text)
     for text in neither:
