@@ -16,7 +16,7 @@ from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace, file_digest, only_one, write_text
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.package.standalone import UnsupportedError
-from consul_docker_host.settings.host_values import host_values, settings_text
+from consul_docker_host.settings.host_values import host_values, refuse_join_conflicts, settings_text
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.snippets import clouds, standalone
 from consul_docker_host.snippets.own_config import read_own_config
@@ -44,6 +44,7 @@ def read_order(settings: Settings, *, snippet: str, pairs: Sequence[str], file: 
         _check_snippet(name, settings)
     with mistakes.collected():
         host = host_values(pairs, settings.link.address)
+        refuse_join_conflicts(host, settings)
     with mistakes.collected():
         own = read_own_config(file) if file else {}
         if name in FAMILIES and has_settings_file(own):

@@ -7,8 +7,9 @@ import re
 from collections.abc import Mapping, Sequence
 
 from consul_docker_host.core.errors import BuildError, Mistakes
-from consul_docker_host.settings import values
+from consul_docker_host.settings import join_tokens, values
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys
+from consul_docker_host.settings.model import Settings
 from pyinfra_deploy.sources import host_module
 
 
@@ -22,11 +23,16 @@ def host_values(pairs: Sequence[str], address: str) -> dict[str, str]:
     for pair in pairs:
         with mistakes.collected():
             name, equals, value = (part.strip() for part in pair.partition("="))
+            if join_tokens.TOKEN.search(pair):
+                place = "--host" if join_tokens.TOKEN.search(name) else f"--host {name}"
+                raise BuildError(f"{place}: {join_tokens.REFUSAL}", hint="use JOIN_TOKEN_FILE or JOIN_TOKEN_COMMAND")
             if not equals or not name:
                 raise BuildError(f"--host {pair}: is not KEY=VALUE", hint="write it as --host DATACENTER=eu-1")
             key = _key(name)
-            # The host's file may have the value in quotes.
-            value = re.sub(r"""\A(["'])(.*)\1\Z""", r"\2", value)
+            # The host's file may have the value in quotes. In a command they may belong to its first and last word.
+            quoted = re.fullmatch(r"""(["'])(.*)\1""", value)
+            if quoted and not (key.kind == "text" and quoted[1] in quoted[2]):
+                value = quoted[2]
             earlier = found.get(key.name, "") if key.separator else ""
             try:
                 found[key.name] = _normalised(key, key.separator.join(filter(None, (earlier, value))), address)
@@ -34,6 +40,24 @@ def host_values(pairs: Sequence[str], address: str) -> dict[str, str]:
                 raise BuildError(f"--host {name}: {error}", hint=key.explanation) from None
     mistakes.refuse()
     return found
+
+
+def refuse_join_conflicts(found: Mapping[str, str], settings: Settings) -> None:
+    """Raise BuildError if a host with these values over the package's could not join by its token."""
+    keys = {key.setting.removeprefix("consul."): key for key in read_host_keys()}
+    merged = {field: found.get(key.name, key.built_in(settings)) for field, key in keys.items()}
+    # A host refuses a line for such a key even if it is empty, unless the token has the same role.
+    lines = [field for field in join_tokens.DECIDED if keys[field].name in found and field != "role"]
+    merged |= dict.fromkeys(lines, "a line")
+    mistakes = Mistakes()
+    for field, source in join_tokens.conflicts(merged):
+        name, token = keys[field].name, keys[source].name
+        place = f"--host {name}" if name in found else f"consul.{field}"
+        other = f"remove --host {token}" if token in found else f"add --host {token}="
+        with mistakes.collected():
+            reason = f"{place}: cannot be combined with {token}, whose token decides it"
+            raise BuildError(reason, hint=f"remove it, or {other}")
+    mistakes.refuse()
 
 
 def settings_text(found: Mapping[str, str]) -> str:
@@ -60,4 +84,9 @@ def _normalised(key: HostKey, value: str, address: str) -> str:
     for entry in value.split(";") if key.kind == "join" else ():
         if "provider=" in entry:
             values.join_address(entry)
+    parser = host_module("settings.parser")
+    line = parser.format_line(key.name, value)
+    names = [each.name for each in read_host_keys()]
+    if parser.parse_line(line).value != value or host_module("settings.protections").embedded_key(line, names):
+        raise ValueError("cannot be quoted for the host's settings file; put the command into a script, and name that")
     return value

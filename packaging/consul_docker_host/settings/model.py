@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from ipaddress import IPv4Network
-from typing import Annotated, Literal, NamedTuple, Self
+from typing import Annotated, Literal, NamedTuple, Self, get_args
 
 from pydantic import (
     AfterValidator,
@@ -25,7 +25,7 @@ from pydantic import (
 )
 from pydantic_core import InitErrorDetails, PydanticCustomError
 
-from consul_docker_host.settings import own_package
+from consul_docker_host.settings import join_tokens, own_package
 from consul_docker_host.settings import values as v
 from consul_docker_host.settings.spelling import as_text, as_type
 from consul_docker_host.settings.translations import NEVER, decided_keys
@@ -57,7 +57,13 @@ class Table(BaseModel):
     @field_validator("*", mode="before")
     @classmethod
     def _spelling(cls, value: object, info: ValidationInfo) -> object:
-        return as_type(cls.model_fields[str(info.field_name)].annotation, value)
+        annotation = cls.model_fields[str(info.field_name)].annotation
+        # A table reports its own keys. This precedes every other rule, because their messages show the value.
+        kinds = (annotation, *get_args(annotation))
+        is_table = isinstance(value, Mapping | list) and any(type(kind) is type(Table) for kind in kinds)
+        if not is_table and join_tokens.TOKEN.search(repr(value)):
+            raise ValueError(join_tokens.REFUSAL)
+        return as_type(annotation, value)
 
     @model_validator(mode="after")
     def _rules(self, info: ValidationInfo) -> Self:
@@ -182,6 +188,8 @@ class Consul(Table):
             yield Fault("alt_domain", f"{self.alt_domain!r} is the same as domain; leave it empty", ("domain",))
         for name, remedy in decided_keys(self.extra):
             yield Fault(f"extra.{name}", remedy if name in NEVER else f"is decided by this package; {remedy}")
+        for name, source in join_tokens.conflicts(dict(self)):
+            yield Fault(name, f"cannot be combined with {source}, whose token decides it; remove one", (source,))
         for name in ("agent_token_file", "dns_token_file", "services_token_file"):
             if getattr(self, name) and self.acl == "off":
                 yield Fault(name, 'is set with acl = "off"; set acl to "allow" or "deny", or remove it', ("acl",))

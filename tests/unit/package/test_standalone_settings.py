@@ -61,6 +61,19 @@ def test_a_wrong_host_key_is_an_error(plan, keys, message):
         with_host_keys(plan.settings, keys)
 
 
+@pytest.mark.parametrize(
+    ("key", "value", "setting"),
+    [
+        ("JOIN_TOKEN_COMMAND", "fetch", "consul.join_token_command"),
+        ("JOIN_TOKEN_FILE", "/etc/token", "consul.join_token_file"),
+        ("BACKUP_DIR", "/srv", "backup.directory"),
+        ("METRICS_FILE", "/srv/a.prom", "metrics.file"),
+    ],
+)
+def test_what_the_package_does_by_its_units_is_an_obstacle(plan, key, value, setting):
+    assert list(obstacles(with_host_keys(plan.settings, {key: value}))) == [f'{setting} = "{value}" needs the package']
+
+
 def test_the_package_gets_the_given_keys_and_changed_settings_but_no_defaults(plan, shared_work):
     built = with_host_keys(plan.settings, {"RETRY_JOIN": "a.example b.example", "ACL": "deny"})
     defaults = shared_work.packaging / "settings.toml"
