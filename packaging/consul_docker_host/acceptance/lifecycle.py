@@ -44,9 +44,13 @@ def test_upgrade(host: InstalledHost) -> None:
     with connected(subject, subject.spare) as spare:
         provision.prepare_host(spare)
         provision.install(spare, subject.earlier)
+        # An earlier release refuses the keys that it does not have.
+        known = spare.run(["cat", f"/usr/lib/{PROJECT}/defaults"], check=False).stdout
+        provision.write_host_keys(spare, without=[key for key in provision.SWITCHED_OFF if f"{key}=" not in known])
         provision.start(spare)
         spare.api("/v1/kv/cdh-test", method="PUT", data="before")
         before = installed_package(spare)
+        provision.write_host_keys(spare)
         provision.install(spare, subject.package)
         after = installed_package(spare)
         assert after != before, f"both packages are {before}, so hosts would not upgrade: raise package.version"

@@ -6,7 +6,7 @@ from __future__ import annotations
 import base64
 import json
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,15 @@ OUTSIDE_NAME, OUTSIDE_ADDRESS = "outside.example", "198.51.100.10"
 AGENT_IMAGE = "localhost/cdh-test-consul:1"
 READY_SECONDS = 60.0
 INSTALL_SECONDS = 300.0
+# The host keys that run the user's commands, or name what only the user's hosts have, with their settings.
+SWITCHED_OFF = {
+    "JOIN_TOKEN_FILE": ("consul", "join_token_file"),
+    "JOIN_TOKEN_COMMAND": ("consul", "join_token_command"),
+    "MANAGEMENT_TOKEN_FILE": ("consul", "management_token_file"),
+    "BACKUP_DIR": ("backup", "directory"),
+    "BACKUP_COMMAND": ("backup", "command"),
+    "METRICS_FILE": ("metrics", "file"),
+}
 
 
 def host_address(settings: Mapping[str, Any]) -> str:
@@ -47,6 +56,7 @@ def secret_files(settings: Mapping[str, Any]) -> set[str]:
 def host_keys(settings: Mapping[str, Any]) -> dict[str, str]:
     """Return the keys of /etc/default/consul-docker-host that replace what only the user's site has."""
     keys = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "RETRY_JOIN": ""}
+    keys |= {key: "" for key, (table, name) in SWITCHED_OFF.items() if settings[table][name]}
     if settings["dns"]["upstreams"]:
         keys["UPSTREAMS"] = GATEWAY
     if settings["consul"]["run"] == "container":
@@ -59,13 +69,19 @@ def host_keys(settings: Mapping[str, Any]) -> dict[str, str]:
     return keys | {f"{name.upper()}_TOKEN_FILE": path for name, path in tokens if path not in named}
 
 
+def write_host_keys(host: InstalledHost, *, without: Collection[str] = ()) -> None:
+    """Write the host's settings file."""
+    keys = host_keys(host.settings).items()
+    host.put(f"/etc/default/{PROJECT}", "".join(f"{key}={value}\n" for key, value in keys if key not in without))
+
+
 def prepare_host(host: InstalledHost) -> None:
     """Give a booted host its network and its own keys."""
     settings, consul = host.settings, host.subject.consul
     run_script(host, "network.sh", host_address(settings), GATEWAY)
     host.put(TOKEN_HEADER, "Accept: */*\n", mode=0o600)
     host.run(["ln", "-s", "/usr/bin/consul", f"{WORK}/consul"])
-    host.put(f"/etc/default/{PROJECT}", "".join(f"{key}={value}\n" for key, value in host_keys(settings).items()))
+    write_host_keys(host)
     if consul["run"] == "container":
         run_script(host, "container.sh", "agent", AGENT_IMAGE, WORK)
     if "primary_datacenter" in consul["extra"]:

@@ -24,3 +24,10 @@ def test_the_site_is_replaced_and_no_protection_is_switched_off(tmp_path):
     alone = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "RETRY_JOIN": "", "UPSTREAMS": GATEWAY}
     assert host_keys(settings) == alone | added
     assert secret_files(settings) == {"/etc/acme/agent.token", "/etc/acme/gossip.key", *added.values()}
+
+
+def test_no_command_of_the_site_is_run(tmp_path):
+    site = '[consul]\njoin_token_command = "fetch"\n[backup]\ndirectory = "/mnt/a"\ncommand = "upload"\n'
+    (tmp_path / "site.toml").write_text(site)
+    keys = host_keys(project_settings(Workspace(), tmp_path / "site.toml").model_dump(mode="json"))
+    assert [keys[name] for name in ("JOIN_TOKEN_COMMAND", "BACKUP_DIR", "BACKUP_COMMAND")] == ["", "", ""]
