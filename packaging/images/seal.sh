@@ -2,6 +2,23 @@
 # Runs last in the root of an image: removes the files that must differ between hosts, and traces of
 # the build machine.
 set -eu
+
+refuse() {
+    echo "$1, and everybody who gets the image could read it; remove it" >&2
+    exit 1
+}
+
+JOIN_TOKEN_FILE='' BACKUP_DIR=''
+# shellcheck source=/dev/null
+[ ! -e /usr/lib/consul-docker-host/defaults ] || . /usr/lib/consul-docker-host/defaults
+eval "$(consul-docker-host shell-settings 2>/dev/null)"
+# Each machine of the image would be the same member, with the cluster's secrets.
+rm -rf /etc/consul-docker-host/cluster /etc/consul-docker-host/cluster.new
+rm -rf /var/backups/consul-docker-host
+# Another directory may be a mount with the backups of a real cluster.
+for file in ${BACKUP_DIR:+"$BACKUP_DIR"/*.tar.gz}; do
+    [ ! -e "$file" ] || refuse "$file is a backup"
+done
 rm -rf /var/tmp/bake /tmp/* /var/lib/cloud/* /var/lib/consul/* /opt/consul/*
 rm -f /etc/ssh/ssh_host_* /etc/hostname /var/lib/dbus/machine-id \
     /var/lib/systemd/random-seed /var/lib/systemd/credential.secret
@@ -30,5 +47,8 @@ if [ -n "$user" ] && [ "$user" != root ]; then
     rm -f /root/.ssh/authorized_keys "/home/$user/.ssh/authorized_keys" "/etc/sudoers.d/$user"
     passwd --lock "$user" >/dev/null 2>&1 || :
 fi
+TOKEN='CDH[0-9]+-(client|server)-[A-Za-z0-9_-]{40}'
+file=$(grep -rlsE -D skip "$TOKEN" /etc/ /root/ /home/ "$JOIN_TOKEN_FILE" | head -n 1)
+[ -z "$file" ] || refuse "$file contains a join token"
 : >/etc/machine-id
 find /var/log -type f -exec truncate --size=0 {} +

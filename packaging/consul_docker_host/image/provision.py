@@ -8,7 +8,7 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace, only_one
-from consul_docker_host.package.overlay import PRIVATE_KEY, render_overlay
+from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY, render_overlay
 from consul_docker_host.package.plan import Rendered
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.settings.model import Settings
@@ -60,7 +60,8 @@ def _check_script(path: str) -> None:
     content = Path(path).read_bytes()
     if content.partition(b"\n")[0].endswith(b"\r"):
         raise BuildError(f"--script {path}:1: ends with a carriage return", hint="save it with Unix line ends (LF)")
-    if key := PRIVATE_KEY.search(content):
-        line = content.count(b"\n", 0, key.start()) + 1
-        hint = "everybody who gets the image can read it: remove it here, and copy it to each host"
-        raise BuildError(f"--script {path}:{line}: contains a private key", hint=hint)
+    for pattern, name in ((PRIVATE_KEY, "a private key"), (JOIN_TOKEN, "a join token")):
+        if secret := pattern.search(content):
+            line = content.count(b"\n", 0, secret.start()) + 1
+            hint = "everybody who gets the image can read it: remove it here, and copy it to each host"
+            raise BuildError(f"--script {path}:{line}: contains {name}", hint=hint)

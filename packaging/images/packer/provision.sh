@@ -26,11 +26,14 @@ if [ -e /tmp/consul.deb ]; then
     apt-get update --quiet
     apt-get install --yes /tmp/consul.deb
 fi
+# The build machine must neither join the real cluster nor add to its backups.
+systemctl mask --runtime consul-docker-host-join.service consul-docker-host-backup.service
 sh /tmp/bake/install.sh
 
 # The machine is its own cluster's only server while the check runs.
 cp "$settings" /tmp/settings
-consul-docker-host set ROLE=server BOOTSTRAP_EXPECT=1 RETRY_JOIN=
+consul-docker-host set ROLE=server BOOTSTRAP_EXPECT=1 RETRY_JOIN= JOIN_TOKEN_FILE= \
+    JOIN_TOKEN_COMMAND= BACKUP_DIR=
 end=$(($(date +%s) + 180))
 until is_healthy; do
     if [ "$(date +%s)" -ge "$end" ]; then

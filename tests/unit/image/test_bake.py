@@ -123,6 +123,9 @@ LEFT = (
     "etc/sudoers.d/90-cloud-init-users",
     "etc/ssh/sshd_config.d/50-cloud-init.conf",
     "etc/ssh/ssh_host_ed25519_key",
+    "etc/consul-docker-host/cluster/gossip.key",
+    "etc/consul-docker-host/cluster.new/gossip.key",
+    "var/backups/consul-docker-host/a.tar.gz",
     "var/lib/docker/engine-id",
     "var/lib/consul-docker-host/rendered/base.d/encrypt.json",
     "var/lib/consul-docker-host/consul/raft/raft.db",
@@ -135,10 +138,10 @@ KEPT = ("etc/sudoers.d/operators", "home/operator/.ssh/authorized_keys", "etc/ss
 def test_no_key_history_or_login_of_the_build_is_in_an_image(tmp_path: Path, user: str) -> None:
     script = (ROOT / "packaging/images/seal.sh").read_text()
     (tmp_path / "var/log").mkdir(parents=True)
-    script = re.sub(r"(?<=[ \">])/(?=(root|home|etc|var|tmp|opt)[/ ])", f"{tmp_path}/", script)
+    script = re.sub(r"(?<=[ \">])/(?=(root|home|etc|usr|var|tmp|opt)[/ ])", f"{tmp_path}/", script)
     script = script.replace("passwd --lock", "true")
     paths = [
-        word for word in re.findall(r"(?:^|[\s\">])(/[a-z][^\s\"]*)", script) if word not in {"/bin/sh", "/dev/null"}
+        word for word in re.findall(r"(?:^|[\s\">])(/[a-z][^\s\")]*)", script) if word not in {"/bin/sh", "/dev/null"}
     ]
     assert [path for path in paths if not path.startswith(f"{tmp_path}/")] == [], "nothing of this machine is removed"
     for name in (*LEFT, *KEPT):

@@ -41,3 +41,11 @@ def test_every_wrong_script_or_directory_is_named(tmp_path, monkeypatch):
         find_scripts(["none.sh", "dos.sh", "key.sh"])
     with pytest.raises(BuildError, match=r"--files good\.sh: no such directory"):
         find_directories(["good.sh"])
+
+
+def test_a_join_token_is_in_no_file_or_script(work, tmp_path):
+    own = write(tmp_path / "own", {"etc/token": f"\nCDH1-client-{'a' * 40}\n"})
+    with pytest.raises(BuildError, match="etc/token:2: contains a join token"):
+        read_files(work, project_settings(work), [own])
+    with pytest.raises(BuildError, match="etc/token:2: contains a join token"):
+        find_scripts([f"{own}/etc/token"])
