@@ -69,6 +69,23 @@ def instances(role):
     return sorted(each["InstanceId"] for reservation in found for each in reservation["Instances"])
 
 
+def newest_template(role):
+    """Return the cloud-config of a role's new instances, and the policy of their profile."""
+    templates = call("ec2", "describe_launch_templates")["LaunchTemplates"]
+    (name,) = [each["LaunchTemplateName"] for each in templates if f"-{role}-" in each["LaunchTemplateName"]]
+    versions = call("ec2", "describe_launch_template_versions", LaunchTemplateName=name)["LaunchTemplateVersions"]
+    data = max(versions, key=lambda each: each["VersionNumber"])["LaunchTemplateData"]
+    user_data = base64.b64decode(data["UserData"])
+    assert user_data.startswith(b"#cloud-config\n")
+    assert len(user_data) < 16 * 1024
+    profile = call("iam", "get_instance_profile", InstanceProfileName=data["IamInstanceProfile"]["Name"])
+    owner = profile["InstanceProfile"]["Roles"][0]["RoleName"]
+    (policy,) = call("iam", "list_role_policies", RoleName=owner)["PolicyNames"]
+    return yaml.safe_load(user_data), call("iam", "get_role_policy", RoleName=owner, PolicyName=policy)[
+        "PolicyDocument"
+    ]
+
+
 @pytest.mark.long
 @pytest.mark.timeout(1200)
 def test_the_hook_precedes_the_hosts_and_a_new_image_launches_before_it_terminates(terraform, requests):
@@ -109,3 +126,16 @@ def test_the_hook_precedes_the_hosts_and_a_new_image_launches_before_it_terminat
     refresh = dict(requests)["StartInstanceRefresh"]
     assert (refresh["Preferences.MinHealthyPercentage"], refresh["Preferences.MaxHealthyPercentage"]) == ("100", "110")
     assert instances("server") == servers
+
+    terraform(*apply, f"-var=ami={new}", "-var=token_path=/consul/tokens")
+    assert instances("server") == servers
+    scripts, arn = "/usr/local/lib/consul-ec2", f"arn:aws:ssm:{REGION}:123456789012:parameter/consul/tokens"
+    for role, options, parameters in (
+        ("server", [], [f"{arn}/founder", f"{arn}/server", f"{arn}/client"]),
+        ("client", ["--hook", "check"], f"{arn}/client"),
+    ):
+        config, policy = newest_template(role)
+        assert config["runcmd"] == [["python3", f"{scripts}/member.py", "/consul/tokens", role, *options]]
+        files = {each["path"]: each["content"] for each in config["write_files"]}
+        assert files == {f"{scripts}/{name}": (FOLDER / name).read_text() for name in ("join.py", "member.py")}
+        assert [each["Resource"] for each in policy["Statement"] if "ssm:" in str(each["Action"])] == [parameters]

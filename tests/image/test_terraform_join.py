@@ -1,4 +1,4 @@
-"""The script of Terraform's instances, against moto, which verifies signatures and the actions of the role's policy.
+"""The scripts of Terraform's instances, against moto, which verifies signatures and the actions of the role's policy.
 
 moto lacks CompleteLifecycleAction, so the test adds it. The metadata service and the host's command are stand-ins.
 """
@@ -10,6 +10,7 @@ import json
 import os
 import socketserver
 import string
+import sys
 import threading
 from types import SimpleNamespace
 
@@ -21,6 +22,7 @@ from moto.core.responses import EmptyResult
 
 from consul_docker_host.core.workspace import ROOT
 from tests.image.local_aws import REGION, aws, call
+from tests.unit.kit import fake_program
 
 __all__ = ["aws"]  # pytest finds fixtures here
 
@@ -31,6 +33,8 @@ CLIENT = [PARAMETER, "--hook", "check"]
 COMMAND = """#!/bin/sh
 cd "${0%/*}"
 echo "$*" >>calls
+[ "$1" != init ] || mkdir -p cluster
+[ "$1" != token ] || echo "secret of $*"
 [ "$1" = check ] || exit 0
 read -r code report <reports
 [ "$(wc -l <reports)" = 1 ] || sed -i 1d reports
@@ -67,10 +71,18 @@ class Metadata(http.server.BaseHTTPRequestHandler):
         self.wfile.write((text or "").encode())
 
 
-def role_credentials():
-    policy = string.Template((FOLDER / "policy.json.tftpl").read_text()).substitute(parameter="*", groups="*")
-    role = call("iam", "create_role", RoleName="host", AssumeRolePolicyDocument="{}")["Role"]
-    call("iam", "put_role_policy", RoleName="host", PolicyName="host", PolicyDocument=policy)
+def load_script(name):
+    spec = importlib.util.spec_from_file_location(name, FOLDER / f"{name}.py")
+    script = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(script)
+    return script
+
+
+def role_credentials(name="policy"):
+    template = string.Template((FOLDER / f"{name}.json.tftpl").read_text())
+    policy = template.substitute(parameter="*", parameters='"*"', groups="*")
+    role = call("iam", "create_role", RoleName=name, AssumeRolePolicyDocument="{}")["Role"]
+    call("iam", "put_role_policy", RoleName=name, PolicyName="host", PolicyDocument=policy)
     given = call("sts", "assume_role", RoleArn=role["Arn"], RoleSessionName="host")["Credentials"]
     return {
         "AccessKeyId": given["AccessKeyId"],
@@ -82,9 +94,8 @@ def role_credentials():
 @pytest.fixture
 def instance(aws, monkeypatch, tmp_path):
     """Give an instance: `boot` runs the script, and `results` has what the hook was told."""
-    spec = importlib.util.spec_from_file_location("join", FOLDER / "join.py")
-    script = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(script)
+    script = load_script("join")
+    monkeypatch.setitem(sys.modules, "join", script)
     script.SETTINGS, script.KEY_FILE = tmp_path / "settings", tmp_path / "secrets" / "gossip.key"
     script.GROUP, script.PAUSE_SECONDS = grp.getgrgid(os.getgid()).gr_name, 0.05
     (tmp_path / "consul-docker-host").write_text(COMMAND)
@@ -104,18 +115,18 @@ def instance(aws, monkeypatch, tmp_path):
 
     monkeypatch.setattr(AutoScalingResponse, "complete_lifecycle_action", complete_lifecycle_action, raising=False)
 
-    def boot(arguments, *reports, timeout=60):
+    def boot(arguments, *reports, timeout=60, main=script.main, identity="i-1"):
         script.STEP_SECONDS = timeout
         (tmp_path / "reports").write_text("".join(f"{line}\n" for line in reports))
         server.values = {
-            "instance-id": "i-1",
+            "instance-id": identity,
             "placement/region": REGION,
             "tags/instance/aws:autoscaling:groupName": "docker",
             "iam/security-credentials/": "host",
             "iam/security-credentials/host": json.dumps(found.credentials),
         }
         with enable_iam_authentication():
-            return script.main(arguments)
+            return main(arguments)
 
     found.boot = boot
     with socketserver.TCPServer(("127.0.0.1", 0), Metadata) as server:
@@ -175,3 +186,44 @@ def test_a_wrong_signature_is_refused(instance):
     with pytest.raises(OSError, match="SignatureDoesNotMatch"):
         instance.boot(CLIENT, OK, timeout=0.2)
     assert instance.results == []
+
+
+@pytest.fixture
+def member(instance, tmp_path):
+    script = load_script("member")
+    script.MEMBERSHIP = tmp_path / "cluster"
+    fake_program(tmp_path, "journalctl", "echo the last attempt")
+    return script
+
+
+def test_only_the_first_server_ever_starts_a_cluster(instance, member, tmp_path, capfd):
+    instance.credentials = role_credentials("server-policy")
+    assert instance.boot(["/tokens", "server"], OK, main=member.main) == 0
+    settings, *calls = (tmp_path / "calls").read_text().splitlines()
+    command = f"python3 {FOLDER}/member.py /tokens server --print-token"
+    assert settings == f"set JOIN_TOKEN_COMMAND={command} RETRY_JOIN=provider=aws tag_key=consul tag_value=server"
+    assert calls == ["init", "token --server --ttl never", "token --ttl never", "check --json"]
+    assert "secret of" not in "".join(capfd.readouterr())
+    for role, token in (("server", "token --server"), ("client", "token")):
+        assert call("ssm", "get_parameter", Name=f"/tokens/{role}")["Parameter"]["Type"] == "SecureString"
+        assert instance.boot(["/tokens", role, "--print-token"], main=member.main) == 0
+        assert capfd.readouterr().out == f"secret of {token} --ttl never\n"
+
+    # The same instance with a new disk, and one that replaces it before or after it has stored the tokens.
+    for identity, lost in (("i-1", []), ("i-2", []), ("i-2", ["/tokens/client"])):
+        (tmp_path / "calls").unlink()
+        for name in lost:
+            call("ssm", "delete_parameter", Name=name)
+        assert instance.boot(["/tokens", "server"], OK, main=member.main, identity=identity) == 0
+        assert (tmp_path / "calls").read_text().splitlines() == [settings, "check --json"]
+
+
+def test_a_docker_host_enters_service_only_as_a_member(instance, member, capfd):
+    client = ["/tokens", "client", "--hook", "check"]
+    assert instance.boot(["/tokens", "client", "--print-token"], main=member.main) == 1
+    assert "ParameterNotFound" in capfd.readouterr().err
+    assert instance.boot(client, OK, main=member.main, timeout=0.2) == 1
+    assert "it has not joined:\nthe last attempt" in capfd.readouterr().err
+    member.MEMBERSHIP.mkdir()
+    assert instance.boot(client, OK, main=member.main) == 0
+    assert instance.results == ["ABANDON", "CONTINUE"]

@@ -1,4 +1,4 @@
-# The security group and the role of all instances.
+# The security group and the roles of the instances.
 data "aws_subnet" "first" {
   id = var.subnets[0]
 }
@@ -9,6 +9,8 @@ locals {
   # Partition, region and account. The subnet's own account is another one in a shared VPC.
   arn   = split(":", data.aws_subnet.first.arn)
   scope = "${local.arn[3]}:${data.aws_caller_identity.current.account_id}"
+
+  parameters = "arn:${local.arn[1]}:ssm:${local.scope}:parameter"
 }
 
 resource "aws_security_group" "cluster" {
@@ -43,7 +45,7 @@ resource "aws_iam_role" "host" {
 resource "aws_iam_role_policy" "host" {
   role = aws_iam_role.host.name
   policy = templatefile("${path.module}/policy.json.tftpl", {
-    parameter = "arn:${local.arn[1]}:ssm:${local.scope}:parameter${var.gossip_key_parameter}"
+    parameter = "${local.parameters}${local.has_tokens ? "${var.token_path}/client" : var.gossip_key_parameter}"
     groups    = "arn:${local.arn[1]}:autoscaling:${local.scope}:autoScalingGroup:*:autoScalingGroupName/${local.prefix}*"
   })
 }
@@ -51,4 +53,28 @@ resource "aws_iam_role_policy" "host" {
 resource "aws_iam_instance_profile" "host" {
   name_prefix = local.prefix
   role        = aws_iam_role_policy.host.role # no instance starts before its role has the policy
+}
+
+# A server's token gives all rights, so the Docker hosts' role must not read it.
+resource "aws_iam_role" "server" {
+  count = local.has_tokens ? 1 : 0
+
+  name_prefix        = "${local.prefix}server-"
+  assume_role_policy = aws_iam_role.host.assume_role_policy
+}
+
+resource "aws_iam_role_policy" "server" {
+  count = local.has_tokens ? 1 : 0
+
+  role = aws_iam_role.server[0].name
+  policy = templatefile("${path.module}/server-policy.json.tftpl", {
+    parameters = jsonencode([for name in ["founder", "server", "client"] : "${local.parameters}${var.token_path}/${name}"])
+  })
+}
+
+resource "aws_iam_instance_profile" "server" {
+  count = local.has_tokens ? 1 : 0
+
+  name_prefix = "${local.prefix}server-"
+  role        = aws_iam_role_policy.server[0].role
 }

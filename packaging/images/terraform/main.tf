@@ -1,5 +1,6 @@
 # Consul servers, and an Auto Scaling group of Docker hosts that rolls to a new image: change var.ami and apply.
 # A new host enters service only if its check passes (join.py), and no old host is terminated before that.
+# With var.token_path the cluster is one of `init` and `join`, with TLS and ACLs (member.py).
 terraform {
   required_version = ">= 1.5"
   required_providers {
@@ -17,12 +18,27 @@ locals {
     server = ["--servers", tostring(var.servers)]
     client = ["--hook", local.hook]
   }
-  user_data = {
-    for role, arguments in local.arguments : role => "#cloud-config\n${yamlencode({
+  by_gossip_key = {
+    for role, arguments in local.arguments : role => yamlencode({
       write_files = [{ path = "/run/consul-join.py", content = file("${path.module}/join.py") }]
       runcmd      = [concat(["python3", "/run/consul-join.py", var.gossip_key_parameter], arguments)]
-    })}"
+    })
   }
+
+  # Not in /run: a host that is rebooted before it has joined runs member.py again, as its JOIN_TOKEN_COMMAND.
+  scripts = "/usr/local/lib/consul-ec2"
+  by_token = {
+    for role, arguments in { server = [], client = local.arguments.client } : role => yamlencode({
+      write_files = [
+        for name in ["join.py", "member.py"] :
+        { path = "${local.scripts}/${name}", content = file("${path.module}/${name}") }
+      ]
+      runcmd = [concat(["python3", "${local.scripts}/member.py", var.token_path, role], arguments)]
+    })
+  }
+
+  has_tokens = var.token_path != null
+  user_data  = { for role, text in(local.has_tokens ? local.by_token : local.by_gossip_key) : role => "#cloud-config\n${text}" }
 }
 
 resource "aws_launch_template" "host" {
@@ -44,7 +60,7 @@ resource "aws_launch_template" "host" {
   }
 
   iam_instance_profile {
-    name = aws_iam_instance_profile.host.name
+    name = each.key == "server" && local.has_tokens ? aws_iam_instance_profile.server[0].name : aws_iam_instance_profile.host.name
   }
 
   metadata_options {

@@ -24,9 +24,20 @@ variable "size" {
   default     = 3
 }
 
+variable "token_path" {
+  type        = string
+  description = "Where the first server stores the join tokens in Parameter Store; null: no TLS or ACLs, only gossip_key_parameter"
+  default     = null
+
+  validation {
+    condition     = var.token_path == null || can(regex("^(/[A-Za-z0-9_.-]+)+$", var.token_path))
+    error_message = "Give a path such as /consul/tokens, without a slash at its end."
+  }
+}
+
 variable "gossip_key_parameter" {
   type        = string
-  description = "The name of the SecureString with the gossip key in Parameter Store; only the instances read it"
+  description = "Without token_path: the name of the SecureString with the gossip key in Parameter Store; only the instances read it"
   default     = "/consul/gossip-key"
 
   validation {
