@@ -27,12 +27,14 @@ def user_data(instance):
 
 @pytest.mark.long
 @pytest.mark.timeout(1200)
-def test_the_commands_start_three_instances_and_store_a_key(aws, tmp_path):
+def test_the_commands_start_three_instances_and_delete_the_tokens(aws, tmp_path):
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin" / "aws").symlink_to(install_client("awscli==2.36.47", tmp_path / "cli") / "bin" / "aws")
     fake_program(tmp_path / "bin", "cdh", CDH)
     (tmp_path / "project").mkdir()
     call("ec2", "create_key_pair", KeyName="mine")
+    for name in ("founder", "server", "client"):
+        call("ssm", "put_parameter", Name=f"/consul/tokens/{name}", Type="String", Value="old")
     ami = call("ec2", "describe_images")["Images"][0]["ImageId"]
     environment = {
         **aws,
@@ -55,5 +57,4 @@ def test_the_commands_start_three_instances_and_store_a_key(aws, tmp_path):
     assert "provider=aws tag_key=consul tag_value=server" in user_data(second)
     assert len(user_data(second).encode()) <= 16 * 1024
     assert second["IamInstanceProfile"]["Arn"].endswith("/consul-join")
-    key = call("ssm", "get_parameter", Name="/consul/gossip-key", WithDecryption=True)["Parameter"]["Value"]
-    assert len(base64.b64decode(key)) == 32
+    assert call("ssm", "describe_parameters")["Parameters"] == []
