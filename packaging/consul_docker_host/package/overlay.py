@@ -44,6 +44,7 @@ PRIVATE_KEY = re.compile(
     rb"-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?-----(\\[rn]|\s|[A-Za-z-]+: [^\n]*\n)*+[A-Za-z0-9+/]{16}"
     rb"|AGE-SECRET-KEY-1[0-9A-Z]{58}|\APuTTY-User-Key-File-|\A\x30(?s:\x82..|\x81.|.)\x02\x01[\x00\x01][\x02\x04\x30]"
 )
+JOIN_TOKEN = re.compile(rb"CDH[0-9]+-(client|server)-[A-Za-z0-9_-]{40}")
 GOSSIP_KEY = re.compile(rb'\bencrypt"?\s*[=:]\s*"[A-Za-z0-9+/]{22,}=*"')
 
 
@@ -148,6 +149,8 @@ def _refuse_secret(path: str, origin: str, content: bytes) -> None:
     secret, name = PRIVATE_KEY.search(content), "a private key"
     if not secret and path.startswith("etc/consul.d/"):
         secret, name = GOSSIP_KEY.search(content), "a gossip key"
+    if not secret:
+        secret, name = JOIN_TOKEN.search(content), "a join token"
     if secret:
         line = content.count(b"\n", 0, secret.start()) + 1
         hint = "everybody who gets the package can read it: remove it here, and copy it to each host"

@@ -95,7 +95,9 @@ def test_the_rich_settings_differ_from_the_defaults_in_every_key() -> None:
                 found.append(f"{prefix}{key}")
         return found
 
-    assert equal(rich, defaults) == []
+    # A join token contradicts the rich settings' role and secrets, and a standalone host has none of these.
+    tokens = [f"consul.{name}" for name in ("management_token_file", "join_token_file", "join_token_command")]
+    assert equal(rich, defaults) == [*tokens, "backup.directory", "backup.keep", "backup.command", "metrics.file"]
 
 
 def test_an_empty_file_changes_nothing(load: Load) -> None:

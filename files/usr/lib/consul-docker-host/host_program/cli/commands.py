@@ -238,6 +238,7 @@ INTERNAL = {
     "deploy": Command("cli.deploy:main"),
     "dnsmasq": Command("cli.dns:dnsmasq", parses=True),
     "guard": Command("cli.firewall:guard", parses=True),
+    "join-unattended": Command("cli.unattended:main"),
     "resolver": Command("cli.dns:resolver", parses=True),
     "watch": Command("cli.firewall:watch"),
     "restart-consul": Command("cli.consul:restart", hidden=("--give-back", "--rolling"), is_word_needed=True),

@@ -6,7 +6,7 @@ from host_program import state
 from host_program.consul import render, restart
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.settings import Host, load_host
-from host_program.system import changes, scripts
+from host_program.system import changes, scripts, systemd
 from host_program.system.files import locked
 from host_program.system.output import PROGRAM, Failure, report, shorten
 from host_program.system.process import run
@@ -32,6 +32,10 @@ def apply(host: Host) -> None:
         for line in done.err.splitlines():
             report(line)
         raise Failure(f"this host is a member, but its settings are not applied; correct that, then: {PROGRAM} apply")
+    # The generator adds a member's timers, but `apply` runs it only after a change, and Consul's start has left none.
+    if not systemd.is_active(f"{PROGRAM}-upkeep.timer"):
+        run("systemctl", "daemon-reload", seconds=120)
+        run("systemctl", "--no-block", "start", f"{PROGRAM}.target", seconds=30)
 
 
 def reload_consul(host: Host) -> bool:

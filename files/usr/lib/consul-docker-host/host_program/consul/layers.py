@@ -98,6 +98,10 @@ def documents(host: Host, facts: Facts) -> Layers:
         servers = join_addresses(host.built_in.keys["RETRY_JOIN"].value)
         if servers and "RETRY_JOIN" not in host.lines and not given.get("retry_join"):
             below["join"] = {"retry_join": servers}
+        # Until the token has brought the gossip key, the agent could only join an unencrypted cluster.
+        if host.awaits_join and not is_server and not host.values["GOSSIP_KEY_FILE"]:
+            below["join"] = {}
+            above.pop("join", None)
     return Layers({name: document for name, document in below.items() if document}, above)
 
 

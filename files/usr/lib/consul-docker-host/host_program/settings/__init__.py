@@ -92,6 +92,11 @@ class Host(NamedTuple):
     unprotected: tuple[tuple[str, Problem], ...] = ()
     member: Member | None = None
 
+    @property
+    def awaits_join(self) -> bool:
+        """Whether the settings name a join token, and the host is no member yet."""
+        return self.member is None and bool(self.values["JOIN_TOKEN_FILE"] or self.values["JOIN_TOKEN_COMMAND"])
+
     def path(self, place: str) -> str:
         """Return the path with the host's prefix."""
         return self.root + place

@@ -22,13 +22,22 @@ def check(facts: Facts) -> Iterator[Finding]:
     agent = facts.consul.agent
     if agent.is_leaving or (not agent.advertised and not (agent.itself.is_refused and consul.is_running(facts))):
         return
-    if agent.leader:
+    if facts.host.awaits_join:
+        yield _awaiting(has_leader=bool(agent.leader))
+    elif agent.leader:
         # A key divides a cluster whose other members have none, so this is not a fault of this host.
         yield ok(f"leader {agent.leader}" + (OPEN_GOSSIP if agent.is_gossip_open else ""))
     elif _is_server(facts):
         yield _server(facts)
     else:
         yield _client(facts)
+
+
+def _awaiting(*, has_leader: bool) -> Finding:
+    if has_leader:
+        remedy = f"to stay in it: {SET} JOIN_TOKEN_FILE= JOIN_TOKEN_COMMAND=; else: consul-docker-host leave"
+        return warn("a join token is configured, but this host is in another cluster", remedy)
+    return broken("not joined yet with the configured join token", "see journalctl -u consul-docker-host-join")
 
 
 def _is_server(facts: Facts) -> bool:
