@@ -237,9 +237,10 @@ def test_who_writes_over_the_line_is_mended_and_never_fought(host: Guest, owner:
         return
     host.run("rm -f /run/consul-docker-host/fixed; sed 1d /etc/resolv.conf >/var/tmp/plain")
     write = "cat /var/tmp/plain >/etc/resolv.conf"
-    once = f"{write}; until {MENDED}; do sleep 0.2; done"
-    healed = int(host.output(TIMED.format(line=f"{{ {once}; }}"))) / 1000
-    assert is_within(healed, 5)
+    host.run(write)
+    host.wait_until(MENDED, 60)
+    # The second number counts recent repairs; from 2 on, each waits first.
+    assert int(host.output("cat /run/consul-docker-host/fixed").split()[1]) < 2
     host.run(f"for _ in $(seq 20); do {write}; sleep 1; done", seconds=60)
     runs = host.output(
         "journalctl --boot --unit consul-docker-host-resolver --output=cat --since=-40s | grep -c Started"
