@@ -18,7 +18,7 @@ PAGE = ROOT / "docs" / "reference" / "check.md"
 REWRITE = "./inv test.unit --args='tests/host/health/test_checks.py --rewrite-golden'"
 HEADS = ["if", "state", "it prints, with the remedy"]
 INTRODUCTION = """\
-`consul-docker-host check` prints at least one line for each of these items, in this order. Find the item, then the
+`consul-docker-host check` prints those of these items that apply to the host, in this order. Find the item, then the
 message. In the examples, Consul has the address 10.0.0.5, the upstream DNS server is 10.0.0.2, and a container is
 named `web`.
 

@@ -31,7 +31,9 @@ class Fault:
         for name, text in self.answers:
             healthy.set_answer(name, text)
         for path, text in self.files:
-            healthy.host.write(path, text)
+            file = healthy.host.write(path, text)
+            if path.endswith((".token", ".key", "/server.pem")):
+                file.chmod(0o600)
         if self.lacks:
             (healthy.host.fakes / self.lacks).unlink()
 

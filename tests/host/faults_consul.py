@@ -7,7 +7,7 @@ from tests.host.healthy import ADDRESS, DATA, EMPTY, EVERYWHERE, UNKNOWN, units
 
 CLIENT = DATA["agent.self"].replace('"Server": true', '"Server": false')
 SEVERAL = "Multiple private IPv4 addresses found. Please configure one with 'bind' and/or 'advertise'."
-NO_LEADER = (("status.leader", '""'), ("dns-8600-name", EMPTY), ("dns-53-name", EMPTY))
+NO_LEADER = (("status.leader", '""'), ("status.peers", "[]"), ("dns-8600-name", EMPTY), ("dns-53-name", EMPTY))
 REFUSED = (
     "[WARN]  agent: (LAN) couldn't join: number_of_nodes=0\n  error=\n  | 1 error occurred:\n"
     "  | \\t* Failed to join 10.0.0.9:8301: dial tcp 10.0.0.9:8301: connect: connection refused\n  | \n"
@@ -257,7 +257,7 @@ FAULTS = {
         link="joined",
         state="warn",
         text="no server is configured",
-        remedy="set RETRY_JOIN=ADDRESSES (the cluster's servers); for a new cluster: consul-docker-host set ROLE=",
+        remedy="consul-docker-host init; or join one with its token: consul-docker-host join -",
         answers=(("agent.self", CLIENT), ("status.leader", ""), ("dns-8600-name", EMPTY), ("dns-53-name", EMPTY)),
         also_not_ok="dns dnsmasq resolver",
     ),

@@ -571,7 +571,7 @@ FAULTS = {
     "a container that the guard still refuses": Fault(
         link="container",
         state="broken",
-        text="the guard refuses its questions, because a firewall dropped them",
+        text="the guard refuses its DNS queries, because a firewall dropped them",
         remedy=APPLY,
         answers=CUT_OFF,
         files=((REFUSING, ""),),

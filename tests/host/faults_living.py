@@ -281,7 +281,7 @@ FAULTS = {
     "a flag of Consul's unit overrides the file": Fault(
         link="settings",
         state="warn",
-        text='DATACENTER= has no effect on Consul: -datacenter "eu-1" in consul.service outranks it',
+        text='DATACENTER= has no effect on Consul: -datacenter "eu-1" in consul.service overrides it',
         remedy=f"remove -datacenter from the command in /{UNIT}:4, then: systemctl daemon-reload && "
         "systemctl restart consul.service; or: consul-docker-host unset DATACENTER",
         files=(

@@ -111,7 +111,9 @@ DATA = {
     "agent.self": '{"Config": {"Server": true, "NodeName": "host-a", "Datacenter": "dc1", "Version": "1.22.7"},'
     ' "Member": {"Addr": "10.0.0.5"}}',
     "status.leader": '"10.0.0.5:8300"',
-    "agent.members": '[{"Name": "host-a", "Addr": "10.0.0.5", "Status": 1, "Tags": {"role": "consul"}},'
+    "status.peers": '["10.0.0.5:8300"]',
+    "agent.members": '[{"Name": "host-a", "Addr": "10.0.0.5", "Status": 1,'
+    ' "Tags": {"role": "consul", "port": "8300"}},'
     ' {"Name": "host-b", "Addr": "10.0.0.6", "Status": 4, "Tags": {"role": "node"}}]',
     "agent.checks": "{}",
     "agent.services": f'{{"h:web:80": {SERVICE}}}',

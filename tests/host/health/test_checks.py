@@ -17,7 +17,7 @@ import pytest
 
 from host_program.health.finding import STATES
 from host_program.health.probes import docker as facts_docker
-from tests.host import faults_consul, faults_docker, faults_living
+from tests.host import faults_cluster, faults_consul, faults_docker, faults_living
 from tests.host.check_page import PAGE, assert_documented, text_of
 from tests.host.conftest import REPOSITORY
 from tests.host.faults import LOOPING, NO_REGISTRATOR, Fault, held
@@ -25,7 +25,7 @@ from tests.host.faults_docker import THE_IMAGE, engine_info
 from tests.host.healthy import ADDRESS, DATA, RESOLV_CONF, UNKNOWN, HealthyHost, build, in_process, inspected, units
 
 SCHEMA = json.loads((REPOSITORY / "tests/host/check.schema.json").read_text())
-FAULTS = faults_consul.FAULTS | faults_docker.FAULTS | faults_living.FAULTS
+FAULTS = faults_consul.FAULTS | faults_docker.FAULTS | faults_living.FAULTS | faults_cluster.FAULTS
 # A changed line of the settings file has no effect by itself.
 CHANGED_LINE = re.compile(r"\b(set|correct|remove) .*?[A-Z]= ?.*?in /etc/default/consul-docker-host")
 CODES = {"ok": 0, "warn": 1, "starting": 1, "stopping": 1, "broken": 2}
@@ -89,7 +89,15 @@ def test_the_page_of_the_check_has_these_faults_and_no_others() -> None:
     assert text.count("\n| ") == len(FAULTS) + text.count("\n| ---") * 2 + len(STATES) - 1
 
 
+def make_first_server(healthy: HealthyHost) -> None:
+    """Let the host be what `init` has made a moment ago."""
+    answers, files = (faults_cluster.with_unit("backup.timer", "active waiting"),), faults_cluster.membership("server")
+    Fault(link="", state="", text="", remedy="", answers=answers, files=files).inject(healthy)
+    (healthy.host.root / faults_cluster.BACKUP[0]).unlink()
+
+
 def test_nothing_is_wrong_with_a_healthy_host(healthy: HealthyHost, check: Check) -> None:
+    make_first_server(healthy)
     report = check("ok")
     names = [link["name"] for link in report["links"]]
     assert names == SCHEMA["properties"]["links"]["items"]["properties"]["name"]["enum"]
@@ -99,8 +107,7 @@ def test_the_readme_shows_what_a_healthy_host_prints(
     healthy: HealthyHost, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     healthy.set_answer("ps", "consul-docker-host-registrator\thost\t\n")
-    itself = json.loads((healthy.data / "agent.self").read_text()) | {"Stats": {"serf_lan": {"encrypted": "false"}}}
-    healthy.set_answer("agent.self", json.dumps(itself))
+    make_first_server(healthy)
     printed = in_process(healthy, monkeypatch, capsys)("check")
     for own, in_page in (("10.0.0.5", "10.0.0.1"), ("10.0.0.2", "10.0.0.53")):
         printed = printed.replace(own, in_page)

@@ -5,11 +5,12 @@ The exit codes are those of monitoring plugins: 0 ok, 1 warn (also starting and 
 
 from __future__ import annotations
 
+import time
 from typing import NamedTuple
 
 from host_program.health.checks import Line, walk, worst
 from host_program.health.finding import BROKEN, OK, STARTING, STOPPING, WARN
-from host_program.health.probes import gather
+from host_program.health.probes import Facts, gather
 from host_program.settings import Host
 from host_program.system import output
 from host_program.system.output import Failure
@@ -33,8 +34,9 @@ def main(host: Host, arguments: list[str]) -> int:
         options = parse(arguments)
         if not have("ip"):
             raise Failure("cannot check: ip is not installed", UNKNOWN)
-        lines = walk(gather(host))
-        report(host, lines, options)
+        facts = gather(host)
+        lines = walk(facts)
+        report(facts, lines, options)
     except Failure as failure:
         output.warn(str(failure))
         return UNKNOWN
@@ -42,6 +44,13 @@ def main(host: Host, arguments: list[str]) -> int:
         output.warn(f"could not check: {type(error).__name__}: {error}")
         return UNKNOWN
     return CODES[worst(lines)]
+
+
+def refresh_metrics(host: Host, arguments: list[str]) -> int:
+    """Write METRICS_FILE for the timer, which fails only if that is impossible."""
+    del arguments
+    path = host.values["METRICS_FILE"]
+    return int(bool(path) and main(host, ["--prometheus", host.path(path)]) == UNKNOWN)
 
 
 def parse(arguments: list[str]) -> Options:
@@ -60,7 +69,7 @@ def parse(arguments: list[str]) -> Options:
     return Options(is_json, prometheus)
 
 
-def report(host: Host, lines: tuple[Line, ...], options: Options) -> None:
+def report(facts: Facts, lines: tuple[Line, ...], options: Options) -> None:
     """Print the lines in the requested form, and write the file of metrics."""
     if options.is_json:
         output.say_json(as_json(lines))
@@ -69,9 +78,10 @@ def report(host: Host, lines: tuple[Line, ...], options: Options) -> None:
     if options.prometheus:
         # Only this option needs them.
         from host_program.containers.registrar import metrics  # noqa: PLC0415
+        from host_program.health.metrics import render  # noqa: PLC0415
         from host_program.system import shared_directory  # noqa: PLC0415
 
-        text = as_prometheus(lines) + metrics.read(host)
+        text = as_prometheus(lines) + render(facts, int(time.time())) + metrics.read(facts.host)
         shared_directory.replace(options.prometheus, text.encode("ascii", "replace"))
 
 

@@ -12,6 +12,9 @@ from host_program.consul import block_list
 from host_program.consul.api import Answer
 from host_program.containers import docker_dns, podman_dns
 from host_program.dns import plan as dns_plan
+from host_program.health.checks import LINKS
+from host_program.health.finding import OK
+from host_program.health.probes import gather
 from host_program.settings import FILE, Host
 from host_program.system import dns_client, output, systemd
 from host_program.system.process import run
@@ -22,6 +25,8 @@ MISSING = "not available"
 MEMBERS_SHOWN = 10
 ALIVE, FAILED = 1, 4
 MEMBER_STATES = {1: "alive", 2: "leaving", 3: "left", 4: "failed"}
+# The items of `check` that are always shown, and those that are shown only with a fault.
+SHOWN, SHOWN_WITH_FAULT = ("servers", "certificates", "backup"), ("consul", "joined")
 Rows = Iterator[tuple[str, str]]
 
 
@@ -31,6 +36,7 @@ def main(host: Host, arguments: list[str]) -> int:
     itself = Future(lambda: agent_api.ask(host, "agent/self"))
     parts = [
         Future(lambda: list(node(host, itself.get()))),
+        Future(lambda: list(cluster_health(host))),
         Future(lambda: list(api(host, itself.get()))),
         Future(lambda: list(services(host, itself.get()))),
         Future(lambda: list(address(host))),
@@ -80,6 +86,18 @@ def _member(member: dict[str, Any]) -> str:
     tags = member.get("Tags")
     role = "server" if isinstance(tags, dict) and tags.get("role") == "consul" else "client"
     return f"{output.shorten(str(member.get('Name')))}  {output.shorten(str(member.get('Addr')))}  {state}  {role}"
+
+
+def cluster_health(host: Host) -> Rows:
+    """Yield what `check` says about the agent and its cluster, with the remedies."""
+    facts = gather(host)
+    for name in (*SHOWN_WITH_FAULT, *SHOWN):
+        for finding in LINKS[name](facts):
+            if finding.state != OK:
+                yield name, f"{finding.state}: {output.clean(finding.text)}"
+                yield "", f"-> {output.clean(finding.remedy)}"
+            elif name in SHOWN:
+                yield name, finding.text
 
 
 def api(host: Host, itself: Answer) -> Rows:

@@ -8,6 +8,8 @@ from typing import NamedTuple
 from host_program.health.checks import (
     address,
     api,
+    backup,
+    certificates,
     consul,
     container,
     dns,
@@ -19,6 +21,7 @@ from host_program.health.checks import (
     link,
     registrator,
     resolver,
+    servers,
     settings,
     upstreams,
 )
@@ -34,6 +37,9 @@ LINKS: dict[str, Callable[[Facts], Iterable[Finding]]] = {
     "consul": consul.check,
     "api": api.check,
     "joined": joined.check,
+    "servers": servers.check,
+    "certificates": certificates.check,
+    "backup": backup.check,
     "dns": dns.check,
     "dnsmasq": dnsmasq.check,
     "upstreams": upstreams.check,

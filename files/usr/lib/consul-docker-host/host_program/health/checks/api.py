@@ -153,6 +153,8 @@ def _refused(facts: Facts, at: str) -> Finding:
         )
     if not facts.is_root and not os.access(facts.host.path(place), os.R_OK):
         return warn("only root can read the agent's token", "sudo consul-docker-host check")
+    if not facts.consul.agent.leader:
+        return warn(f"answers at {at}, but cannot verify tokens without a leader", 'fix "joined" first')
     return broken(
         f"the cluster refuses the token in {place} (ACL)",
         "grant it the agent's policy (man consul-docker-host) or set another token, then: consul-docker-host apply",

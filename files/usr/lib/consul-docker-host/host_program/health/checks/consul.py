@@ -9,9 +9,10 @@ from host_program.consul import access, blocked_units, private_api, subcommands,
 from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.health.checks import reasons
-from host_program.health.finding import OK, WARN, Finding, broken, ok, starting, stopping, warn
-from host_program.health.probes import Facts
+from host_program.health.finding import OK, STARTING, WARN, Finding, broken, ok, starting, stopping, warn
+from host_program.health.probes import Facts, join
 from host_program.settings import APPLY, SET
+from host_program.system.output import shorten
 from host_program.system.process_table import Process
 
 INSTALL = "install consul from HashiCorp's repository"
@@ -32,7 +33,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     if facts.consul.agent.is_leaving or facts.consul_unit.is_stopping:
         yield stopping("is leaving its cluster", f"if it does not start again by itself: systemctl start {name}")
     elif facts.consul.agent.advertised:
-        yield _running(facts)
+        yield _moved(facts) or _running(facts)
         yield from _blocked_commands(facts)
         if access.are_acls_ignored(facts.host, facts.consul.agent.itself):
             yield warn(
@@ -72,6 +73,12 @@ def _instead(facts: Facts, command: str) -> str:
     return f"run it as root, as consul-docker-host consul {command}"
 
 
+def _moved(facts: Facts) -> Finding | None:
+    address = facts.consul.lost_address
+    remedy = SET_ADDRESS if facts.host.values["HOST_IP"] == address else APPLY
+    return broken(f"advertises {address}, which this host no longer has", remedy) if address else None
+
+
 def _running(facts: Facts) -> Finding:
     if facts.consul.foreign:
         return _foreign(facts, facts.consul.foreign[0])
@@ -81,7 +88,10 @@ def _running(facts: Facts) -> Finding:
         return warn(f"is running, but would fail to restart: {reason}", SET_ADDRESS if _lacks_address(reason) else FIX)
     if facts.consul.waiting:
         return _waits_for_restart(facts.consul.waiting)
-    untested = version.untested(facts.consul.agent.itself.text("Config", "Version"))
+    running = shorten(facts.consul.agent.itself.text("Config", "Version"))
+    if facts.consul.is_replaced:
+        return warn(f"still runs version {running}, although its program was replaced", APPLY)
+    untested = version.untested(running)
     return ok(f"runs; {untested}" if untested else "runs")
 
 
@@ -122,7 +132,28 @@ def _silent(facts: Facts) -> Finding:
         )
     if consul.invalid:
         return _invalid(consul.invalid)
-    return _waiting(facts) or _away(facts) or _program(facts)
+    return _waiting(facts) or _away(facts) or _unsigned(facts) or _program(facts)
+
+
+def _unsigned(facts: Facts) -> Finding | None:
+    """Return why a client of auto_encrypt, which serves nothing until it has a certificate, has none."""
+    error, member, unit = facts.consul.unsigned, facts.host.member, facts.consul_unit
+    text, on_servers = "has no API or DNS until a server signs its certificate", "consul-docker-host check on a server"
+    if error is None:
+        is_hidden = member and not member.is_server and not facts.is_root and not facts.consul.agent.is_answering
+        if not is_hidden or not unit.is_live or unit.is_starting:
+            return None
+        return broken(f"does not answer; a client {text}", "sudo consul-docker-host check reports the reason")
+    if error.cause == join.DOWN:
+        finding = broken(
+            f"{text}, and no server is reachable: {error.target}: {error.reason}",
+            f"start the servers, or open their TCP port 8300; if they have new addresses: {SET} RETRY_JOIN=ADDRESSES",
+        )
+    elif error.cause == join.NO_LEADER:
+        finding = broken(f"{text}, and the servers have no leader", f"{on_servers} reports why")
+    else:
+        finding = broken(f"{text}: {error.target}: {error.reason}", f"compare the clocks, and run {on_servers}")
+    return finding._replace(state=STARTING) if unit.is_starting else finding
 
 
 def _away(facts: Facts) -> Finding | None:

@@ -48,7 +48,7 @@ def _cut_off(facts: Facts, asked: Asked) -> Finding:
     if blocked.is_blocked:
         return broken(f"{text}: {blocked.reason}", f"{blocked.remedy}{again}")
     if again:
-        return broken(f"{text}: the guard refuses its questions, because a firewall dropped them", APPLY)
+        return broken(f"{text}: the guard refuses its DNS queries, because a firewall dropped them", APPLY)
     if guard and (guard.refused or guard.unknown):
         return broken(f"{text}: the guard blocks its bridge", allow(facts.host, guard.refused + guard.unknown))
     return broken(

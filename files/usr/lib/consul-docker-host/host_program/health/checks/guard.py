@@ -19,8 +19,8 @@ OPEN = {
     "gossip key",
     "options": "the network reaches the address with source routes, and 127.0.0.1 with route_localnet",
     "connections": "a container that keeps 20 connections to dnsmasq open ends the answers by TCP for all others",
-    "gateways": "a container can take the host's place for others on its bridge, and gets their questions and tokens",
-    "questions": "a container that floods dnsmasq with questions ends the names of all others",
+    "gateways": "a container can take the host's place for others on its bridge, and gets their DNS queries and tokens",
+    "questions": "a container that floods dnsmasq with queries keeps all others from resolving names",
 }
 
 # Why all containers reach agents on other hosts.

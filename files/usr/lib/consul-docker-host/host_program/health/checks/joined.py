@@ -7,48 +7,81 @@ from collections.abc import Iterator
 from host_program.consul.config.agent_config import without_secrets
 from host_program.consul.config.effective import Effective
 from host_program.health.checks import consul
-from host_program.health.finding import STARTING, Finding, broken, ok, warn
+from host_program.health.checks.servers import counted
+from host_program.health.finding import STARTING, Finding, broken, ok, starting, warn
 from host_program.health.probes import Facts, join
+from host_program.health.probes.consul import is_server
 from host_program.health.probes.join import JoinError
 from host_program.settings import SET, UNSET, Host
 
 OPEN_GOSSIP = "; warning: gossip is not encrypted, so whoever reaches its port can join the cluster (GOSSIP_KEY_FILE=)"
 # A server that waits for others cannot know whether they are late or do not exist.
 FORMING_SECONDS = 300
+NOT_JOINED = "not joined with the configured join token"
+RECOVER = "start the servers that are down; if they are gone for good, on a remaining one: consul-docker-host recover"
 
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Check whether there is a leader; a host that is to join servers does not do its work without one."""
     agent = facts.consul.agent
+    if unfinished := _unfinished(facts):
+        yield unfinished
+        return
     if agent.is_leaving or (not agent.advertised and not (agent.itself.is_refused and consul.is_running(facts))):
         return
-    if facts.host.awaits_join:
-        yield _awaiting(has_leader=bool(agent.leader))
-    elif agent.leader:
+    if agent.leader:
         # A key divides a cluster whose other members have none, so this is not a fault of this host.
         yield ok(f"leader {agent.leader}" + (OPEN_GOSSIP if agent.is_gossip_open else ""))
-    elif _is_server(facts):
+    elif is_server(facts.host, agent, facts.consul.effective):
         yield _server(facts)
     else:
         yield _client(facts)
 
 
-def _awaiting(*, has_leader: bool) -> Finding:
-    if has_leader:
+def _unfinished(facts: Facts) -> Finding | None:
+    """Return the finding that `init`, `restore` or an unattended join has not come to its end."""
+    if facts.host.member and facts.host.member.is_forming:
+        return broken(
+            "init or restore has not finished",
+            "unless it still runs, repeat it: consul-docker-host init, or consul-docker-host restore FILE",
+        )
+    if not facts.host.awaits_join:
+        return None
+    if facts.consul.agent.leader:
         remedy = f"to stay in it: {SET} JOIN_TOKEN_FILE= JOIN_TOKEN_COMMAND=; else: consul-docker-host leave"
         return warn("a join token is configured, but this host is in another cluster", remedy)
-    return broken("not joined yet with the configured join token", "see journalctl -u consul-docker-host-join")
+    unit, error = facts.unit(join.SERVICE), facts.complaints.get(join.SERVICE)
+    if unit.is_live and not error:
+        return starting("is joining with its token")
+    if error:
+        return broken(f"{NOT_JOINED}: {error}", "correct that; the host keeps trying, or now: consul-docker-host join")
+    return broken(NOT_JOINED, "sudo consul-docker-host join")
 
 
-def _is_server(facts: Facts) -> bool:
-    is_server = facts.consul.agent.is_server
-    return bool(facts.consul.effective.get("server")) if is_server is None else is_server
+def _without_quorum(facts: Facts) -> Finding | None:
+    """Return the finding that too few servers of an existing cluster run; one that is forming has no Raft peers."""
+    servers = facts.servers
+    if servers.alive < servers.quorum and servers.peers:
+        finding = broken(f"no quorum: a leader needs {servers.quorum} servers; {counted(servers)}", RECOVER)
+    elif servers.peers > 1 and not servers.is_visible:
+        finding = broken(f"no quorum: the {servers.peers} servers have no leader", RECOVER)
+    else:
+        return None
+    # After a power cut the servers start one after the other.
+    is_early = not servers.failed and facts.consul_unit.is_younger_than(FORMING_SECONDS)
+    return finding._replace(state=STARTING) if is_early else finding
 
 
 def _server(facts: Facts) -> Finding:
     error, effective = facts.consul.join_error, facts.consul.effective
     if error and error.cause not in {join.DOWN, join.ADDRESS, join.OTHER}:
         return _not_joined(facts.host, effective, error)
+    if lost := _without_quorum(facts):
+        return lost
+    if facts.servers.peers > 1:
+        log = f"journalctl -u {facts.host.built_in.consul_unit}"
+        remedy = f"if that lasts a minute, open TCP port 8300 between the servers, or see {log}"
+        return warn(f"no leader: the servers are electing one; {counted(facts.servers)}", remedy)
     waiting = _leaderless(facts, error)
     if not _servers(facts) or not (error or facts.consul.agent.is_alone):
         return waiting
@@ -75,6 +108,8 @@ def _leaderless(facts: Facts, error: JoinError | None) -> Finding:
 
 def _client(facts: Facts) -> Finding:
     agent = facts.consul.agent
+    if lost := _without_quorum(facts):
+        return lost
     if agent.known_servers:
         return broken(
             f"joined {agent.known_servers} servers, but they have no leader",
@@ -82,14 +117,16 @@ def _client(facts: Facts) -> Finding:
         )
     if not _servers(facts):
         until = "; until then the site's name servers answer Consul's names" if facts.consul.has_site_names else ""
-        remedy = f"{SET} RETRY_JOIN=ADDRESSES (the cluster's servers); for a new cluster: {SET} ROLE=server"
-        return warn(f"not joined: no server is configured{until}", f"{remedy} BOOTSTRAP_EXPECT=1")
+        remedy = "start a cluster: consul-docker-host init; or join one with its token: consul-docker-host join -"
+        by_hand = f"or one that init did not make: {SET} RETRY_JOIN=ADDRESSES"
+        return warn(f"not joined: no server is configured{until}", f"{remedy}; {by_hand}")
     return _without_answer(facts)
 
 
 def _servers(facts: Facts) -> list[str]:
     """Return the servers that this host is to join."""
-    return facts.consul.effective.config.texts("retry_join") or facts.host.values["RETRY_JOIN"].split()
+    configured = facts.consul.effective.config.texts("retry_join") or facts.host.values["RETRY_JOIN"].split()
+    return configured or list(facts.host.member.servers if facts.host.member else ())
 
 
 def _without_answer(facts: Facts) -> Finding:

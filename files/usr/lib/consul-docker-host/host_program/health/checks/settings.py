@@ -94,7 +94,7 @@ def _outranked(facts: Facts) -> Iterator[Finding]:
             continue
         flag = value.source.partition(" ")[0]
         yield warn(
-            f"{name}= has no effect on Consul: {assignment(key, value)} outranks it",
+            f"{name}= has no effect on Consul: {assignment(key, value)} overrides it",
             f"remove {flag} from the command in {command.place}, then: systemctl daemon-reload && "
             f"systemctl restart {command.unit}; or: {UNSET} {name}",
         )

@@ -8,13 +8,29 @@ from typing import NamedTuple
 from host_program.consul import access, upstream_fallback
 from host_program.consul.config import effective, endpoints
 from host_program.firewall.trace.result import Firewall
-from host_program.health.probes import consul, docker, journal, names, network, ports, proxies, published, settings
+from host_program.health.probes import (
+    backup,
+    certificates,
+    consul,
+    docker,
+    join,
+    journal,
+    names,
+    network,
+    ports,
+    proxies,
+    published,
+    servers,
+    settings,
+)
+from host_program.health.probes.certificates import Certificate
 from host_program.health.probes.consul import Consul
 from host_program.health.probes.docker import Docker
 from host_program.health.probes.names import Dnsmasq, Resolver, Upstreams
 from host_program.health.probes.network import Guard, Network
 from host_program.health.probes.ports import Holder
 from host_program.health.probes.published import Published
+from host_program.health.probes.servers import Servers
 from host_program.health.probes.settings import SettingsFile
 from host_program.settings import Host
 from host_program.system import systemd
@@ -29,7 +45,8 @@ class Facts(NamedTuple):
     ``holders`` are other programs that listen on the ports of Consul and dnsmasq, by port. ``complaints`` has the last
     complaint in the journal of each failing unit. ``proxies`` are files that set a proxy without an exception for our
     address. ``firewall`` is asked only about what gets no answer. ``upstreams`` is None if dnsmasq does not answer.
-    ``consul_name`` is the name under which Consul knows its own servers.
+    ``consul_name`` is the name under which Consul knows its own servers. ``last_backup`` is the time of the newest
+    one (0: there is none), or None if it is unknown or this host makes none.
     """
 
     host: Host
@@ -50,6 +67,10 @@ class Facts(NamedTuple):
     published: Published | None
     firewall: Firewall
     consul_name: str
+    servers: Servers
+    certificates: tuple[Certificate, ...]
+    has_backups: bool
+    last_backup: int | None
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -75,7 +96,9 @@ def gather(host: Host) -> Facts:
     """Gather all facts, as many as possible in parallel."""
     is_root = bool(host.root) or os.geteuid() == 0
     unit_names = (host.built_in.consul_unit, DNSMASQ, DOCKER, SNAP_DOCKER, REGISTRATOR, GUARD)
-    units_future = Future(lambda: systemd.show(*unit_names))
+    of_backups = (backup.TIMER, backup.SERVICE) if host.values["BACKUP_DIR"] else ()
+    of_join = (join.SERVICE,) if host.awaits_join else ()
+    units_future = Future(lambda: systemd.show(*unit_names, *of_backups, *of_join))
     holders_future = Future(lambda: ports.look(host))
     network_future = Future(lambda: network.look(host))
     guard_future = Future(lambda: network.look_at_guard(host) if is_root and host.built_in.guard else None)
@@ -87,6 +110,9 @@ def gather(host: Host) -> Facts:
     config = effective.read(host)
     http, dns = endpoints.http(host, config), endpoints.dns(host, config)
     agent = consul.ask_agent(host, http, config)
+    servers_future = Future(lambda: servers.look(host, agent))
+    certificates_future = Future(lambda: certificates.look(host, agent, config))
+    has_backups = bool(of_backups) and consul.is_server(host, agent, config)
     name = consul.own_name(host, agent, config)
     has_cache = bool(config.get("dns_config.use_cache") or agent.itself.pick("DebugConfig", "DNSUseCache"))
     query = names.name_to_ask(host, name, consul.dns_port(host, dns), has_cache=has_cache)
@@ -131,6 +157,10 @@ def gather(host: Host) -> Facts:
         published=published_future.get(),
         firewall=_look_at_firewall(host, engine, is_host_answered=is_host_answered) if is_root else Firewall(),
         consul_name=name,
+        servers=servers_future.get(),
+        certificates=certificates_future.get(),
+        has_backups=has_backups,
+        last_backup=backup.newest(host) if has_backups else None,
     )
 
 

@@ -9,7 +9,7 @@ import time
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import account, api, discovery, domains, private_api, upstream_fallback
+from host_program.consul import account, api, discovery, domains, outdated, private_api, upstream_fallback
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
@@ -126,7 +126,9 @@ class Consul(NamedTuple):
     ``dns`` are where it then listens. ``waiting`` is why a restart of it waits. ``foreign`` are agents that another
     unit, or a container that is not ours, runs in the host's network. ``has_site_names`` is whether other servers than
     the agent answer Consul's names. ``is_private`` is whether its configuration keeps the API from plain HTTP, and
-    ``is_moved`` whether the rendering has noted that the API is not at the usual port.
+    ``is_moved`` whether the rendering has noted that the API is not at the usual port. ``lost_address`` is the
+    address that it advertises although the host no longer has it, ``is_replaced`` whether another program than the
+    running one is installed, and ``unsigned`` why a client of auto_encrypt has no certificate yet.
     """
 
     agent: Agent
@@ -146,6 +148,9 @@ class Consul(NamedTuple):
     has_site_names: bool
     is_private: bool = False
     is_moved: bool = False
+    lost_address: str = ""
+    is_replaced: bool = False
+    unsigned: JoinError | None = None
 
     @property
     def is_served(self) -> bool:
@@ -168,6 +173,13 @@ def own_name(host: Host, agent: Agent, effective_config: Effective) -> str:
     """Return the name under which Consul knows its own servers: in the running agent's domain, or else the next one."""
     running = agent.itself.text("DebugConfig", "DNSDomain").strip(".")
     return f"consul.service.{running or domains.domain(host, effective_config)}"
+
+
+def is_server(host: Host, agent: Agent, effective_config: Effective) -> bool:
+    """Return whether the running agent is a server, or else the next one; only root can read our layers."""
+    if agent.is_server is not None:
+        return agent.is_server
+    return bool(effective_config.get("server") or (host.member and host.member.is_server))
 
 
 def ask_agent(host: Host, http: Endpoint, config: Effective | None = None) -> Agent:
@@ -238,6 +250,7 @@ def look(
     may_validate = is_root and is_packaged and has_command and (is_silent or is_changed(host, effective_config))
     is_waiting = is_silent and not is_packaged and unit.is_running
     foreign = foreign_agents(host, process_table.agents(host))
+    may_be_unsigned = not agent.is_answering and unit.is_live and bool(effective_config.get("auto_encrypt.tls"))
     return Consul(
         agent=agent,
         has_command=has_command,
@@ -256,6 +269,9 @@ def look(
         has_site_names=upstream_fallback.are_used(host),
         is_private=private_api.is_kept(host, effective_config.theirs) and (unit.is_live or not foreign),
         is_moved=state.API_MOVED.exists(host),
+        lost_address="" if is_silent else outdated.other_address(host),
+        is_replaced=not is_silent and outdated.is_replaced(host),
+        unsigned=join.parse_unsigned(join.read_log(unit)) if may_be_unsigned else None,
     )
 
 

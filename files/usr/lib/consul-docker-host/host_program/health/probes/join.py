@@ -11,13 +11,14 @@ from host_program.system.output import shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
 
+SERVICE = "consul-docker-host-join.service"
 LINES = "400"
 METADATA = "169.254.169.254"
 # One record has a line for each server that did not answer.
 LINES_LIMIT = 50
 CONFLICT, LOCKED, PROVIDER, DATACENTER = "conflict", "locked", "provider", "datacenter"
 WRONG_KEY, NO_KEY, NO_ENCRYPTION = "wrong key", "no key", "no encryption"
-NAME, DOWN, ADDRESS, OTHER = "name", "down", "address", "other"
+NAME, DOWN, ADDRESS, NO_LEADER, OTHER = "name", "down", "address", "no leader", "other"
 FAILED = r"Failed to join (?P<target>\S+): "
 UNREACHABLE = "i/o timeout|no route to host|network is unreachable|invalid argument|permission denied"
 # The causes, in the order in which they are more telling if servers give different reasons.
@@ -49,6 +50,9 @@ LENGTH_LIMIT = 1000
 # The reasons of the servers of an attempt follow this line; an agent that is leaving has none.
 ATTEMPT = re.compile(r"couldn't join(?!.*after Leave)")
 JOINED = re.compile(r"Join cluster completed|\(LAN\) joined")
+# With auto_encrypt, a client asks each server for its certificate before it serves anything.
+UNSIGNED = re.compile(r'AutoEncrypt.Sign RPC failed: addr(?:ess)?="?(?P<target>[^\s"]+)"? error="?(?P<reason>.*?)"?$')
+SIGNED = re.compile("automatically upgraded to TLS|Started (?:DNS|HTTP)")
 
 
 class JoinError(NamedTuple):
@@ -65,9 +69,28 @@ class JoinError(NamedTuple):
 
 def look(unit: Unit) -> JoinError | None:
     """Return the reason in the journal of the unit's present run; None if there is none, or none may be read."""
-    field = f"_SYSTEMD_INVOCATION_ID={unit.invocation}" if unit.invocation else f"_SYSTEMD_UNIT={unit.name}"
-    error = parse(run("journalctl", "-q", "-o", "cat", "-n", LINES, field).out)
+    error = parse(read_log(unit))
     return error._replace(cause=LOCKED) if error and error.cause == PROVIDER and _is_cloud_locked() else error
+
+
+def read_log(unit: Unit) -> str:
+    """Return the end of the journal of the unit's present run; empty if this user may not read it."""
+    field = f"_SYSTEMD_INVOCATION_ID={unit.invocation}" if unit.invocation else f"_SYSTEMD_UNIT={unit.name}"
+    return run("journalctl", "-q", "-o", "cat", "-n", LINES, field).out
+
+
+def parse_unsigned(text: str) -> JoinError | None:
+    """Return why no server has signed a client's certificate; a server's answer tells more than its silence."""
+    last: dict[str, JoinError] = {}
+    for line in text.splitlines():
+        if SIGNED.search(line):
+            last = {}
+        elif match := UNSIGNED.search(line[:LENGTH_LIMIT]):
+            down = re.search(f"connection refused|{UNREACHABLE}", match["reason"])
+            cause = DOWN if down else NO_LEADER if "No cluster leader" in match["reason"] else OTHER
+            reason = down[0] if down else match["reason"]
+            last[match["target"]] = JoinError(cause, shorten(match["target"]), shorten(reason))
+    return min(last.values(), key=lambda error: error.cause == DOWN, default=None)
 
 
 def _is_cloud_locked() -> bool:

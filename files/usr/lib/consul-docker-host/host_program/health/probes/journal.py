@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import re
 
-from host_program.system.output import shorten
+from host_program.health.probes import backup, join
+from host_program.system.output import PROGRAM, shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
 
 COMPLAINT = re.compile("error|fail|cannot|refuse|denied", re.IGNORECASE)
+# These units run a command of this program, which puts its name before the reason why it fails.
+COMMANDS = (backup.SERVICE, join.SERVICE)
 
 
 def look(units: dict[str, Unit]) -> dict[str, str]:
     """Return the last complaint of each failing unit that has one."""
-    complaints = {name: _last_complaint(name) for name, unit in units.items() if unit.is_failing}
+    failing = (name for name, unit in units.items() if unit.is_failing or name == join.SERVICE)
+    complaints = {name: _last_complaint(name) for name in failing}
     return {name: complaint for name, complaint in complaints.items() if complaint}
 
 
@@ -23,5 +27,8 @@ def _last_complaint(unit: str) -> str:
     name = unit.removesuffix(".service")
     fields = (f"_SYSTEMD_UNIT={unit}", "+", f"UNIT={unit}", "_UID=0", "+", f"SYSLOG_IDENTIFIER={name}", "_UID=0")
     lines = run("journalctl", "-q", "-o", "cat", "-n", "30", *fields).out.splitlines()
-    complaints = [line for line in lines if COMPLAINT.search(line) and not line.startswith(f"{unit}:")]
+    if unit in COMMANDS:
+        complaints = [line.partition(": ")[2] for line in lines if line.startswith(f"{PROGRAM}: ")]
+    else:
+        complaints = [line for line in lines if COMPLAINT.search(line) and not line.startswith(f"{unit}:")]
     return shorten(complaints[-1]) if complaints else ""

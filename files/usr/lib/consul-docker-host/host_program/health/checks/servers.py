@@ -1,0 +1,36 @@
+"""Check the item "servers": all servers of a cluster that has a leader are alive."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from host_program.health.finding import Finding, ok, warn
+from host_program.health.probes import Facts
+from host_program.health.probes.servers import Servers
+from host_program.settings import SET
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Check the Raft peers; without a leader, the item "joined" reports them."""
+    servers, agent = facts.servers, facts.consul.agent
+    if not servers.peers or not agent.leader or agent.is_leaving:
+        return
+    if servers.alive < servers.peers:
+        remove = "if it is gone for good, on a server: consul-docker-host consul force-leave -prune NODE"
+        yield warn(counted(servers), f"start Consul there; {remove}")
+    elif servers.peers < servers.expected:
+        # Autopilot removes a failed server within seconds, unless min_quorum forbids that.
+        yield warn(
+            f"the cluster has only {servers.peers} of the {servers.expected} servers that bootstrap_expect names",
+            f"start or replace the others; or on each server: {SET} BOOTSTRAP_EXPECT={servers.peers}",
+        )
+    elif servers.is_visible:
+        yield ok(counted(servers))
+    else:
+        yield ok(f"{servers.peers} in the Raft configuration; ACLs hide whether all are alive (node:read)")
+
+
+def counted(servers: Servers) -> str:
+    """Return how many servers are alive, and which are not."""
+    down = " ".join((*servers.failed, *servers.unseen))
+    return f"{servers.alive} of {servers.peers} alive" + (f"; down: {down}" if down else "")
