@@ -75,8 +75,8 @@ CHOICES = {
     "cdh_channel": CHANNELS,
 }
 LINKS = (
-    "settings", "link", "address", "guard", "consul", "api", "joined", "dns", "dnsmasq", "upstreams",
-    "resolver", "environment", "docker", "registrator", "container",
+    "settings", "link", "address", "guard", "consul", "api", "joined", "servers", "certificates", "backup",
+    "dns", "dnsmasq", "upstreams", "resolver", "environment", "docker", "registrator", "container",
 )  # fmt: skip
 SWITCHES = (OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")

@@ -4,8 +4,8 @@
 set -eu
 cd "$1"
 rm -f ./*.pem
-./consul tls ca create -days 2 -domain "$3"
-./consul tls cert create -server -days 2 -dc "$2" -domain "$3"
+./consul tls ca create -domain "$3"
+./consul tls cert create -server -dc "$2" -domain "$3"
 mv ./*-agent-ca.pem ca.pem
 mv ./*-0-key.pem key.pem
 mv ./*-0.pem cert.pem

@@ -239,6 +239,7 @@ INTERNAL = {
     "dnsmasq": Command("cli.dns:dnsmasq", parses=True),
     "guard": Command("cli.firewall:guard", parses=True),
     "join-unattended": Command("cli.unattended:main"),
+    "metrics": Command("cli.check:refresh_metrics"),
     "resolver": Command("cli.dns:resolver", parses=True),
     "watch": Command("cli.firewall:watch"),
     "restart-consul": Command("cli.consul:restart", hidden=("--give-back", "--rolling"), is_word_needed=True),
