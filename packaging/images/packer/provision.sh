@@ -27,7 +27,7 @@ if [ -e /tmp/consul.deb ]; then
     apt-get install --yes /tmp/consul.deb
 fi
 # The build machine must neither join the real cluster nor add to its backups.
-systemctl mask --runtime consul-docker-host-join.service consul-docker-host-backup.service
+systemctl mask --runtime consul-docker-host-join.service consul-docker-host-backup.timer
 sh /tmp/bake/install.sh
 
 # The machine is its own cluster's only server while the check runs.
