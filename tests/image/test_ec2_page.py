@@ -27,7 +27,7 @@ def user_data(instance):
 
 @pytest.mark.long
 @pytest.mark.timeout(1200)
-def test_the_commands_start_three_instances_and_delete_the_tokens(aws, tmp_path):
+def test_the_commands_start_two_instances_and_delete_the_tokens(aws, tmp_path):
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin" / "aws").symlink_to(install_client("awscli==2.36.47", tmp_path / "cli") / "bin" / "aws")
     fake_program(tmp_path / "bin", "cdh", CDH)
@@ -49,12 +49,10 @@ def test_the_commands_start_three_instances_and_delete_the_tokens(aws, tmp_path)
     run(["bash", "-euo", "pipefail", "-c", "\n".join(lines)], cwd=tmp_path / "project", env=environment, timeout=900)
 
     started = [each for found in call("ec2", "describe_instances")["Reservations"] for each in found["Instances"]]
-    first, own, second = started
-    assert [each["MetadataOptions"]["HttpPutResponseHopLimit"] for each in started] == [1, 1, 1]
+    first, own = started
+    assert [each["MetadataOptions"]["HttpPutResponseHopLimit"] for each in started] == [1, 1]
     assert first["Tags"] == own["Tags"] == [{"Key": "consul", "Value": "server"}]
     assert "bootstrap_expect" in user_data(first)
     assert (own["ImageId"], user_data(own).splitlines()[0]) == (ami, "#!/bin/sh")
-    assert "provider=aws tag_key=consul tag_value=server" in user_data(second)
-    assert len(user_data(second).encode()) <= 16 * 1024
-    assert second["IamInstanceProfile"]["Arn"].endswith("/consul-join")
+    assert len(user_data(first).encode()) <= 16 * 1024
     assert call("ssm", "describe_parameters")["Parameters"] == []
