@@ -83,8 +83,8 @@ checks = [{ tcp = "169.254.77.7:53", interval = "1s" }]
 LEVELS = {
     "dns": '[consul]\naccess = "dns"\nrun = "container"\nacl = "allow"\nbind_addr = "10.9.8.7"\n'
     '[docker]\ndns = "daemon"\n[registrator]\nengine = "image"\n',
-    "full": '[consul]\naccess = "full"\n[guard]\nenabled = false\n[environment]\nenabled = false\n'
-    "[registrator]\nenabled = false\n",
+    "full": '[consul]\naccess = "full"\njoin_token_command = "false"\n[backup]\ndirectory = "/a"\ncommand = "false"\n'
+    "[guard]\nenabled = false\n[environment]\nenabled = false\n[registrator]\nenabled = false\n",
 }
 
 

@@ -86,7 +86,7 @@ def test_init_ends_the_wait_and_a_server_joins_when_the_store_answers(first, sec
     second.run(STORE)
     assert_joins(second)
     second.wait_until(lambda: voters(second) == {"first", "second"}, 60)
-    assert second.service(f"{NAME}-upkeep.timer").is_active
+    second.wait_until(f"systemctl is-active {NAME}-upkeep.timer", 20)
     first.wait_until(lambda: state(first) == "inactive", 60)
 
 
