@@ -15,7 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from join import FAILURES, STEP_SECONDS, call, check, complete, metadata, retry
+from join import FAILURES, STEP_SECONDS, call, check, complete, metadata, retry  # type: ignore[import-not-found]
 
 PROGRAM = "consul-docker-host"
 MEMBERSHIP = Path("/etc/consul-docker-host/cluster")
