@@ -235,12 +235,14 @@ def test_who_writes_over_the_line_is_mended_and_never_fought(host: Guest, owner:
     if "our nameserver line was added" not in owner.decision:
         assert NAME not in host.output("cat /etc/resolv.conf")
         return
+    # The restart of Consul has started the unit, and that run would repair the file without counting it.
+    host.wait_until(f"! systemctl --quiet is-active {NAME}-away {NAME}-resolver", 90)
     host.run("rm -f /run/consul-docker-host/fixed; sed 1d /etc/resolv.conf >/var/tmp/plain")
     write = "cat /var/tmp/plain >/etc/resolv.conf"
     host.run(write)
     host.wait_until(MENDED, 60)
     # The second number counts recent repairs; from 2 on, each waits first.
-    assert int(host.output("cat /run/consul-docker-host/fixed").split()[1]) < 2
+    assert int(host.output("cut -d ' ' -f 2 /run/consul-docker-host/fixed || echo 0")) < 2
     host.run(f"for _ in $(seq 20); do {write}; sleep 1; done", seconds=60)
     runs = host.output(
         "journalctl --boot --unit consul-docker-host-resolver --output=cat --since=-40s | grep -c Started"
