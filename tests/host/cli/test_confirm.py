@@ -1,0 +1,31 @@
+"""Only "yes" at a terminal, or --yes, confirms."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from host_program.cli import confirm
+from host_program.system.output import Failure
+
+
+@pytest.fixture
+def keyboard(monkeypatch):
+    outer, inner = os.openpty()
+    with open(outer, "wb", buffering=0) as keys, open(inner) as terminal:
+        monkeypatch.setattr("sys.stdin", terminal)
+        yield keys
+
+
+def test_yes_confirms(keyboard, capsys):
+    keyboard.write(b"yes\n")
+    confirm.by([])("All is replaced.")
+    assert capsys.readouterr().err == 'All is replaced.\nType "yes" to continue:\n'
+
+
+@pytest.mark.parametrize("typed", [b"\n", b"no\n", b"\x04"])
+def test_anything_else_does_not(keyboard, typed):
+    keyboard.write(typed)
+    with pytest.raises(Failure, match="nothing is changed"):
+        confirm.by([])("All is replaced.")

@@ -1,0 +1,262 @@
+"""Scenario: the commands of docs/guides/runbook.md, through the life of a cluster. The tests follow each other."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from consul_docker_host.testbed.bed import is_booted
+from tests.support import documented
+from tests.support.members import DIRECTORY, SECONDS, findings, form, fresh_hosts, join, token, voters
+from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
+
+pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+
+PAGE = Path(__file__).parents[2] / "docs/guides/runbook.md"
+API = f"http://{ADDRESS}:8500/v1"
+BACKUP, BACKUPS, UNIT = "/root/cluster.tar.gz", f"/var/backups/{NAME}", f"{NAME}-backup.service"
+KEYS = {f"kept/{number}": f"value {number}" for number in range(20)}
+# Consul ends as at a power failure, and stays down.
+DIE = "systemctl kill --signal=KILL consul; systemctl stop consul"
+ACLS_BY_HAND = f"""
+set -e; umask 077; consul keygen >/root/gossip.key
+{NAME} set GOSSIP_KEY_FILE=/root/gossip.key ACL=deny
+until {NAME} consul acl bootstrap -format=json >/root/bootstrap.json; do sleep 1; done
+sed -n 's/.*"SecretID": "\\(.*\\)".*/\\1/p' /root/bootstrap.json >/root/management.token
+{NAME} set MANAGEMENT_TOKEN_FILE=/root/management.token AGENT_TOKEN_FILE=/root/management.token
+"""
+
+
+@dataclass(frozen=True)
+class Hosts:
+    """The hosts in a form in which --keep finds them."""
+
+    each: list
+
+    def __iter__(self):
+        return iter(self.each)
+
+
+@pytest.fixture(scope="module")
+def hosts(bed, settled, upstream):
+    with fresh_hosts(bed, settled, upstream, "server-1", "server-2", "server-3", "new", "client") as made:
+        yield Hosts(made)
+
+
+def follow(host, text, addresses=None):
+    """Run the page's only block with this text, and return the output."""
+    block = documented.replaced(documented.block_with(PAGE, text), addresses or {})
+    return host.run(f"set -e\n{block}", seconds=SECONDS).output
+
+
+def run(host, words, *, check=True):
+    return host.run(f"{NAME} {words} </dev/null", check=check, seconds=SECONDS)
+
+
+def refusal(host, words):
+    result = run(host, words, check=False)
+    assert result.returncode == 1, result.output
+    return result.stderr
+
+
+def write_keys(host):
+    host.run("".join(f"curl -sf -X PUT -d '{value}' {API}/kv/{key} && " for key, value in KEYS.items()) + "true")
+
+
+def has_keys(host, prefix=""):
+    listed = host.run(f"{prefix} consul kv get -recurse kept/", check=False).stdout
+    return dict(line.split(":") for line in listed.splitlines()) == KEYS
+
+
+def has_leader(host):
+    return host.run(f"curl -s {API}/status/leader", check=False).stdout.strip() not in {"", '""'}
+
+
+def copy_backup(source, target):
+    target.put(BACKUP, source.output_bytes(f"cat {BACKUP}"), mode=0o600)
+
+
+def is_idle(host):
+    itself = json.loads(host.output(f"curl -s {API}/agent/self"))
+    config = itself["DebugConfig"]
+    is_alone = itself["Stats"]["serf_lan"]["members"] == "1"
+    return is_alone and not (config["ServerMode"] or config["RetryJoinLAN"] or config["ACLsEnabled"])
+
+
+def test_the_timer_backs_up_rotates_and_copies(hosts):
+    first, *_, client = hosts
+    form(hosts.each[:3], [client])
+    write_keys(client)
+    assert first.output(f"systemctl is-active {NAME}-backup.timer") == "active"
+    old = [f"{NAME}-server-1-2020010{day}T000000Z.tar.gz" for day in (1, 2)]
+    first.run(f"mkdir -p /mnt/backups {BACKUPS}; cd {BACKUPS}; touch -d 2020-01-01 {' '.join(old)} other.tar.gz")
+    run(first, "set --no-apply BACKUP_KEEP=2")
+    follow(first, "BACKUP_COMMAND=")
+    (new,) = first.output("ls /mnt/backups").split()
+    assert set(first.output(f"ls -A {BACKUPS}").split()) == {old[1], new, "other.tar.gz"}
+    assert first.file(f"{BACKUPS}/{new}").mode == "0600"
+    first.run(f"tar -xOf {BACKUPS}/{new} consul.snap >/root/a.snap && consul snapshot inspect /root/a.snap")
+    client.run(f"{NAME} set --no-apply BACKUP_DIR=/root/none && systemctl start {UNIT} && test ! -e /root/none")
+    run(client, "unset --no-apply BACKUP_DIR")
+
+
+def test_a_full_disk_or_a_failed_command_fails_the_unit(hosts):
+    first = hosts.each[0]
+    first.run("mkdir /root/small && mount -t tmpfs -o size=256k small /root/small; cp /mnt/backups/* /root/small")
+    before = first.output("sha256sum /root/small/*")
+    run(first, "set --no-apply BACKUP_DIR=/root/small BACKUP_KEEP=1 BACKUP_COMMAND='test $HOME != /root'")
+    # There is room for the snapshot, but not for the archive.
+    first.run("cp /root/a.snap /root/small/room; cat /dev/zero >/root/small/full; rm /root/small/room")
+    assert first.run(f"systemctl start {UNIT}", check=False).returncode
+    assert first.output("rm /root/small/full; sha256sum /root/small/*") == before
+    assert first.run(f"systemctl start {UNIT}", check=False).returncode
+    first.wait_until(f"journalctl -u {UNIT} | grep 'BACKUP_COMMAND: exited with 1'", 10)
+    first.run(f"journalctl -u {UNIT} | grep 'is not written: No space left on device'")
+    first.run(f"{NAME} unset --no-apply BACKUP_DIR BACKUP_KEEP BACKUP_COMMAND; systemctl reset-failed {UNIT}")
+
+
+def test_a_running_cluster_gets_its_data_back(hosts):
+    first, *_, client = hosts
+    follow(first, f"backup {BACKUP}")
+    client.run("consul kv delete -recurse kept/ && consul kv put kept/later 1")
+    first.run(f"head -c -20 {BACKUP} >/root/cut.tar.gz")
+    assert "is damaged or no backup" in refusal(first, "restore /root/cut.tar.gz --yes")
+    assert "without a terminal, add --yes" in refusal(first, f"restore {BACKUP}")
+    assert client.output("consul kv get -recurse kept/") == "kept/later:1"
+    follow(first, f"restore {BACKUP} --yes")
+    assert has_keys(client)
+
+
+def test_a_new_host_takes_a_dead_servers_name(hosts):
+    first, _, third, new, _ = hosts
+    third.run(DIE)
+    first.wait_until("consul members | grep 'server-3 .* failed'", 60)
+    follow(first, "force-leave")
+    run(new, "set NODE_NAME=server-3")
+    join(new, token(first, "--server"))
+    first.wait_until(lambda: voters(first) == {"server-1", "server-2", "server-3"}, 60)
+    assert first.output(f"{DIG} server-3.node.consul") == new.address()
+    assert "without a terminal, add --yes" in refusal(third, "leave")
+    run(third, "leave --yes")
+    assert is_idle(third)
+    copy_backup(first, third)
+    assert "a server of the backup still answers" in refusal(third, f"restore {BACKUP}")
+
+
+def test_a_server_leaves_for_good(hosts):
+    first, *_, new, _ = hosts
+    assert "has a leader" in refusal(first, "recover --yes")
+    key = new.file(f"{DIRECTORY}/gossip.key").text
+    run(new, "set --no-apply JOIN_TOKEN_FILE=/root/join.token")
+    output = follow(new, f"{NAME} leave")
+    assert voters(first) == {"server-1", "server-2"}
+    data, secrets = (new.output(f"ls -d {each}/left-*") for each in ("/opt/consul", f"/etc/{NAME}"))
+    assert f"moved to {data}." in output
+    assert f"are in {secrets}." in output
+    assert new.file(f"{secrets}/cluster/gossip.key").text == key
+    new.run(f"test -d {data}/raft")
+    new.container.restart(timeout=30)
+    assert is_booted(new)
+    new.wait_until(f"curl -sf {API}/agent/self", 60)
+    assert is_idle(new)
+    assert new.output(f"systemctl show --property=ActiveState --value {NAME}-join.service") == "inactive"
+
+
+def test_a_survivor_recovers(hosts):
+    first, second, *_, client = hosts
+    second.run(DIE)
+    first.wait_until(lambda: not has_leader(first), 60)
+    assert "may lack the last writes" in run(first, "backup").stderr
+    assert "without a terminal, add --yes" in refusal(first, "recover")
+    follow(first, "recover --yes")
+    assert voters(first) == {"server-1"}
+    first.run("test -d /opt/consul/before-recover-*/raft")
+    client.wait_until(lambda: has_keys(client), 60)
+    client.run("consul kv put written 1")
+    run(second, "leave --yes")
+    join(second, token(first))
+
+
+def test_a_new_host_restores_after_the_loss_of_all_servers(hosts):
+    first, restarted, heir, _, client = hosts
+    follow(first, f"backup {BACKUP}")
+    copy_backup(first, heir)
+    first.run(DIE)
+    restarted.run(f"{DIE}; systemctl start consul")
+    run(heir, "set NODE_NAME=server-1")
+    heir.run(f"{NAME} restore {BACKUP} & until [ -d /opt/consul/raft ]; do sleep 0.1; done; kill -KILL $!")
+    output = follow(heir, f"restore {BACKUP}\n")
+    assert f"set RETRY_JOIN={heir.address()}" in output
+    assert has_keys(heir)
+    follow(restarted, "RETRY_JOIN", {"10.0.0.4": heir.address()})
+    for host in (client, restarted):
+        host.wait_until(lambda host=host: has_keys(host), 90)
+        host.wait_until(f"[ $({DIG} consul.service.consul) = {heir.address()} ]", 60)
+    heir.wait_until(f"[ $({DIG} client.node.consul) = {client.address()} ]", 60)
+    heir.wait_until(lambda: findings(heir) == [], 60)
+
+
+@pytest.mark.long
+def test_the_restored_cluster_takes_a_server_an_address_and_an_upgrade(hosts):
+    *_, heir, new, client = hosts
+    join(new, token(heir, "--server"))
+    heir.wait_until(lambda: voters(heir) == {"server-1", "server-3"}, 60)
+    old, moved = client.address(), f"{client.address().rpartition('.')[0]}.200"
+    client.run(
+        f"set -e; route=$(ip route show default); ip address del {old}/24 dev eth0; ip address add {moved}/24 dev eth0;"
+        ' [ -z "$route" ] || ip route replace $route'
+    )
+    follow(client, "apply\nconsul members")
+    heir.wait_until(f"[ $({DIG} client.node.consul) = {moved} ]", 120)
+    started = client.output("systemctl show --property=MainPID consul")
+    client.run("cp -p /usr/bin/consul /usr/bin/consul.new && mv /usr/bin/consul.new /usr/bin/consul")
+    follow(client, f"apply\n{NAME} status")
+    assert client.output("systemctl show --property=MainPID consul") != started
+    run(client, "leave")
+    heir.wait_until("consul members | grep 'client .* left'", 30)
+    assert is_idle(client)
+
+
+@pytest.mark.long
+def test_a_cluster_without_acls_is_backed_up_recovered_and_restored(hosts):
+    first, second, heir, _, client = hosts
+    for host in hosts:
+        run(host, "leave --yes")
+    run(heir, "unset NODE_NAME")
+    run(first, f"set ROLE=server BOOTSTRAP_EXPECT=2 RETRY_JOIN={second.address()} BACKUP_DIR=/tmp/backups")
+    run(second, "set ROLE=server BOOTSTRAP_EXPECT=2")
+    run(client, f"set RETRY_JOIN={first.address()}")
+    client.wait_until(lambda: has_leader(client), 60)
+    write_keys(client)
+    assert "is of another cluster" in refusal(first, f"restore {BACKUP} --yes")
+    first.run(f"systemctl is-active {NAME}-backup.timer && systemctl start {UNIT} && cp /tmp/backups/* {BACKUP}")
+    second.run(DIE)
+    first.wait_until(lambda: not has_leader(first), 60)
+    run(first, "recover --yes")
+    assert has_keys(first)
+    assert "This is the last server" in refusal(first, "leave")
+    copy_backup(first, heir)
+    run(first, "leave --yes")
+    assert is_idle(first)
+    run(heir, f"restore {BACKUP}")
+    client.wait_until(lambda: has_keys(client), 60)
+
+
+@pytest.mark.long
+def test_a_cluster_with_acls_by_hand_is_restored(hosts):
+    first, *_, new, _ = hosts
+    run(first, "set ROLE=server BOOTSTRAP_EXPECT=1")
+    wait_for_consul(first)
+    write_keys(first)
+    first.run(ACLS_BY_HAND, seconds=SECONDS)
+    follow(first, f"backup {BACKUP}")
+    copy_backup(first, new)
+    run(first, "leave --yes")
+    run(new, f"restore {BACKUP}")
+    assert has_keys(new, f"CONSUL_HTTP_TOKEN_FILE=/etc/{NAME}/restored/management_token")
+    assert new.output(f"curl -s -o /dev/null -w '%{{http_code}}' {API}/kv/kept/1") == "403"
+    assert new.output(f"cat /etc/{NAME}/restored/gossip_key") == first.output("cat /root/gossip.key")
+    run(first, "init")
