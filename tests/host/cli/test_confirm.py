@@ -13,7 +13,7 @@ from host_program.system.output import Failure
 @pytest.fixture
 def keyboard(monkeypatch):
     outer, inner = os.openpty()
-    with open(outer, "wb", buffering=0) as keys, open(inner) as terminal:
+    with os.fdopen(outer, "wb", buffering=0) as keys, os.fdopen(inner) as terminal:
         monkeypatch.setattr("sys.stdin", terminal)
         yield keys
 

@@ -81,7 +81,10 @@ def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> Non
         if itself.is_ok and snapshot.has_leader(host):
             leave.leave(agent, ["leave"], None)
     elif not snapshot.has_leader(host):
-        confirm("This server knows no leader, so it cannot hand over; the cluster may need its data to recover.")
+        confirm(
+            "This server knows no leader, so it cannot hand over, and the cluster may need its data to recover. If"
+            f" the other servers work and still list it, run on one of them: {PROGRAM} consul force-leave -prune NODE"
+        )
     elif agent.items("status/peers") == [agent.read("status/leader").text()]:
         confirm("This is the last server: the cluster ends, with all its keys and services.")
     else:
