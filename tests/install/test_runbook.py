@@ -91,6 +91,8 @@ def test_the_timer_backs_up_rotates_and_copies(hosts):
     form(hosts.each[:3], [client])
     write_keys(client)
     assert first.output(f"systemctl is-active {NAME}-backup.timer") == "active"
+    # On a slow machine the timer has fired by now.
+    first.run(f"systemctl stop {NAME}-backup.timer {UNIT}; rm -rf {BACKUPS}")
     old = [f"{NAME}-server-1-2020010{day}T000000Z.tar.gz" for day in (1, 2)]
     first.run(f"mkdir -p /mnt/backups {BACKUPS}; cd {BACKUPS}; touch -d 2020-01-01 {' '.join(old)} other.tar.gz")
     run(first, "set --no-apply BACKUP_KEEP=2")
