@@ -79,6 +79,11 @@ def test_a_server_that_has_just_started_waits_for_those_that_it_has_not_seen(hea
     assert [each[0] for each in lines(command, "joined", 1 + (state == "broken"))] == [state]
 
 
+def test_a_peer_that_gossip_does_not_know_is_removed_by_its_address(healthy, command):
+    arrange(healthy, answers=servers(ALIVE, ALIVE))
+    assert "consul operator raft remove-peer -address=10.0.0.7:8300\n" in command("check", code=1)
+
+
 def test_a_client_that_got_its_certificate_has_no_reason_to_wait():
     log = dict(FAULTS["a client of init starts while there is no leader"].answers)["journal"]
     assert join.parse_unsigned(f"{log}[INFO]  agent.auto_config: automatically upgraded to TLS\n") is None

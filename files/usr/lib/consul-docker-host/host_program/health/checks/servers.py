@@ -16,7 +16,9 @@ def check(facts: Facts) -> Iterator[Finding]:
     if not servers.peers or not agent.leader or agent.is_leaving:
         return
     if servers.alive < servers.peers:
-        remove = "if it is gone for good, on a server: consul-docker-host consul force-leave -prune NODE"
+        # force-leave refuses a node that gossip does not know.
+        how = f"operator raft remove-peer -address={servers.unseen[0]}" if servers.unseen else "force-leave -prune NODE"
+        remove = f"if it is gone for good, on a server: consul-docker-host consul {how}"
         yield warn(counted(servers), f"start Consul there; {remove}")
     elif servers.peers < servers.expected:
         # Autopilot removes a failed server within seconds, unless min_quorum forbids that.
