@@ -6,7 +6,7 @@ import time
 import pytest
 
 from host_program import restarts, state
-from host_program.consul import api, restart
+from host_program.consul import api, outdated, restart
 from host_program.consul.api import Answer
 from host_program.settings import load_host
 from host_program.system import systemd
@@ -26,7 +26,7 @@ def running(host, monkeypatch):
     host.replace("systemctl", "echo active")
     host.replace("consul", "exit 0")
     monkeypatch.setenv("PATH", f"{host.fakes}:{os.environ['PATH']}")
-    monkeypatch.setattr(api, "ask", lambda _, path: Answer(200, "10.0.0.1:8300" if path == "status/leader" else {}))
+    monkeypatch.setattr(api, "ask", lambda _, path, **__: Answer(200, "a:8300" if path == "status/leader" else {}))
     loaded = load_host(str(host.root))
     restarts.record(loaded, restarts.consul(loaded))
     return loaded
@@ -65,6 +65,23 @@ def test_a_consul_that_could_not_start_keeps_running_and_gets_its_token(host, ru
     assert not execute(restart.changes(running, is_package=False))
     assert "consul is not restarted, because it could not start: bad key" in capsys.readouterr().err
     assert requests(host) == [RELOAD]
+
+
+@pytest.mark.parametrize(("is_package", "expected"), [(False, [RESTART]), (True, [])])
+def test_an_outdated_consul_is_restarted_only_by_an_administrator(
+    host, running, monkeypatch, capsys, is_package, expected
+):
+    (host.fakes / "systemctl.calls").touch()
+    monkeypatch.setattr(outdated, "is_replaced", lambda _: True)
+    assert execute(restart.changes(running, is_package=is_package))
+    assert requests(host) == expected
+    assert ("because its program was replaced; run: consul-docker-host apply" in capsys.readouterr().err) is is_package
+
+
+def test_the_note_ends_when_no_restart_is_needed_any_more(running):
+    restart.note(running, "consul is not restarted")
+    assert execute(restart.changes(running, is_package=False))
+    assert not state.CONSUL_RESTART.exists(running)
 
 
 OLD, STOPPING = (True, "active", "running", "leader"), (True, "deactivating", "stop-sigterm", "leader")

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from host_program import restarts, state
-from host_program.consul import restart_checks
+from host_program.consul import api, outdated, restart_checks
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.restart_checks import Verdict
 from host_program.settings import FILE, WAITING_RESTART, Host, load_host
@@ -348,3 +348,23 @@ def test_nobody_is_asked_to_add_the_address_to_a_wildcard(host, monkeypatch, api
     """Consul would bind the address twice, and exit."""
     monkeypatch.setattr(sockets, "addresses", lambda _, port: api if port == 8500 else names)
     assert endpoints.invitation(load_host(str(host.root))).partition(" to its ")[2].partition(",")[0] == key
+
+
+@pytest.mark.parametrize(("peers", "verdict"), [(PEERS, Verdict.LEFT_ALONE), ('["10.0.0.5:8300"]', Verdict.RESTART)])
+def test_an_upgrade_promises_no_restart_whose_lock_is_denied(answering, healthy, monkeypatch, peers, verdict):
+    healthy.host.replace("consul", "exit 0")
+    host, ask = answering(SERVER, peers=peers), api.ask
+    denied = api.Answer(403, None)
+    monkeypatch.setattr(
+        api, "ask", lambda host, path, **more: denied if "operator" in path else ask(host, path, **more)
+    )
+    decision = restart_checks.decide(host)
+    assert decision.verdict is verdict
+    assert ("set MANAGEMENT_TOKEN_FILE=FILE" in decision.text) is (verdict is Verdict.LEFT_ALONE)
+
+
+def test_an_agent_is_not_restarted_into_an_address_that_the_host_has_lost(answering, monkeypatch):
+    host = answering(CLIENT, 'bind_addr = "10.0.0.5"')
+    monkeypatch.setattr(outdated, "other_address", lambda _: "10.0.0.5")
+    with pytest.raises(Failure, match=r'bind_addr = "10.0.0.5" in /etc/consul.d/.*: consul-docker-host set HOST_IP='):
+        restart_checks.require_safe(host, agent_config.read(host))

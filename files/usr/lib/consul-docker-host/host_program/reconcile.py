@@ -149,13 +149,13 @@ class Reconciliation:
         host = self.host
         pending = tuple(self._yielded) if self.is_dry else ()
         yield from self._reload(units)
-        started = state.CONSUL_STARTED.read(host)
+        started = consul_restart.last_start(host)
         yield from consul_restart.changes(host, pending, is_package=self.mode is Mode.PACKAGE)
         yield from dns_plan.restart(host, pending)
         if host.built_in.registrator:
             yield from restarts.restart_if_stale(host, restarts.registrar(host), pending)
         stopped = self._stopped(units)
-        self.is_consul_started = state.CONSUL_STARTED.read(host) != started or host.built_in.consul_unit in stopped
+        self.is_consul_started = consul_restart.last_start(host) != started or host.built_in.consul_unit in stopped
         if stopped or self._yielded:
             text = f"start {', '.join(stopped) or TARGET}"
             yield changes.command("systemd", text, "systemctl", "--no-block", "start", TARGET)

@@ -108,13 +108,15 @@ def record(host: Host, inputs: Inputs) -> None:
         execute(write(host, each.name, each.record, fingerprint(host, each).encode(), mode=0o600))
 
 
-def restart(host: Host, inputs: Inputs, *, check: Callable[[], object] = lambda: None) -> Change:
+def restart(
+    host: Host, inputs: Inputs, *, check: Callable[[], object] = lambda: None, is_forced: bool = False
+) -> Change:
     """Return the change that restarts a stale unit, without waiting for it; ``check`` raises if it would not start."""
 
     def request() -> None:
         with locked(host.path(state.RESTART_LOCK)):
             # Another process may have restarted it meanwhile.
-            if not is_stale(host, inputs):
+            if not (is_forced or is_stale(host, inputs)):
                 return
             check()
             # It counts as started already, because the next apply would otherwise restart it again.

@@ -3,23 +3,31 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
+from typing import TYPE_CHECKING
 
 from host_program import restarts, state
-from host_program.consul import api
+from host_program.consul import api, outdated
 from host_program.consul.config import agent_config, effective, endpoints
-from host_program.settings import Host
+from host_program.settings import APPLY, Host
 from host_program.system import systemd
-from host_program.system.changes import Change, command
+from host_program.system.changes import Change, command, remove
 from host_program.system.files import locked
-from host_program.system.output import PROGRAM, say
-from host_program.system.process import run
+from host_program.system.output import PROGRAM, Failure, say, warn
+from host_program.system.process import patience, run
+
+if TYPE_CHECKING:
+    from host_program.consul.turn import Turn
 
 SUBJECT = "consul"
 RESTART_UNIT = "consul-docker-host-restart.service"
 PAUSE = 0.2
+# How long apply waits for a cluster that cannot do without this server, and at most, while other servers take turns.
+UNSAFE_SECONDS, TURNS_SECONDS = 45.0, 600.0
+START_SECONDS = 60.0
 # The hosts, by their prefix, whose agent knew a leader when this process requested its restart.
 _had_leader: set[str] = set()
 
@@ -27,8 +35,8 @@ _had_leader: set[str] = set()
 def changes(host: Host, pending: Iterable[Change] = (), *, is_package: bool) -> Iterator[Change]:
     """Yield what a running Consul needs after its files have changed, or will by the ``pending`` changes.
 
-    An administrator's apply restarts it at once. A step of the package manager does so only if Consul gains something
-    and its cluster allows it. Both validate the files when the change is executed, because only then are they written.
+    An administrator's apply restarts it in its turn. A step of the package manager leaves that to a unit, and only if
+    Consul gains something. Both validate the files when the change is executed, because only then are they written.
     """
     if systemd.is_booted(host):
         yield from (_for_package if is_package else _for_administrator)(host, tuple(pending))
@@ -41,32 +49,108 @@ def _for_package(host: Host, pending: tuple[Change, ...]) -> Iterator[Change]:
             yield Change(
                 SUBJECT, "restart consul if it needs that, when its cluster allows it", partial(schedule, host)
             )
+        return
     # A service of another version of the package may have come or gone.
-    elif (
+    if (
         not state.EXISTING_CONSUL.exists(host)
         and restarts.is_stale(host, restarts.consul(host))
         and systemd.is_up(unit)
     ):
         yield Change(SUBJECT, "reload consul", partial(run, "systemctl", "--no-block", "reload", unit, seconds=30))
+    for reason in outdated.reasons(host):
+        line = f"consul needs a restart, because {reason}; run: {APPLY}"
+        yield Change(SUBJECT, f"report that {line}", partial(warn, line))
 
 
 def _for_administrator(host: Host, pending: tuple[Change, ...]) -> Iterator[Change]:
     inputs = restarts.consul(host)
-    if restarts.is_stale(host, inputs, pending) and systemd.is_up(inputs.unit):
+    is_stale = restarts.is_stale(host, inputs, pending)
+    reasons = () if is_stale else outdated.reasons(host)
+    if not (is_stale or reasons):
+        # The setting that needed the restart may have been taken back.
+        yield from remove(host, SUBJECT, state.CONSUL_RESTART)
+    elif systemd.is_up(inputs.unit):
         from host_program.consul import restart_checks  # noqa: PLC0415 - most applies restart nothing
 
         theirs = agent_config.read(host)
-
-        def check() -> None:
-            restart_checks.require_safe(host, theirs)
-            (_had_leader.add if api.ask(host, "status/leader").text() else _had_leader.discard)(host.root)
-
         if line := restart_checks.why_left_alone(host, theirs):
             yield Change(SUBJECT, f"report that {line}", partial(say, f"{PROGRAM}: {line}"))
         else:
-            yield restarts.restart(host, inputs, check=check)
+            request = restarts.restart(host, inputs, is_forced=bool(reasons))
+            text = f"{request.text}, because {' and '.join(reasons)}" if reasons else request.text
+            yield Change(SUBJECT, text, partial(_restart, host, theirs, request))
     # A restart that was executed has made these up to date; one that was refused has not.
     yield from reload_if_stale(host, pending)
+
+
+def _restart(host: Host, theirs: agent_config.AgentConfig, request: Change) -> None:
+    """Execute an administrator's request for a restart when the cluster allows it."""
+    from host_program.consul import restart_checks, turn  # noqa: PLC0415 - most applies restart nothing
+
+    restart_checks.require_safe(host, theirs)
+    (_had_leader.add if api.ask(host, "status/leader").text() else _had_leader.discard)(host.root)
+    own = turn.Turn(host, effective.extend(host, theirs).config, is_attended=True)
+    try:
+        in_turn(host, own, request.execute, seconds=UNSAFE_SECONDS * patience(), longest=TURNS_SECONDS * patience())
+    except Failure as failure:
+        text = f"consul is not restarted: {failure}; correct that, then: {APPLY}, or {_at_once(host)}"
+        note(host, text)
+        raise Failure(text) from None
+
+
+def in_turn(host: Host, own: Turn, request: Callable[[], object], *, seconds: float, longest: float) -> None:
+    """Request the restart in this agent's turn, unless somebody else restarts it meanwhile.
+
+    Raise Failure after ``seconds``; while other servers take their turns, only after ``longest``.
+    """
+    from host_program.consul.turn import ANOTHER, BY_CLOCK, CATCHING_UP  # noqa: PLC0415 - the caller has imported it
+
+    started, begin = last_start(host), time.monotonic()
+    # Every turn waits a moment for autopilot's next report.
+    progress, said = begin, {CATCHING_UP}
+    try:
+        while reason := own.why_wait():
+            now = time.monotonic()
+            progress = now if reason in {ANOTHER, BY_CLOCK} else progress
+            if now > min(progress + seconds, begin + longest):
+                raise Failure(reason)
+            if reason not in said:
+                said.add(reason)
+                say(f"consul waits to be restarted: {reason}")
+            if not own.is_attended:
+                note(host, f"consul waits to be restarted: {reason}; wait, or {_at_once(host)}")
+            time.sleep(0.5)
+            if last_start(host) != started:
+                return
+        if last_start(host) == started:
+            request()
+            # Without the lock, an administrator's apply first restarts the other services.
+            if own.lock.session or not own.is_attended:
+                _wait_until_back(host, own)
+    finally:
+        own.release()
+
+
+def _wait_until_back(host: Host, own: Turn) -> None:
+    end = time.monotonic() + START_SECONDS * patience()
+    while has_job(host) or not own.is_back():
+        if time.monotonic() > end:
+            warn(f"Consul is not back in its cluster yet; see {PROGRAM} check")
+            _had_leader.discard(host.root)
+            return
+        time.sleep(0.5)
+
+
+def _at_once(host: Host) -> str:
+    return f"restart it regardless of the cluster: systemctl restart {host.built_in.consul_unit}"
+
+
+def last_start(host: Host) -> int:
+    """Return when Consul was last started with our files, or its restart requested; 0 if never."""
+    try:
+        return os.stat(host.path(state.CONSUL_STARTED)).st_ctime_ns
+    except OSError:
+        return 0
 
 
 def reload_if_stale(host: Host, pending: Iterable[Change] = ()) -> Iterator[Change]:

@@ -9,19 +9,21 @@ from enum import Enum
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import api, domains, private_api
+from host_program.consul import api, domains, outdated, private_api
 from host_program.consul.config import agent_config, effective, endpoints, flags
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.config.effective import Effective
+from host_program.consul.credentials import MANAGEMENT
 from host_program.consul.validation import validate
 from host_program.settings import APPLY, FILE, Host, is_address
 from host_program.system.files import read_text
-from host_program.system.output import Failure, shorten
+from host_program.system.output import PROGRAM, Failure, shorten
 from host_program.system.process import TIMED_OUT
 
 # A restart depends on it, and an emulated machine needs ten times as long as a real one.
 VALIDATION_SECONDS = 60.0
 JOINED_BY_HAND = "it joined its cluster by hand (consul join), and would not find it again"
+NO_RIGHTS = f"the cluster's ACLs deny the lock for restarts; {PROGRAM} set {MANAGEMENT}=FILE, or: {APPLY}"
 # https://developer.hashicorp.com/consul/docs/reference/cli/agent: -dev persists no state.
 IN_MEMORY = "with -dev it keeps all data in memory, and a restart would delete them"
 # A server writes the time into this file every hour. At its start it refuses to go on if that was too long ago:
@@ -60,7 +62,11 @@ def why_left_alone(host: Host, theirs: AgentConfig) -> str:
 
 def require_safe(host: Host, theirs: AgentConfig) -> None:
     """Raise Failure if Consul could not start again, or would lose its cluster."""
-    config = effective.extend(host, theirs).config
+    effective_config = effective.extend(host, theirs)
+    config = effective_config.config
+    if is_address(config.text("bind_addr")) and config.text("bind_addr") == outdated.other_address(host):
+        lost = f"this host no longer has the address of {effective_config.place('bind_addr')}"
+        raise Failure(f"consul is not restarted, because {lost}; run: {PROGRAM} set HOST_IP=ADDRESS")
     if mistake := _find_fault(host, theirs, config):
         raise Failure(f"consul is not restarted, because it could not start: {mistake}")
     if servers := find_lost_servers(host, config):
@@ -87,10 +93,21 @@ def decide(host: Host) -> Decision:
         loss = _loss(servers) if servers else f"{silence}; {APPLY} restarts it at once"
         return Decision(Verdict.LEFT_ALONE, f"consul is not restarted and runs as before: {loss}")
     if agent.pick("Config", "Server") if agent.is_ok else may_be_server(host, theirs):
-        return Decision(Verdict.RESTART, "consul is restarted as soon as its cluster can do without this server")
+        return _of_server(host)
     return Decision(
         Verdict.RESTART, "consul is restarted; this client stays in its cluster, and does not answer for a moment"
     )
+
+
+def _of_server(host: Host) -> Decision:
+    peers, token = api.ask(host, "status/peers").value, api.read_token(host, MANAGEMENT) or None
+    if (
+        isinstance(peers, list)
+        and len(peers) > 1
+        and api.ask(host, "operator/autopilot/health", token=token).is_refused
+    ):
+        return Decision(Verdict.LEFT_ALONE, f"consul is not restarted and runs as before: {NO_RIGHTS}")
+    return Decision(Verdict.RESTART, "consul is restarted as soon as its cluster can do without this server")
 
 
 def _unchanged(host: Host, theirs: AgentConfig) -> str:
