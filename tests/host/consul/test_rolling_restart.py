@@ -113,6 +113,7 @@ def start(host, monkeypatch):
         monkeypatch.setattr(restart_checks, "require_safe", lambda *_: None)
         monkeypatch.setattr(restart, "has_job", lambda _: False)
         monkeypatch.setattr(restart, "patience", lambda: 1)
+        monkeypatch.setattr(turn, "patience", lambda: 1)
         return made
 
     return make
@@ -226,3 +227,10 @@ def test_apply_refuses_to_cost_the_quorum(host, start, site, faults, reason):
         apply(host, cluster)
     assert (cluster.restarts, cluster.now) == ([], restart.UNSAFE_SECONDS + 1)
     assert set(cluster.expires.values()) <= {-1}
+
+
+def test_slow_requests_do_not_count_as_time_without_a_leader(host, start):
+    cluster, loaded = start(elected_at=NEVER), load_host(str(host.root))
+    own = turn.Turn(loaded, agent_config.read(loaded), is_attended=True)
+    cluster.now += 2 * turn.ELECTION_SECONDS
+    assert own.why_wait() == turn.NO_LEADER

@@ -17,6 +17,7 @@ from host_program.consul.credentials import MANAGEMENT
 from host_program.consul.lock import Lock, RefusedError
 from host_program.settings import Host
 from host_program.system.output import Failure, shorten
+from host_program.system.process import patience
 from host_program.system.sockets import is_local
 
 KEY = "consul-docker-host/restart"
@@ -60,7 +61,7 @@ class Turn:
         self._peers: list[str] = []
         # Autopilot removes a server that is down, so the present peers may be fewer than the cluster is meant to have.
         self._fewest = min(config.number("bootstrap_expect", 0), FEWEST)
-        self._leader_seen = time.monotonic()
+        self._leaderless_since: float | None = None
         self._has_handed_over = False
 
     def why_wait(self) -> str:
@@ -89,9 +90,13 @@ class Turn:
         needed = majority if self.is_attended else max(majority, size - 1)
         up, leader = [each for each in others if quorum.is_listening(each)], self._leader()
         if not leader:
-            may_elect = len(up) + 1 > len(self._peers) // 2 and time.monotonic() - self._leader_seen < ELECTION_SECONDS
+            # Only the time that was observed counts: on a busy machine, one round of requests outlasts an election.
+            if self._leaderless_since is None:
+                self._leaderless_since = time.monotonic()
+            is_recent = time.monotonic() - self._leaderless_since < ELECTION_SECONDS * patience()
+            may_elect = is_recent and len(up) + 1 > len(self._peers) // 2
             return NO_LEADER if may_elect or not self.is_attended else ""
-        self._leader_seen = time.monotonic()
+        self._leaderless_since = None
         if len(up) < needed:
             # The server that is down may need the lock to come back.
             self.release()
@@ -124,7 +129,6 @@ class Turn:
         if is_leader and not self._has_handed_over:
             self._has_handed_over = True
             self._hand_over()
-            self._leader_seen = time.monotonic()
             return self._why_peer_waits(own)
         return ""
 
