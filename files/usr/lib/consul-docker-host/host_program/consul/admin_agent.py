@@ -17,7 +17,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 from host_program import state
-from host_program.consul import account, api, discovery, version
+from host_program.consul import account, api, discovery, quorum, version
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import EVERYWHERE, PACKAGED_UNIT, put
 from host_program.consul.config.effective import Effective
@@ -160,12 +160,23 @@ def configuration(host: Host, effective_config: Effective, directory: str, join:
         advertise_reconnect_timeout="1s",
         disable_keyring_file=True,
     )
+    if effective_config.get("auto_encrypt.tls") is True:
+        # Before it joins, it asks the hosts of retry_join for a certificate, at this port. Only servers answer.
+        document["ports"]["server"] = effective_config.config.number("ports.server", 8300)
+        document["retry_join"] = [*document["retry_join"], *server_addresses(host)]
     if allowed := member_networks(host):
         document["serf_lan_allowed_cidrs"] = allowed
     document["bind_addr"] = address
     if address not in EVERYWHERE:
         document["advertise_addr"] = address
     return document
+
+
+def server_addresses(host: Host) -> list[str]:
+    """Return where the cluster's live servers take part in gossip."""
+    members = api.ask(host, "agent/members").value
+    alive = [each for each in members if each["Status"] == quorum.ALIVE] if isinstance(members, list) else []
+    return [with_port(each["Addr"], each["Port"]) for each in alive if quorum.raft_address(each)]
 
 
 def member_networks(host: Host) -> list[str]:

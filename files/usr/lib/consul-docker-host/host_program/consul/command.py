@@ -40,9 +40,9 @@ def main(host: Host, arguments: list[str]) -> int:
     if not (name and state.EXISTING_CONSUL.exists(host)):
         # The search does not find another user's program, because the agent's token is not sent there.
         refuse_stranger(host, found or discovery.usual(host))
-    # sudo and cron have not read the profile, which gives root this token.
-    if not subcommands.token(arguments) and api.read_token(host, MANAGEMENT):
-        os.environ["CONSUL_HTTP_TOKEN_FILE"] = host.path(host.values[MANAGEMENT])
+    # By its value, because Consul's command in the agent's container cannot read the host's files.
+    if token := subcommands.token(arguments) or token_of_host(host, arguments):
+        os.environ["CONSUL_HTTP_TOKEN"] = token
     caller = quorum.Api(host, place, subcommands.token(arguments))
     variables = {} if chosen else subcommands.variables(place)
     own = RootAgent("", program(host), {**variables, **os.environ}, place)
@@ -55,8 +55,7 @@ def main(host: Host, arguments: list[str]) -> int:
         is_limited = not is_chosen and subcommands.is_blocked(["monitor"], blocked)
         return own.run(*arguments, *(f"-capture={each}" for each in CAPTURES if is_limited))
     # Root controls the unit, and needs no token for that.
-    may_use_unit = name in OF_UNIT and os.geteuid() == 0
-    lacks_token = may_use_unit and not caller.token and api.ask(host, "agent/self", token="", at=place).is_refused
+    lacks_token = name in OF_UNIT and os.geteuid() == 0 and not caller.token and needs_token(host, name, place)
     is_refused = lacks_token or subcommands.is_blocked(arguments, blocked)
     if is_refused and os.geteuid() != 0:
         raise Failure(f"consul {name} needs root, because the agent blocks it: sudo consul-docker-host consul ...")
@@ -65,6 +64,22 @@ def main(host: Host, arguments: list[str]) -> int:
     if is_refused:
         return run_refused(host, arguments)
     return change_keyring(host, own, arguments, is_second=False) if name == "keyring" else own.run(*arguments)
+
+
+def token_of_host(host: Host, arguments: list[str]) -> str:
+    """Return the token for a caller without one, such as sudo and cron; empty if this user may not read it."""
+    if token := api.read_token(host, MANAGEMENT):
+        return token
+    if host.member and arguments[0] == "maint":
+        is_of_service = subcommands.option(arguments, "service")
+        return api.read_token(host, "SERVICES_TOKEN_FILE" if is_of_service else "AGENT_TOKEN_FILE")
+    return ""
+
+
+def needs_token(host: Host, name: str, place: Address) -> bool:
+    """Return whether the agent refuses a command of OF_UNIT without a token."""
+    # The default token of a member may at most read the agent.
+    return bool(host.member and name != "monitor") or api.ask(host, "agent/self", token="", at=place).is_refused
 
 
 def run_refused(host: Host, arguments: list[str]) -> int:
