@@ -1,4 +1,5 @@
-# For requests without a token at CONSUL_ACCESS=open, in a cluster of `consul-docker-host init`.
+# For requests without a token at CONSUL_ACCESS=open or full, in a cluster of `consul-docker-host init`.
+# Every caller can read this token at /v1/acl/token/self, so it is no secret.
 agent_prefix "" {
   policy = "read"
 }

@@ -5,3 +5,8 @@ service_prefix "" {
 service "consul" {
   policy = "read"
 }
+
+# `consul-docker-host services` shows when a check of the node, or its maintenance, keeps a service out of DNS.
+node_prefix "" {
+  policy = "read"
+}
