@@ -1,5 +1,7 @@
 """Consul's own command: what administrators and their scripts run."""
 
+from dataclasses import replace
+
 from consul_docker_host.prove.consul_binary import VERSION
 from tests.clients.steps import Client, Step
 
@@ -8,8 +10,12 @@ def allowed(name, arguments="", *, shows, **more):
     return Step(name=name, command=f"consul {name} {arguments}", shows=shows, **more)
 
 
-def refused(name, arguments="", *, shows, **more):
-    return allowed(name, arguments, shows=shows, is_refused_by_default=True, **more)
+def blocked(name, arguments="", *, shows, **more):
+    return allowed(name, arguments, shows=shows, is_blocked=True, **more)
+
+
+def privileged(*steps):
+    return tuple(replace(step, needs_token=True) for step in steps)
 
 
 SERVICES = "consul catalog services"
@@ -30,35 +36,43 @@ STEPS = (
     allowed("watch", "-type=service -service=web", shows=r'"Port": 8080'),
     allowed("services register", f"-name=cli -port=81 && {SERVICES}", shows=r"^cli$"),
     allowed("services deregister", f"-id=cli && ! {SERVICES} | grep -x cli", shows=r"^Deregistered service: cli$"),
-    allowed("maint -enable", "-reason=repair && consul maint", shows=r"Reason: +repair$"),
-    allowed("maint -disable", '&& [ -z "$(consul maint)" ]', shows=r"^Node maintenance is now disabled$"),
-    allowed("reload", shows=r"^Configuration reload triggered$"),
-    allowed("operator raft list-peers", shows=r"^clients-\w+ .* leader +true"),
-    allowed("operator autopilot state", shows=r"^Healthy: +true$", wait=20),
-    allowed("operator usage instances", shows=r"^Billable Service Instances Total: [1-9]"),
-    allowed("peering list", "-format=json | jq -r type", shows=r"\Aarray$"),
+    *privileged(
+        allowed("maint -enable", "-reason=repair && consul maint", shows=r"Reason: +repair$"),
+        allowed("maint -disable", '&& [ -z "$(consul maint)" ]', shows=r"^Node maintenance is now disabled$"),
+        allowed("reload", shows=r"^Configuration reload triggered$"),
+        allowed("operator raft list-peers", shows=r"^clients-\w+ .* leader +true"),
+        allowed("operator autopilot state", shows=r"^Healthy: +true$", wait=20),
+        allowed("operator usage instances", shows=r"^Billable Service Instances Total: [1-9]"),
+        allowed("peering list", "-format=json | jq -r type", shows=r"\Aarray$"),
+    ),
     # An agent sends its first coordinate up to 35 seconds after its start.
     allowed("rtt", '"$(hostname)"', shows=r"^Estimated clients-\w+ <-> clients-\w+ rtt: ", wait=45),
-    refused("join", "$HOST_ADDRESS", shows=r"^Successfully joined cluster by contacting 1 nodes"),
-    refused("snapshot save", "backup.snap", shows=r"^Saved and verified snapshot to index [1-9]"),
-    refused("keyring -list", shows=r"^ +[\w+/]{43}= \[1/1\]$"),
-    refused("operator autopilot set-config", "-max-trailing-logs=251", shows=r"^Configuration updated!$"),
-    refused("operator autopilot get-config", shows=r"^MaxTrailingLogs = 251$"),
-    refused("config write", "defaults.hcl", shows=r"^Config entry written: service-defaults/db$"),
-    refused("config list", "-kind=service-defaults", shows=r"\Adb$"),
-    refused("config read", "-kind=service-defaults -name=db", shows=r'"Protocol": "tcp"'),
-    refused("intention create", "app-$LOCATION db", shows=r"^Created: app-\w+ => db \(allow\)$"),
-    refused("intention list", shows=r"app-\w+ +allow +db"),
-    refused("intention check", "app-$LOCATION db", shows=r"\AAllowed$"),
-    refused("connect ca get-config", shows=r'"Provider": "consul"'),
-    refused("peering generate-token", "-name=peer-$LOCATION | base64 -d", shows=r'"ServerAddresses":\["[\d.]+:8503"'),
+    *privileged(
+        blocked("join", "$HOST_ADDRESS", shows=r"^Successfully joined cluster by contacting 1 nodes"),
+        blocked("snapshot save", "backup.snap", shows=r"^Saved and verified snapshot to index [1-9]"),
+        blocked("keyring -list", shows=r"^ +[\w+/]{43}= \[1/1\]$"),
+        blocked("operator autopilot set-config", "-max-trailing-logs=251", shows=r"^Configuration updated!$"),
+        blocked("operator autopilot get-config", shows=r"^MaxTrailingLogs = 251$"),
+    ),
+    blocked("config write", "defaults.hcl", shows=r"^Config entry written: service-defaults/db$"),
+    blocked("config list", "-kind=service-defaults", shows=r"\Adb$"),
+    blocked("config read", "-kind=service-defaults -name=db", shows=r'"Protocol": "tcp"'),
+    blocked("intention create", "app-$LOCATION db", shows=r"^Created: app-\w+ => db \(allow\)$", needs_token=True),
+    blocked("intention list", shows=r"app-\w+ +allow +db"),
+    blocked("intention check", "app-$LOCATION db", shows=r"\AAllowed$"),
+    *privileged(
+        blocked("connect ca get-config", shows=r'"Provider": "consul"'),
+        blocked(
+            "peering generate-token", "-name=peer-$LOCATION | base64 -d", shows=r'"ServerAddresses":\["[\d.]+:8503"'
+        ),
+    ),
     Step(
         name="connect proxy",
         daemon="consul connect proxy -service=app -upstream=db:9191",
         command="cat daemon.log",
         shows=r"Proxy loaded config and ready to serve",
         wait=30,
-        is_refused_by_default=True,
+        is_blocked=True,
     ),
     Step(
         name="monitor",
@@ -66,10 +80,15 @@ STEPS = (
         command="curl -s http://$API/v1/status/peers; cat daemon.log",
         shows=r"Request finished: method=GET url=/v1/status/peers",
         wait=30,
-        is_refused_by_default=True,
+        is_blocked=True,
     ),
     # Ten seconds is the least that it accepts.
-    refused("debug", "-duration=10s -interval=5s -output=debug && tar -tf debug.tar.gz", shows=r"/consul\.log$"),
+    blocked(
+        "debug",
+        "-duration=10s -interval=5s -output=debug && tar -tf debug.tar.gz",
+        shows=r"/consul\.log$",
+        needs_token=True,
+    ),
 )
 
 CLI = Client(

@@ -22,7 +22,7 @@ TRAEFIK = Client(
             command=f"{ROUTED}; cat daemon.log",
             shows=r"\A10\.40\.0\.100$",
             wait=30,
-            is_refused_by_default=True,
+            is_blocked=True,
         ),
     ),
 )

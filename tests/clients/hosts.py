@@ -5,16 +5,15 @@ from dataclasses import dataclass
 from importlib.metadata import distribution as python_distribution
 from pathlib import Path
 
-from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.prove.distributions import select
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import base_image, derived_image, prepare, put_file, system_recipe
 from tests.clients.steps import Location
-from tests.clients.table import ACL, FULL, PLAIN
-from tests.support.cluster import FOLDER, GOSSIP, TOKENS, configure, give
+from tests.clients.table import FULL, INIT, PLAIN
+from tests.support import members
+from tests.support.cluster import FOLDER, GOSSIP, configure, give
 from tests.support.containers.namespace import CONTAINER
-from tests.support.documented import block_with
 from tests.support.packages import ADDRESS, NAME, SERVER_SETTINGS, wait_for_consul
 from tests.support.programs import conda
 
@@ -22,6 +21,8 @@ from tests.support.programs import conda
 RECIPE = system_recipe(DEBIAN, "haproxy", "python3-requests")
 PROGRAMS = (conda.PROMETHEUS, conda.TERRAFORM, conda.TRAEFIK, conda.VAULT)
 LOCATIONS = ("host", "container")
+LOGIN = ("bash", "--login", "-c", 'exec "$@"', "bash")
+CRON = ("env", "PATH=/usr/bin:/bin", "sh", "-c", f'eval "$({NAME} env)"; exec "$@"', "sh")
 BRIDGE = "172.17.0.1"
 # All addresses of 10.40.0.0/24 are the host's own, and backend.py answers at each.
 BACKEND = "ip route add local 10.40.0.0/24 dev lo && systemd-run --unit=backend python3 /root/backend.py"
@@ -67,11 +68,13 @@ def set_up(host, setup):
         on_host = {"DNS": "127.0.0.1:8600"}
         in_container = {"DNS": f"{BRIDGE}:8600", "CONSUL_HTTP_ADDR": f"{BRIDGE}:8500"}
     else:
-        on_host = {"DNS": f"{ADDRESS}:53"} | configure_package(host, setup)
+        configure_package(host, setup)
+        on_host = {"DNS": f"{ADDRESS}:53"}
         lines = host.file(f"/etc/{NAME}/container.env").text.splitlines()
         in_container = on_host | dict(line.split("=", 1) for line in lines if not line.startswith("#"))
     locations = {
-        "host": location(host, "host", (), on_host),
+        "host": location(host, "host", LOGIN if setup == INIT else (), on_host),
+        "cron": location(host, "cron", CRON, on_host),
         "container": location(host, "container", ("ip", "netns", "exec", "app"), in_container),
     }
     host.put("/root/services.json", json.dumps({"services": SERVICES}))
@@ -110,19 +113,15 @@ def start_plain_consul(host):
 
 
 def configure_package(host, setup):
-    """Set the host up as the guides describe, and return the variable with the token that clients need there."""
+    """Set the host up as the guides describe."""
     wait_for_consul(host)
-    host.run(f"install -d -m 0750 -g consul {FOLDER}")
-    give(host, "gossip.key", host.output("consul keygen"))
-    lines = SERVER_SETTINGS + GOSSIP + {FULL: "CONSUL_ACCESS=full\n", ACL: "ACL=deny\n"}.get(setup, "")
-    configure(host, lines)
-    variables = {}
-    if setup == ACL:
-        host.wait_until(f"curl -s {ADDRESS}:8500/v1/acl/policies | grep -q 'anonymous token'", 60, what="ACLs are on")
-        host.run(["bash", "-c", "set -e; cd /root; " + block_with(ROOT / "docs/guides/secrets.md", "acl bootstrap")])
-        for name in ("agent", "dns", "services", "registrator"):
-            give(host, f"{name}.token", host.file(f"/root/{name}.token").text)
-        configure(host, lines + TOKENS)
-        variables["CONSUL_HTTP_TOKEN"] = host.output("awk '/^SecretID/ { print $2 }' /root/bootstrap.txt")
+    if setup == INIT:
+        host.run(members.MAKE_FRESH, seconds=members.SECONDS)
+        members.init(host)
+        # A container may read intentions, but not create this one.
+        members.as_root(host, "consul intention create app-container db")
+    else:
+        host.run(f"install -d -m 0750 -g consul {FOLDER}")
+        give(host, "gossip.key", host.output("consul keygen"))
+        configure(host, SERVER_SETTINGS + GOSSIP + ("CONSUL_ACCESS=full\n" if setup == FULL else ""))
     wait_for_consul(host)
-    return variables

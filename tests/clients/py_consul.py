@@ -16,6 +16,7 @@ PY_CONSUL = Client(
     name="py-consul",
     version=version("py-consul"),
     files={"calls.py": Path(__file__).with_name("py_consul_calls.py").read_text(encoding="utf-8")},
+    reads_token_file=False,
     steps=(
         call("kv", "blue"),
         call("blocking read", "green"),
@@ -23,6 +24,6 @@ PY_CONSUL = Client(
         call("service", 82),
         call("health", [82], wait=10),
         call("txn", ["both", "both"]),
-        call("catalog.register", [("10.40.0.200", 83)], is_refused_by_default=True),
+        call("catalog.register", [("10.40.0.200", 83)], is_blocked=True, needs_token=True),
     ),
 )

@@ -1,4 +1,4 @@
-"""Runs on a host or in its container: one use of py-consul, by name. The address and token are in the environment."""
+"""Runs on a host or in its container: one use of py-consul, by name. The address is in the environment."""
 
 import base64
 import sys
@@ -7,12 +7,6 @@ import threading
 import consul
 
 api = consul.Consul()
-
-
-def send_token_as_header():
-    """py-consul 1.8.0 sends no token with a transaction, and one in a field that Consul rejects to the catalogue."""
-    if api.token:
-        api.http.session.headers["X-Consul-Token"], api.token = api.token, None
 
 
 def kv():
@@ -49,7 +43,6 @@ def health():
 
 
 def txn():
-    send_token_as_header()
     value = base64.b64encode(b"both").decode()
     keys = ("python/one", "python/two")
     api.txn.put([{"KV": {"Verb": "set", "Key": key, "Value": value}} for key in keys])
@@ -59,7 +52,6 @@ def txn():
 
 
 def catalog_register():
-    send_token_as_header()
     api.catalog.register("external", "10.40.0.200", service={"Service": "external", "Port": 83})
     found = [(each["Address"], each["ServicePort"]) for each in api.catalog.service("external")[1]]
     api.catalog.deregister("external")

@@ -10,8 +10,8 @@ from consul_docker_host.core.run import failure_text
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 
-WORKS, REFUSED = "works", "refused"
-BLOCKED = "Endpoint is blocked by agent configuration"
+WORKS, BLOCKED, DENIED = "works", "blocked", "denied"
+REFUSALS = {BLOCKED: "Endpoint is blocked by agent configuration", DENIED: "Permission denied"}
 # Ends the daemon of the working directory, and waits until its ports are free.
 STOP = 'pid=$(cat daemon.pid); kill "$pid"; while kill -0 "$pid"; do sleep 0.1; done'
 
@@ -21,7 +21,8 @@ class Step:
     """A line of shell that works if it exits with 0 and prints a match of ``shows``.
 
     ``daemon`` is started first, with its output in daemon.log, and runs until the next daemon or the scenario's end.
-    For ``wait`` seconds the command is repeated until it works or is refused.
+    For ``wait`` seconds the command is repeated until it works or is refused. ``is_blocked``: the list of endpoints
+    refuses it on a host without ACLs. ``needs_token``: the default token of a cluster of `init` may not do it.
     """
 
     name: str
@@ -29,7 +30,8 @@ class Step:
     shows: str
     daemon: str = ""
     wait: float = 0
-    is_refused_by_default: bool = False
+    is_blocked: bool = False
+    needs_token: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,10 +42,7 @@ class Client:
     version: str
     steps: tuple[Step, ...]
     files: dict[str, str] = field(default_factory=dict)
-
-    def expected(self, *, is_default_level):
-        """Return the outcome of each step."""
-        return {step.name: REFUSED if is_default_level and step.is_refused_by_default else WORKS for step in self.steps}
+    reads_token_file: bool = True
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -61,7 +60,7 @@ class Location:
 
 
 def outcomes(client, location):
-    """Run all steps in a new directory, and return for each WORKS, REFUSED, or what went wrong."""
+    """Run all steps in a new directory, and return for each WORKS, BLOCKED, DENIED, or what went wrong."""
     folder = location.host.output("mktemp --directory /var/tmp/client.XXXXXX")
     for name, text in client.files.items():
         location.host.put(f"{folder}/{name}", Template(text).safe_substitute(location.variables))
@@ -81,8 +80,9 @@ def outcome(step, location, folder):
     while True:
         result = location.run(step.command, folder)
         # First, because some commands exit with 0 after a refusal.
-        if BLOCKED in result.output:
-            return REFUSED
+        for refusal, words in REFUSALS.items():
+            if words in result.output:
+                return refusal
         if result.returncode == 0 and re.search(step.shows, result.output, re.MULTILINE):
             return WORKS
         if time.monotonic() > deadline:

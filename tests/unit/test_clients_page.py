@@ -1,10 +1,12 @@
 """The tables of docs/guides/clients.md are the expectations that tests/clients asserts."""
 
+import pytest
+
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.prove.consul_binary import VERSIONS
 from tests.clients.consul_cli import CLI
-from tests.clients.steps import REFUSED, WORKS
-from tests.clients.table import CLIENTS, DEFAULT, SETUPS, expected
+from tests.clients.steps import BLOCKED, DENIED, WORKS
+from tests.clients.table import CLIENTS, DEFAULT, FULL, INIT, PLAIN, expected
 
 
 def rows_below(head):
@@ -19,25 +21,27 @@ def cell(outcomes):
 
 
 def test_the_page_has_the_result_of_each_client_in_each_set_up():
-    head = "| client | plain Consul | default level | `CONSUL_ACCESS=full` | `ACL=deny` with a token |"
+    head = "| client | plain Consul | `init`: root | `init`: container | no ACLs | no ACLs, `CONSUL_ACCESS=full` |"
+    columns = ((PLAIN, "host"), (INIT, "host"), (INIT, "container"), (DEFAULT, "host"), (FULL, "host"))
     assert rows_below(head) == [
         [
             f"{client.name} {VERSIONS[0] if client is CLI else client.version}",
-            *(cell(expected(client, one)) for one in SETUPS),
+            *(cell(expected(client, *column)) for column in columns),
         ]
         for client in CLIENTS
     ]
 
 
-def test_the_page_names_exactly_what_the_default_level_refuses():
+@pytest.mark.parametrize(("setup", "refusal"), [(INIT, DENIED), (DEFAULT, BLOCKED)])
+def test_the_page_names_exactly_what_is_refused(setup, refusal):
     refused = {
-        client.name: ", ".join(f"`{step}`" for step, outcome in expected(client, DEFAULT).items() if outcome == REFUSED)
+        client.name: [f"`{step}`" for step, each in expected(client, setup, "container").items() if each == refusal]
         for client in CLIENTS
     }
-    shown = [row[:2] for row in rows_below("| client | refused |")]
-    assert shown == [[name, steps] for name, steps in refused.items() if steps]
+    shown = [row[:2] for row in rows_below(f"| client | {refusal} |")]
+    assert shown == [[name, ", ".join(steps)] for name, steps in refused.items() if steps]
 
 
 def test_no_step_hides_another_of_the_same_name():
     for client in CLIENTS:
-        assert len(expected(client, DEFAULT)) == len(client.steps), client.name
+        assert len(expected(client, DEFAULT, "host")) == len(client.steps), client.name
