@@ -2,13 +2,14 @@
 
 ask.py ADDRESS:PORT|SOCKET|root [NUMBER AT ONCE]
 
-"root" starts the agent of `consul-docker-host consul` and asks that one
+"root" starts the agent of `consul-docker-host consul` and asks that one. CONSUL_HTTP_TOKEN is sent if it is set.
 """
 
 from __future__ import annotations
 
 import contextlib
 import json
+import os
 import socket
 import sys
 from collections.abc import Iterator
@@ -16,6 +17,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 # What is dropped is dropped before a connection, so only a busy host comes near to this.
 ANSWER_SECONDS = 30
+# These answers never end, and the first bytes are enough.
+STREAMS = ("/v1/agent/monitor", "/v1/agent/metrics/stream")
 
 
 @contextlib.contextmanager
@@ -46,17 +49,17 @@ def connect(place: str) -> socket.socket:
 
 
 def answer(place: str, method: str, path: str, body: str) -> tuple[int, str]:
-    """Return the status and the beginning of the answer; 0 if there is none."""
-    head = f"{method} {path} HTTP/1.0\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+    """Return the status and the answer; 0 if there is none."""
+    token = f"X-Consul-Token: {os.environ['CONSUL_HTTP_TOKEN']}\r\n" if os.environ.get("CONSUL_HTTP_TOKEN") else ""
+    head = f"{method} {path} HTTP/1.0\r\nHost: x\r\n{token}Content-Length: {len(body)}\r\n\r\n{body}"
     try:
         with connect(place) as link:
             link.sendall(head.encode())
             got = b""
-            # Some answers never end, and the first bytes are enough.
             with contextlib.suppress(OSError):
-                while len(got) < 1024 and (part := link.recv(1024)):
+                while part := link.recv(65536):
                     got += part
-                    if b"\r\n\r\n" in got and got.partition(b"\r\n\r\n")[2]:
+                    if path in STREAMS and got.partition(b"\r\n\r\n")[2]:
                         break
             return int(got.split(None, 2)[1]), got.partition(b"\r\n\r\n")[2].decode(errors="replace")
     except (OSError, ValueError, IndexError):

@@ -123,10 +123,13 @@ def outcome(status: int, text: str) -> str:
     return RESTRICTED if status == 403 and "Access is restricted" in text else SERVED
 
 
-def ask(host: Host, prefix: str, place: str, lines: list[str], *, at_once: int = 1) -> list[tuple[int, str]]:
+def ask(
+    host: Host, prefix: str, place: str, lines: list[str], *, at_once: int = 1, token: str = ""
+) -> list[tuple[int, str]]:
     """Return the answers to requests."""
     host.put("/var/tmp/questions", "\n".join(lines) + "\n")
-    found = json.loads(host.output(f"{prefix} python3 /var/tmp/ask.py {place} {at_once} </var/tmp/questions"))
+    command = f"{prefix} python3 /var/tmp/ask.py {place} {at_once} </var/tmp/questions"
+    found = json.loads(host.run(command, environment={"CONSUL_HTTP_TOKEN": token}).stdout)
     return [(status, text) for status, text in found]
 
 
