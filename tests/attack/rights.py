@@ -32,11 +32,10 @@ RIGHTS = {
     "GET /v1/agent/connect/ca/leaf/web ": REGISTRARS,
     'PUT /v1/config {"Kind": "service-defaults", "Name": "web"}': REGISTRARS,
     'PUT /v1/catalog/register {"Node": "victim", "SkipNodeUpdate": true, "Service": {"Service": "x"}}': REGISTRARS,
-    'PUT /v1/catalog/register {"Node": "other", "Address": "192.0.2.1"}': {"agent"},
+    'PUT /v1/catalog/register {"Node": "UNIQUE", "Address": "192.0.2.1"}': {"agent"},
     "PUT /v1/agent/maintenance?enable=false ": {"agent"},
     # The package's own keys and query.
     f"GET /v1/kv/{KEY} ": {"join"},
-    txn("get", KEY): {"join"},
     f"PUT /v1/kv/{KEY} 1": NOBODY,
     f"PUT /v1/kv/{NAME}/new 1": NOBODY,
     f"DELETE /v1/kv/{KEY} ": NOBODY,
@@ -70,7 +69,7 @@ RIGHTS = {
     "PUT /v1/operator/autopilot/configuration {}": NOBODY,
 }
 # Consul answers these, and leaves out what the token may not read.
-LISTS = ["GET /v1/kv/?recurse ", "GET /v1/kv/?keys ", txn("get-tree", "consul"), "GET /v1/query "]
+LISTS = ["GET /v1/kv/?recurse ", "GET /v1/kv/?keys ", txn("get", KEY), txn("get-tree", "consul"), "GET /v1/query "]
 # Other requests whose answers could have a secret.
 DETOURS = [
     f"GET /v1/kv/{KEY}?raw ",
