@@ -26,7 +26,8 @@ NODE_PREFIX = f"{PROGRAM}-join-"
 SECONDS = 30
 # Consul dates the certificate of a client a minute back.
 BACKDATED = 60
-SKEW_LIMIT = 300
+# A new server dates its certificate by its own clock, and the others refuse it until then.
+SKEW_LIMIT = 60
 ALIVE = 1
 # Consul's own words for a token that does not exist, in its API and its log.
 NO_SUCH_TOKEN = "ACL not found"  # noqa: S105
@@ -36,12 +37,16 @@ NO_SUCH_TOKEN = "ACL not found"  # noqa: S105
 def fetched(host: Host, token: JoinToken) -> Iterator[dict[str, str]]:
     """Give the files of the membership that the cluster has, by name. The agent leaves while the block runs."""
     servers, source = _reachable(host, token)
-    with admin_agent.own_directory(host) as directory:
+    began = time.time()
+    with admin_agent.own_directory(host) as parent:
+        # The agent of a killed run may still be leaving. It keeps its container's name, and then deletes its sockets.
+        directory = f"{parent}/join-{os.urandom(4).hex()}"
+        os.mkdir(directory)
         write_private(f"{directory}/ca.pem", token.ca.encode(), group=-1, mode=0o600)
         with admin_agent.started(host, directory, _configuration(token, directory, servers, source)) as process:
             at = f"{directory}/http.sock"
             _wait(host, token, directory, process)
-            _require_clock(f"{directory}/https.sock")
+            _require_clock(f"{directory}/https.sock", began)
             _require_name(host, api.ask(host, "agent/members", token=token.secret, at=at).value or [])
             files = _files(host, token, at)
             process.terminate()
@@ -100,8 +105,6 @@ def _wait(host: Host, token: JoinToken, directory: str, process: Any) -> None:
     manage.wait_until(lambda: is_connected() or NO_SUCH_TOKEN in read_text(log) or process.poll() is not None, SECONDS)
     if is_connected():
         return
-    # It has not joined, so it has nothing to leave.
-    process.kill()
     lines = read_text(log).splitlines()
     if any(NO_SUCH_TOKEN in line for line in lines):
         if 0 < token.expires <= time.time():
@@ -113,8 +116,8 @@ def _wait(host: Host, token: JoinToken, directory: str, process: Any) -> None:
     raise Failure(f"the servers do not let this host in: {reason}; they need a leader, and {ports}")
 
 
-def _require_clock(path: str) -> None:
-    """Compare this host's clock with the servers', which have just dated the agent's certificate."""
+def _require_clock(path: str, began: float) -> None:
+    """Compare this host's clock with the servers', which have dated the agent's certificate since ``began``."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with socket.socket(socket.AF_UNIX) as plain:
@@ -122,7 +125,7 @@ def _require_clock(path: str) -> None:
         plain.connect(path)
         with context.wrap_socket(plain) as secure:
             theirs = certificates.read_der(secure.getpeercert(binary_form=True) or b"").begin + BACKDATED
-    if abs(time.time() - theirs) > SKEW_LIMIT:
+    if not began - SKEW_LIMIT <= theirs <= time.time() + SKEW_LIMIT:
         clocks = f"this host's clock says {reach.shown_time()}, and the servers' {reach.shown_time(theirs)}"
         raise Failure(f"{clocks}; {reach.SET_CLOCK}")
 
