@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import time
 
+from host_program import state
 from host_program.cluster import activate, peers, pki, store
+from host_program.consul import restart, secret_files
+from host_program.consul.credentials import CERTIFICATES
 from host_program.settings import Host, membership
-from host_program.system import certificates
-from host_program.system.files import read_text
+from host_program.system import certificates, changes
+from host_program.system.files import read_bytes, read_text
 from host_program.system.output import say
 
 # That leaves two months to notice a renewal that fails, before `check` warns.
@@ -20,11 +23,21 @@ def main(host: Host, arguments: list[str]) -> int:
     with store.exclusive(host, "upkeep") as current:
         if current.member is None or current.member.is_forming:
             return 0
-        peers.refresh(current)
         if current.member.is_server and is_due(current):
             renew(current)
-        # Also without a change: the last run may have been killed after it had stored one.
-        return 0 if activate.reload_consul(current) else 1
+        # A rendering would also put an administrator's unfinished edits into effect, so there is none without need.
+        # The files are compared, because the last run may have been killed after its renewal.
+        if peers.refresh(current) or _is_unrendered(current):
+            return 0 if activate.reload_consul(current) else 1
+        return 0 if changes.execute(restart.reload_if_stale(current)) else 1
+
+
+def _is_unrendered(host: Host) -> bool:
+    """Return whether Consul's copy of the server's certificate is another one."""
+    if host.values["CERT_FILE"] != membership.path(membership.CERTIFICATE):
+        return False
+    copy = read_bytes(host.path(f"{state.CONSUL_TLS}/{CERTIFICATES['CERT_FILE']}"))
+    return copy != secret_files.read_secret(host, "CERT_FILE")
 
 
 def is_due(host: Host) -> bool:

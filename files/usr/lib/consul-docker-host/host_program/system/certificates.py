@@ -48,6 +48,8 @@ def _elements(content: bytes) -> list[tuple[int, bytes]]:
             size, at = int.from_bytes(content[at : at + digits], "big"), at + digits
         found.append((tag, content[at : at + size]))
         at += size
+    if at > len(content):
+        raise ValueError("is truncated")
     return found
 
 
