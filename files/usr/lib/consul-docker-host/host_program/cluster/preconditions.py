@@ -6,17 +6,19 @@ import os
 import re
 
 from host_program import state
+from host_program.cluster import manage
 from host_program.consul import admin_agent
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
 from host_program.settings import FILE, UNSET, Host, membership
 from host_program.settings.membership import Member
-from host_program.system import systemd
+from host_program.system import docker, systemd
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure
-from host_program.system.process import have
+from host_program.system.process import have, run
 
+IMAGE_SECONDS = 120
 # The keys of Consul that the membership decides.
 DECIDED = re.compile(
     r"encrypt|bootstrap(_expect)?|auto_(config|encrypt)\..*|acl\.tokens\..*|(ca|cert|key)_(file|path)"
@@ -42,6 +44,15 @@ def require_free(host: Host, member: Member) -> None:
     for key, value in config.theirs.values.items():
         if DECIDED.fullmatch(key) and value.value:
             raise Failure(f"{config.theirs.source(key)}: {key}: the cluster decides this; remove it")
+    if admin_agent.program(host)[0] == "docker":
+        _wait_for_image(host)
+
+
+def _wait_for_image(host: Host) -> None:
+    """Wait until the agent's unit has pulled Consul's image; `docker run` would pull it without its digest."""
+    image = docker.local_image(host.values["CONSUL_IMAGE"])
+    if not manage.wait_until(lambda: run("docker", "image", "inspect", image).is_ok, IMAGE_SECONDS):
+        raise Failure(f"Docker does not have {image} yet; see journalctl -u {host.built_in.consul_unit}")
 
 
 def require_running(host: Host) -> None:
