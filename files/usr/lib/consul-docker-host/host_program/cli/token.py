@@ -7,6 +7,7 @@ import re
 from host_program.cluster import invitations, join_token, store
 from host_program.cluster.invitations import Issued
 from host_program.cluster.reach import shown_time
+from host_program.consul.member import record_problem
 from host_program.settings import Host
 from host_program.settings.values import shown
 from host_program.system.output import PROGRAM, Failure, say
@@ -23,6 +24,8 @@ def main(host: Host, arguments: list[str]) -> int:
     options = parse(arguments)
     seconds = duration(options.get("--ttl", "24h"))
     store.require_root(host, "token")
+    if problem := record_problem(host):
+        raise Failure(problem)
     if host.member is None:
         raise Failure(f"this host is in no cluster of {PROGRAM} init; run this on a server of one, or start one here")
     if not host.member.is_server:
@@ -41,10 +44,15 @@ def main(host: Host, arguments: list[str]) -> int:
 
 def parse(arguments: list[str]) -> dict[str, str]:
     """Return the options with their values; a mistake raises Failure."""
-    options, rest = {}, iter(arguments)
+    options: dict[str, str] = {}
+    rest = iter(arguments)
     for argument in rest:
         name, equals, value = argument.partition("=")
-        if name not in VALUED and argument not in FLAGS:
+        if name in options:
+            raise Failure(f"{name} is given twice", USAGE)
+        if name in FLAGS and equals:
+            raise Failure(f"{name} takes no value", USAGE)
+        if name not in VALUED + FLAGS:
             raise Failure(f"token does not take {shown(name, 'that argument')}; see {PROGRAM} token --help", USAGE)
         options[name] = value if equals or name in FLAGS else next(rest, "")
         if name in VALUED and not options[name]:

@@ -16,6 +16,8 @@ from host_program.system.output import PROGRAM
 
 PREFIX = "CDH1-"
 SIZE_LIMIT = 64 * 1024
+# Those of shells, Markdown and word processors.
+QUOTES = "\"'`\u2018\u2019\u201c\u201d"
 NEW_ONE = f"print one on a server: {PROGRAM} token"
 
 
@@ -43,7 +45,7 @@ def parse(content: bytes) -> JoinToken:
     """Read a token, also one that was quoted or wrapped; raise ValueError with the reason, which never shows it."""
     if len(content) > SIZE_LIMIT:
         raise ValueError("is larger than 64 KB, so it is not a join token alone")
-    word = "".join(decode(content).replace(BYTE_ORDER_MARK, "").split()).strip("\"'")
+    word = "".join(decode(content).replace(BYTE_ORDER_MARK, "").split()).strip(QUOTES)
     if not word:
         raise ValueError(f"is empty; {NEW_ONE}")
     if re.match(r"CDH(?!1-)[0-9]+-", word):

@@ -34,6 +34,11 @@ class Documents(NamedTuple):
     problems: tuple[str, ...] = ()
 
 
+def record_problem(host: Host) -> str:
+    """Return what is wrong with the membership's record, without which role and datacenter are unknown; else empty."""
+    return next((str(each) for each in host.problems if each.place == membership.path(membership.RECORD)), "")
+
+
 def observe(host: Host, words: Mapping[str, str]) -> Documents:
     """Read the membership's further secrets, and return its documents; ``words`` are the usable tokens by key."""
     documents: dict[str, Document | None] = dict.fromkeys((MEMBER, TRANSIENT, DEFAULT_TOKEN, MANAGEMENT_TOKEN))
