@@ -52,6 +52,11 @@ def bench_footprint(*, rounds: str = "3") -> None:
     _figures("footprint", "install", "install/bench_footprint.py", rounds=rounds, options=("--distro=debian-13",))
 
 
+def bench_cluster(*, rounds: str = "3") -> None:
+    """Benchmark init and join, against bare Consul agents that start with the same configuration."""
+    _figures("cluster", "install", "install/bench_cluster.py", rounds=rounds, options=("--distro=debian-13",))
+
+
 def bench_own(*, rounds: str = "3") -> None:
     """Benchmark cdh test on one distribution with a warm cache."""
     _figures("own", "install", "install/bench_own.py", rounds=rounds)
