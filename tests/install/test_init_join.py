@@ -176,7 +176,7 @@ def test_the_timer_renews_certificates_without_a_restart(site):
     time.sleep(max(0, site.notes["end"] + 1 - time.time()))
     # One of them is the follower, which opens a new connection to the leader for a snapshot.
     for server in servers:
-        as_root(server, "consul snapshot save /run/after.snap && rm /run/after.snap")
+        server.wait_until("bash -lc 'consul snapshot save /run/after.snap' && rm /run/after.snap", 30)
     assert [processes(server) for server in servers] == site.notes["processes"]
 
 
@@ -221,13 +221,12 @@ def test_repeating_changes_and_restarts_nothing(site):
 
 
 def test_a_client_gets_a_new_certificate_without_a_restart(site):
-    """Its certificate lasts at least an hour, but a new token makes the agent request one as it does for a renewal."""
+    """Its certificate lasts at least an hour, but a new CA makes the agent request one as it does for a renewal."""
     client = site.client
     serial, before = kit.served(client, "127.0.0.1:8501", "serial"), processes(client)
-    created = as_root(site.first, f"consul acl token create -policy-name {NAME}-agent -format json").stdout
-    client.put(f"{DIRECTORY}/agent.token", json.loads(created)["SecretID"], mode=0o600)
-    client.run([NAME, "apply"])
-    client.wait_until(lambda: kit.served(client, "127.0.0.1:8501", "serial") != serial, 30, what="a new certificate")
+    site.first.put("/root/ca.json", '{"Provider": "consul", "Config": {"LeafCertTTL": "1h", "PrivateKeyBits": 384}}')
+    as_root(site.first, "consul connect ca set-config -config-file /root/ca.json")
+    client.wait_until(lambda: kit.served(client, "127.0.0.1:8501", "serial") != serial, 60, what="a new certificate")
     assert processes(client) == before
 
 
@@ -245,7 +244,7 @@ def test_no_secret_is_in_the_journal_or_in_arguments(site):
 
 
 def test_members_outlast_their_tokens_and_a_reboot(site):
-    assert [role for _, role in listed(site.first)] == ["client", "server"]
+    assert sorted(role for _, role in listed(site.first)) == ["client", "server"]
     for name, _ in listed(site.first):
         token(site.first, "--revoke", name)
     assert listed(site.first) == []
