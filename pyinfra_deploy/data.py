@@ -22,9 +22,9 @@ KEYS: tuple[dict[str, Any], ...] = tuple(
     tomllib.loads((ROOT / "packaging" / "host-keys.toml").read_text(encoding="utf-8"))["keys"]
 )
 DEFAULT_DATACENTER = read_project(None).datacenter
-# In an inventory a key has the same name in lower case, without "_file", because the file is on this machine; the
+# In an inventory a key has the same name in lower case, without "_file" if the file is on this machine; the
 # exceptions are listed here.
-OTHER_NAMES = {"RETRY_JOIN": "join"}
+OTHER_NAMES = {"RETRY_JOIN": "join"} | {key["name"]: key["name"].lower() for key in KEYS if key["kind"] == "path"}
 
 
 def name_in_inventory(key: str) -> str:
@@ -39,9 +39,18 @@ KINDS = {name_in_inventory(key["name"]): key["kind"] for key in KEYS}
 PUBLIC = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == "certificate-file")
 OPEN_GOSSIP = "cdh_open_gossip"
 GOSSIP_KEYS = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == "gossip-key-file")
+SECURE = "cdh_secure_cluster"
+# With one of these, a host joins by itself.
+JOIN_TOKENS = ("cdh_join_token_file", "cdh_join_token_command")
+# What `init` and `join` decide for a host, beside its role and datacenter.
+DECIDED = {"cdh_bootstrap_expect": "BOOTSTRAP_EXPECT", "cdh_acl": "ACL", **SECRETS}
 PACKAGE_NAME = re.compile(r"[a-z0-9][a-z0-9.+-]+")
 # The keys that only a deploy has, each with its default and its meaning.
 DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
+    SECURE: (
+        False,
+        "True: a cluster with encrypted gossip, TLS and ACLs, by init on one server and join on all other hosts.",
+    ),
     "cdh_package_name": ("", "The package to deploy; empty: package.name of cdh.toml, or else consul-docker-host."),
     "cdh_packages": (
         "dist",
@@ -78,7 +87,7 @@ LINKS = (
     "settings", "link", "address", "guard", "consul", "api", "joined", "servers", "certificates", "backup",
     "dns", "dnsmasq", "upstreams", "resolver", "environment", "docker", "registrator", "container",
 )  # fmt: skip
-SWITCHES = (OPEN_GOSSIP, "cdh_purge")
+SWITCHES = (SECURE, OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")
 
 
@@ -90,9 +99,26 @@ def text_of(value: object) -> str:
     return str(value)
 
 
+def has_membership(data: Mapping[str, Any]) -> bool:
+    """Return whether `init` or `join` makes the host a member: by the deploy, or with a token that its data name."""
+    return any(data.get(name) for name in (SECURE, *JOIN_TOKENS))
+
+
+def line_of(key: str, text: str) -> str:
+    """Return the line that sets a key; a shell command may contain quotes and variables."""
+    return str(host_module("settings.parser").format_line(key, text)) if is_command(key) else f'{key}="{text}"'
+
+
+def is_command(key: str) -> bool:
+    """Return whether the value of a key is a shell command."""
+    return key.endswith("_COMMAND")
+
+
 def settings_lines(data: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the host's lines in a fixed order; keys without a value are left out, so the package's value applies."""
-    own = [f'{key}="{text_of(data[name])}"' for name, key in SETTINGS.items() if data[name] not in NOT_SET]
+    # With ROLE=server, Consul would create a server's data before the host has joined, and `join` refuses those.
+    names = [name for name in SETTINGS if name != "cdh_role" or not has_membership(data)]
+    own = [line_of(SETTINGS[name], text_of(data[name])) for name in names if data[name] not in NOT_SET]
     return (*own, *(f"{SECRETS[name]}={secret_target(name)}" for name in SECRETS if data[name]))
 
 
@@ -161,7 +187,7 @@ def mistakes(
     faults = [*value_mistakes(data), *type_mistakes(data), *gossip_mistakes(data), *repository_mistakes(data)]
     for name in SECRETS:
         faults += file_mistakes(name, data[name], public=name in PUBLIC or not check_modes)
-    faults += consul_mistakes(str(data["cdh_consul"]))
+    faults += [*consul_mistakes(str(data["cdh_consul"])), *membership_mistakes(data)]
     trio = [name for name in ("cdh_ca", "cdh_cert", "cdh_key") if data[name]]
     if len(trio) in (1, 2):
         faults.append((trio[0], "set all of cdh_ca, cdh_cert and cdh_key, or none of them"))
@@ -174,7 +200,8 @@ def value_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         if data[name] not in (*choices, DEFAULTS[name]):
             yield name, f"{data[name]!r} is not valid; use {', '.join(choice for choice in choices if choice)}"
     for name in (name for name in SETTINGS if data[name] not in NOT_SET):
-        if reason := setting_fault(KINDS[name], text_of(data[name])):
+        key, text = SETTINGS[name], text_of(data[name])
+        if reason := command_fault(key, text) if is_command(key) else setting_fault(KINDS[name], text):
             yield name, reason
     for name in LISTS:
         if isinstance(data[name], str):
@@ -209,6 +236,22 @@ def setting_fault(rule: str, text: str) -> str:
     except ValueError as error:
         return str(error)
     return ""
+
+
+def command_fault(key: str, text: str) -> str:
+    """Return why a host would read another shell command than this one; empty if it reads the same."""
+    line = host_module("settings.parser").parse_line(line_of(key, text))
+    if text.isprintable() and line.value == text and not line.fault:
+        return ""
+    return "cannot be written as one line of the settings file; put it into a script on the host"
+
+
+def membership_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield the keys that contradict a membership by `init` or `join`."""
+    if chosen := next((name for name in (SECURE, *JOIN_TOKENS) if data[name]), ""):
+        for name in (*DECIDED, OPEN_GOSSIP, *JOIN_TOKENS):
+            if data[name] and name != chosen:
+                yield name, f"contradicts {chosen}, with which the cluster decides this; remove one of them"
 
 
 def consul_mistakes(source: str) -> list[tuple[str, str]]:

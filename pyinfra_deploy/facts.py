@@ -145,6 +145,26 @@ class IsApplied(FactBase[bool]):
         return False
 
 
+class OutdatedAgent(FactBase[list[str]]):
+    """Why the running agent needs a restart although no setting has changed, such as a new version of Consul."""
+
+    def command(self) -> str:
+        """Ask the host's own command."""
+        return script.command("outdated.sh")
+
+    def process(self, output: list[str]) -> list[str]:
+        """Return the reasons."""
+        try:
+            return [script.one_line(reason) for reason in json.loads(output[-1])["value"]]
+        except (ValueError, KeyError, TypeError):
+            return []
+
+    @staticmethod
+    def default() -> list[str]:
+        """Return the value for a host that gives no answer."""
+        return []
+
+
 class RunsServer(FactBase[bool]):
     """Whether a Consul server runs on the host, whatever installed it."""
 

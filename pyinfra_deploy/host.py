@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -11,12 +11,14 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
-from pyinfra_deploy import operations
+from pyinfra_deploy import cluster, operations
 from pyinfra_deploy.comparison import Question, ask_at_once, known
 from pyinfra_deploy.data import (
     DEFAULTS,
     SECRETS,
     SECRETS_FOLDER,
+    SECURE,
+    has_membership,
     kept_secrets,
     mistakes,
     name_mistakes,
@@ -32,6 +34,7 @@ from pyinfra_deploy.facts import (
     HostSettings,
     InstalledPackage,
     IsApplied,
+    OutdatedAgent,
     PlacedFiles,
     RunsServer,
 )
@@ -94,11 +97,14 @@ def consul_docker_host(**arguments: object) -> None:
         raise InvalidDataError("\n".join(faults))
     data = host_data(**arguments)
     placed = {secret_target(name): str(data[name]) for name in SECRETS if data[name]}
-    ask_at_once(tuple(questions(data, placed)))
+    applied = (SETTINGS_FILE, *placed, *([cluster.RECORD] if data[SECURE] else []))
+    ask_at_once(tuple(questions(data, applied)))
     if not data["cdh_role"] and known(RunsServer):
         raise MissingRoleError
     if lacks_consul(data):
         raise MissingConsulError
+    if data[SECURE]:
+        cluster.require_fit(data)
     done = []
     if data["cdh_consul"]:
         source = str(data["cdh_consul"])
@@ -111,7 +117,9 @@ def consul_docker_host(**arguments: object) -> None:
     done.append(operations.settings_block(lines=lines, kept=keys, name="Set what differs between hosts"))
     removed = tuple(secret_target(name) for name in SECRETS if not data[name] and name not in kept)
     done.append(operations.absent(paths=removed, name="Remove secrets that are no longer named"))
-    operations.apply(paths=(SETTINGS_FILE, *placed), after=tuple(done), name="Apply the settings")
+    if data[SECURE]:
+        done.append(cluster.enter(data))
+    operations.apply(paths=applied, after=tuple(done), name="Apply the settings")
     health = operations.healthy(
         patience=data["cdh_patience"],
         may_break=tuple(data["cdh_may_break"]),
@@ -121,8 +129,10 @@ def consul_docker_host(**arguments: object) -> None:
     operations.mark_as_health_check(health)
 
 
-def questions(data: dict[str, Any], secrets: Iterable[str]) -> Iterator[Question]:
-    """Yield what the steps ask of every host; ``secrets`` are the paths of the secrets that the inventory names."""
+def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Question]:
+    """Yield what the steps ask of every host; ``applied`` are the files after whose change the host has to apply."""
+    if data[SECURE]:
+        yield cluster.HostMember, {}
     if not data["cdh_role"]:
         yield RunsServer, {}
     packages = (package_name(data), "consul") if data["cdh_consul"] else (package_name(data),)
@@ -130,7 +140,8 @@ def questions(data: dict[str, Any], secrets: Iterable[str]) -> Iterator[Question
     yield Content, {"package": package_name(data)}
     yield PlacedFiles, {"paths": operations.WRITTEN}
     yield HostSettings, {}
-    yield IsApplied, {"paths": (SETTINGS_FILE, *secrets)}
+    yield IsApplied, {"paths": applied}
+    yield OutdatedAgent, {}
     yield Check, {}
 
 
@@ -174,7 +185,7 @@ def install(data: dict[str, Any]) -> OperationMeta:
 
 def must_be_ok(data: dict[str, Any]) -> tuple[str, ...]:
     """Return the links where a warning is not enough: a host with a cluster must have joined it."""
-    return ("joined",) if data["cdh_join"] or data["cdh_role"] == "server" else ()
+    return ("joined",) if data["cdh_join"] or data["cdh_role"] == "server" or has_membership(data) else ()
 
 
 @deploy("Consul Docker host, removed", data_defaults=DEFAULTS)

@@ -42,6 +42,7 @@ from pyinfra_deploy.facts import (
     InstalledPackage,
     IsApplied,
     MissingPackages,
+    OutdatedAgent,
     PackagedFiles,
     PlacedFiles,
 )
@@ -54,6 +55,8 @@ SPARE_KIB = 64
 OWN_KEYS = frozenset((*SETTINGS.values(), *SECRETS.values()))
 BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy", "# END deploy"
 INSTALL_SECONDS = 900
+# A server waits for its turn before it restarts.
+APPLY_SECONDS = 600
 # Every file that a deploy may write, so that one question about all of them is enough.
 WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
 # What differs on a host, by its subject; kept with the host, because an operation is evaluated several times.
@@ -358,12 +361,15 @@ def settings_block(lines: tuple[str, ...], kept: tuple[str, ...] = ()) -> Comman
 def apply(paths: tuple[str, ...], after: tuple[OperationMeta, ...] = ()) -> Commands:
     """Apply settings and secrets; the host restarts only the programs whose settings have changed.
 
-    This also runs after a deploy that was interrupted between writing and applying, because the host's files show it.
+    This also runs after a deploy that was interrupted between writing and applying, because the host's files show it,
+    and for an agent that still runs a program that was replaced.
     """
     # A start of Consul that read the former lines may touch its mark after we wrote, so our own changes count first.
     has_written = any(meta.did_change() if host.state.is_executing else meta.will_change for meta in after)
-    if has_written or not known(IsApplied, paths=paths):
-        yield StringCommand(f"{NAME} apply", _timeout=120)
+    if outdated := known(OutdatedAgent):
+        note_difference("consul needs a restart", *outdated)
+    if has_written or outdated or not known(IsApplied, paths=paths):
+        yield StringCommand(f"{NAME} apply", _timeout=APPLY_SECONDS)
     else:
         host.noop("the settings are applied")
 

@@ -1,7 +1,8 @@
 """agent.py LOCK DEPLOY ACTION [ARGUMENT]...: sends a request to the host's command `deploy`; python.sh runs it.
 
-The token is the first line of standard input, and a gossip key the second. The answer is printed as "STATE TEXT" or as
-the JSON of its value; for "seen" as a line "NODE STATE" for each member. Nothing is printed without a cluster.
+The token is the first line of standard input, and a gossip key or a join token the second. The answer is printed as
+"STATE TEXT" or as the JSON of its value; for "seen" as a line "NODE STATE" for each member. Nothing is printed without
+a cluster.
 
 Release 0.1 lacks the command, but a cluster is locked and checked before its hosts are upgraded. LOCK and DEPLOY are
 the sources of the command's two modules, which run there on the modules of that release.
@@ -69,7 +70,7 @@ def main(lock: str, deploy: str, action: str, *arguments: str) -> None:
     """Ask, and print the answer."""
     # Standard input may stay open, so a line is read only for actions that send one.
     token = "" if action in {"api", "membership", "itself", "seen"} else sys.stdin.readline().strip()
-    key = sys.stdin.readline().strip() if action in {"gossip-look", "gossip-change"} else ""
+    key = sys.stdin.readline().strip() if action in {"gossip-look", "gossip-change", "revoke"} else ""
     request = json.dumps({"action": action, "arguments": arguments, "token": token, "key": key})
     has_command = Path(LIBRARY, "host_program/cli/deploy.py").exists()
     try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import shutil
 import sys
 from collections.abc import Iterator, Mapping
@@ -131,6 +132,17 @@ def changes(fleet: Fleet, *words: str) -> list[list[str]]:
     report = fleet.report(*words)
     assert report["ok"], trouble(report)
     return [each["changed"] for each in report["hosts"]]
+
+
+def pyinfra(fleet: Fleet, *options: str) -> str:
+    """Run the steps with pyinfra's own command and return all that it prints."""
+    argv = [sys.executable, "-m", "pyinfra", "-y", *options, str(fleet.folder / "fleet.py"), "pyinfra_deploy/deploy.py"]
+    return run(argv, cwd=ROOT, timeout=DEPLOY_SECONDS).output
+
+
+def waves(result: Result) -> list[str]:
+    """Return the hosts of each wave, as it was told."""
+    return re.findall(r"^== [^:]*: (.*)$", result.stdout, re.MULTILINE)
 
 
 def rebuilt(folder: Path, settings: str) -> Path:

@@ -5,16 +5,14 @@ from __future__ import annotations
 import json
 import re
 import shutil
-import sys
 import uuid
 from pathlib import Path
 
 import pytest
 
-from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.release.version import current_version
-from tests.deploy.kit import DEPLOY_SECONDS, NO_ANSWER, Fleet, of, pids, trouble
+from tests.deploy.kit import NO_ANSWER, Fleet, of, pids, pyinfra, trouble
 from tests.support.containers.namespace import CONTAINER, GONE, IN_IT
 from tests.support.packages import DIG, NAME
 from tests.support.tested import DIST
@@ -30,12 +28,6 @@ REGISTER = f"""
 printf '%s' "$SERVICE" | {IN_IT} sh -c 'curl -sf -X PUT -d @- http://$CONSUL_HTTP_ADDR/v1/agent/service/register'
 """
 OWN_LINE = "# the administrator's own line"
-
-
-def pyinfra(fleet: Fleet, *options: str) -> str:
-    """Run the steps with pyinfra's own command and return all that it prints."""
-    argv = [sys.executable, "-m", "pyinfra", "-y", *options, str(fleet.folder / "fleet.py"), "pyinfra_deploy/deploy.py"]
-    return run(argv, cwd=ROOT, timeout=DEPLOY_SECONDS).output
 
 
 def test_a_first_deploy_makes_healthy_hosts_of_three_distributions(fleet: Fleet) -> None:

@@ -18,7 +18,7 @@ from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 from pyinfra_deploy.facts import APPLIED
 from pyinfra_deploy.lock import KEY, SECONDS
-from tests.deploy.kit import NO_ANSWER, USER, Fleet, fleet_of, of, pids, ready_ssh_image
+from tests.deploy.kit import NO_ANSWER, USER, Fleet, fleet_of, of, pids, ready_ssh_image, waves
 from tests.support.cluster import API
 from tests.support.packages import ADDRESS, NAME
 
@@ -98,11 +98,6 @@ def stops_of_a_leader(fleet: Fleet) -> list[str]:
     return stopped
 
 
-def waves(result: Result) -> list[str]:
-    """Return the hosts of each wave, as it was told."""
-    return re.findall(r"^== [^:]*: (.*)$", result.stdout, re.MULTILINE)
-
-
 def test_a_user_without_the_rights_of_root_is_told_at_once(fleet: Fleet) -> None:
     fleet.write({"ssh_user": USER})
     report = fleet.report("deploy")
@@ -171,20 +166,6 @@ def make_secrets(fleet: Fleet, secrets: dict[str, str]) -> None:
             keep(fleet, f"{host.name}{suffix}.pem", made.read_text())
             made.unlink()
         secrets[f"key of {host.name}"] = (fleet.folder / f"{host.name}-key.pem").read_text().splitlines()[1]
-
-
-def test_two_operators_do_not_deploy_at_once(fleet: Fleet) -> None:
-    fleet.write({**closed(fleet), "cdh_acl": "allow"}, **own(fleet))
-    # A deploy that has nothing to change takes no lock, so one host must apply its settings again.
-    fleet.hosts[-1].run(["rm", APPLIED])
-    with ThreadPoolExecutor(max_workers=2) as pool:
-        results = list(pool.map(lambda _: fleet.inv("deploy"), range(2)))
-    assert sorted(result.returncode == 0 for result in results) == [False, True], [each.output for each in results]
-    second = next(each for each in results if each.returncode)
-    assert re.search(r"another deploy is running: \S+@\S+ since [\d-]+ [\d:]+ UTC \(deploy\)", second.output)
-    assert f"consul kv delete {KEY}" in second.output
-    assert not fleet.server.run(["consul", "kv", "get", KEY], check=False).stdout, "the lock was given back"
-    assert json.loads(fleet.server.output(f"curl -sf {API}/session/list")) == []
 
 
 def test_a_deploy_whose_lock_was_taken_away_stops_before_the_next_wave(fleet: Fleet) -> None:

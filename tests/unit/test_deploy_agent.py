@@ -139,6 +139,13 @@ def test_an_answer_is_printed_as_json_and_asked_with_the_agents_own_token(host: 
     assert host.ask("api", "agent/self") == ""
 
 
+def test_a_server_asks_and_locks_with_its_management_token(host: Host) -> None:
+    host.write("etc/consul-docker-host/management.token", "33333333-management\n")
+    host.write("etc/default/consul-docker-host", "MANAGEMENT_TOKEN_FILE=/etc/consul-docker-host/management.token\n")
+    assert host.ask(*LOCK, stdin="\n") == f"held {SESSION}\n"
+    assert {token for _, token, _ in host.agent.asked} == {"33333333-management"}
+
+
 @pytest.mark.parametrize("old", ["host", "deploy"])
 def test_a_mixed_cluster_is_locked_and_changed_alike(host: Host, release: Path, old: str) -> None:
     """The host, or else the deploy, is of the release before the command."""

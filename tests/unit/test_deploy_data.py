@@ -22,6 +22,20 @@ def test_lines_name_the_secrets_on_the_host_and_leave_out_what_is_not_set() -> N
     )
 
 
+@pytest.mark.parametrize(
+    ("data", "lines"),
+    [
+        ({"cdh_secure_cluster": True, "cdh_role": "server", "cdh_datacenter": "eu"}, ['DATACENTER="eu"']),
+        ({"cdh_join_token_file": "/run/token", "cdh_role": "server"}, ['JOIN_TOKEN_FILE="/run/token"']),
+        ({"cdh_backup_keep": 0, "cdh_metrics_file": "/a.prom"}, ['BACKUP_KEEP="0"', 'METRICS_FILE="/a.prom"']),
+        ({"cdh_backup_command": 'cp "$BACKUP_FILE" /mnt'}, ["""BACKUP_COMMAND='cp \\"$BACKUP_FILE\\" /mnt'"""]),
+    ],
+)
+def test_lines_of_a_member(data, lines):
+    assert mistakes("a", data) == []
+    assert list(settings_lines(DEFAULTS | data)) == lines
+
+
 def test_cloud_joins_stand_between_semicolons() -> None:
     assert text_of(["provider=aws a=b", "provider=gce c=d"]) == "provider=aws a=b;provider=gce c=d"
 
@@ -43,6 +57,11 @@ def test_cloud_joins_stand_between_semicolons() -> None:
         ),
         ({"cdh_bootstrap_expect": "three"}, 'cdh_bootstrap_expect: "three" must be a number from 0 to 99'),
         ({"cdh_join": "http://a"}, 'cdh_join: "http://a" is not an address or a name'),
+        ({"cdh_secure_cluster": "yes"}, "cdh_secure_cluster: 'yes' is not True or False"),
+        ({"cdh_secure_cluster": True, "cdh_acl": "off"}, "cdh_acl: contradicts cdh_secure_cluster"),
+        ({"cdh_join_token_file": "/a", "cdh_bootstrap_expect": 3}, "expect: contradicts cdh_join_token_file"),
+        ({"cdh_backup_command": "a\nb"}, "cdh_backup_command: cannot be written as one line"),
+        ({"cdh_backup_dir": "backups"}, "cdh_backup_dir: "),
         ({"cdh_patience": 0}, "cdh_patience: 0 is not a number of seconds"),
         ({"cdh_may_break": ["dcoker"]}, "'dcoker': is not a link of the check; known: settings, link, "),
         (

@@ -26,6 +26,7 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import is_terminal, say
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.fleet.cluster import add_entries, mixed_mistakes, secure_servers
 from consul_docker_host.fleet.gossip import change_keys, key_mistakes, names_all_keys
 from consul_docker_host.fleet.host_keys import refuse_unknown_keys
 from consul_docker_host.fleet.left import left_lines
@@ -74,6 +75,8 @@ def drive(asked: Asked) -> int:
         try:
             hosts, sizes, everyone = read_request(asked)
             resolve(everyone, Path(folder))
+            if asked.action != "remove":
+                add_entries(hosts, everyone)
             if asked.action == "status":
                 return report_status(hosts, as_json=asked.json)
             return deploy(asked, hosts, sizes, everyone)
@@ -88,6 +91,7 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
     is_deploy = asked.action == "deploy"
     messages: list[str] = []
     quiet = messages if asked.json else None
+    servers = secure_servers(hosts, everyone)
     with shown(list(hosts), quiet=quiet) as (show_step, show_line):
 
         def prepare_keys() -> str:
@@ -96,6 +100,7 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
 
         rollout = Rollout(
             hosts=hosts,
+            secure_servers=servers,
             steps=ACTIONS[asked.action],
             sizes=sizes,
             dry=asked.dry,
@@ -106,7 +111,7 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
         )
         may_be_unchanged = is_deploy and not asked.dry and names_all_keys(hosts)
         if not (may_be_unchanged and rollout.is_up_to_date()):
-            with guarded(hosts, asked, show_line) as rollout.fault:
+            with guarded({**hosts, **servers}, asked, show_line) as rollout.fault:
                 rollout.run()
         outcomes = rollout.outcomes()
         left = () if is_deploy or asked.dry else left_lines(hosts, outcomes)
@@ -119,7 +124,9 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
 
 
 @contextmanager
-def guarded(hosts: Hosts, asked: Asked, show_line: Callable[[str], None]) -> Iterator[Callable[[], str]]:
+def guarded(
+    hosts: Mapping[str, Mapping[str, Any]], asked: Asked, show_line: Callable[[str], None]
+) -> Iterator[Callable[[], str]]:
     """Hold the clusters' lock while hosts are changed; yield a function that returns why it was lost, or nothing."""
     if asked.dry:
         yield str
@@ -223,7 +230,7 @@ def deploy_mistakes(hosts: Mapping[str, Mapping[str, Any]]) -> list[str]:
             continue
         if not any(local_packages(folder, family, package) for family in ("deb", "rpm")):
             lines.append(f"{name}: cdh_packages: {folder} contains no {missing_package(Path(folder), package)}")
-    return [*lines, *key_mistakes(hosts), *repeated_values(hosts)]
+    return [*lines, *key_mistakes(hosts), *mixed_mistakes(hosts), *repeated_values(hosts)]
 
 
 def missing_package(folder: Path, package: str) -> str:

@@ -10,7 +10,7 @@ from typing import Any
 from consul_docker_host.fleet.lock import TOKEN
 from consul_docker_host.fleet.session import Tell, first_answer
 from consul_docker_host.fleet.waves import by_datacenter
-from pyinfra_deploy.data import secret_text
+from pyinfra_deploy.data import has_membership, secret_text
 from pyinfra_deploy.gossip import ChangedGossipKey, GossipKey
 
 Hosts = Mapping[str, Mapping[str, Any]]
@@ -35,9 +35,14 @@ def key_of(hosts: Hosts) -> str:
     return secret_text(Path(path)).strip() if path else ""
 
 
+def keyed_clusters(hosts: Hosts) -> dict[str, Hosts]:
+    """Return the hosts of each datacenter whose gossip key the deploy looks after; `init` makes that of the others."""
+    return {name: ours for name, ours in by_datacenter(hosts).items() if not all(map(has_membership, ours.values()))}
+
+
 def names_all_keys(hosts: Hosts) -> bool:
     """Return whether the inventory has the key of each cluster, so that a comparison of the hosts includes it."""
-    return all(key_of(ours) for ours in by_datacenter(hosts).values())
+    return all(key_of(ours) for ours in keyed_clusters(hosts).values())
 
 
 def key_mistakes(hosts: Hosts) -> list[str]:
@@ -57,7 +62,7 @@ def key_mistakes(hosts: Hosts) -> list[str]:
 
 def change_keys(hosts: Hosts, *, dry: bool, tell: Tell, say: Callable[[str], None]) -> str:
     """Change the key of each cluster that uses another one; return why no host may be changed, empty if all may."""
-    for datacenter, ours in by_datacenter(hosts).items():
+    for datacenter, ours in keyed_clusters(hosts).items():
         prefix = f"{datacenter}: " if datacenter else ""
         stdin = f"{os.environ.get(TOKEN, '')}\n{key_of(ours)}\n"
         state = first_answer(ours, GossipKey, tell, stdin=stdin)

@@ -22,10 +22,9 @@ QUESTIONS = {
 }
 TEXT = '''"""The hosts of {command} deploy --inventory {name}; {command} deploy.keys lists every key."""
 
-SERVERS = {servers}
-SHARED = {{"ssh_user": {user}, {sudo}"cdh_join": SERVERS}}
+SHARED = {{"ssh_user": {user}, {sudo}"cdh_secure_cluster": True}}
 
-servers = (SERVERS, {{**SHARED, "cdh_role": "server", "cdh_bootstrap_expect": {count}}})
+servers = ({servers}, {{**SHARED, "cdh_role": "server"}})
 clients = ({clients}, SHARED)
 '''
 
@@ -70,4 +69,4 @@ def inventory_text(name: str, *, servers: str, clients: str, user: str) -> str:
     mistakes.refuse()
     sudo = "" if user == "root" else '"_sudo": True, '
     values = {"servers": json.dumps(chosen), "clients": json.dumps(others), "user": json.dumps(user)}
-    return TEXT.format(command=command(), name=name, sudo=sudo, count=len(chosen), **values)
+    return TEXT.format(command=command(), name=name, sudo=sudo, **values)

@@ -17,7 +17,7 @@ from pyinfra.api.host import Host
 
 from consul_docker_host.fleet.session import Session, Tell, ask, names_of
 from consul_docker_host.fleet.waves import by_datacenter
-from pyinfra_deploy.data import OPEN_GOSSIP
+from pyinfra_deploy.data import OPEN_GOSSIP, has_membership
 from pyinfra_deploy.gossip import ConsulSigns, Membership
 from pyinfra_deploy.script import UnusableHostError
 
@@ -45,7 +45,7 @@ def use_made_keys(hosts: Hosts, inventory: Path) -> None:
 
 def lacks_key(data: Iterable[Mapping[str, Any]]) -> bool:
     """Return whether a cluster's hosts name no key, and do not say that it needs none."""
-    return not any(host.get("cdh_gossip_key") or host.get(OPEN_GOSSIP) for host in data)
+    return not any(host.get("cdh_gossip_key") or host.get(OPEN_GOSSIP) or has_membership(host) for host in data)
 
 
 def add_key(hosts: Hosts, names: Iterable[str], path: Path) -> None:

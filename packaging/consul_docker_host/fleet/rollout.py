@@ -12,10 +12,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from consul_docker_host.fleet.cluster import NoTokenError, invited
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.session import Session, Tell, ask, names_of, run_steps, silent
-from consul_docker_host.fleet.waves import has_shown, is_sound, servers_in_order, wave_size
+from consul_docker_host.fleet.waves import by_datacenter, has_shown, is_sound, servers_in_order, wave_size
 from consul_docker_host.fleet.witness import confirmed
+from pyinfra_deploy.cluster import INIT, JOIN
 from pyinfra_deploy.facts import Api
 
 QUORUM_SECONDS = 90.0
@@ -39,6 +41,8 @@ class Rollout:
     is_removal: bool = False
     prepare: Callable[[], str] = str  # runs before the first wave; returns why the deploy must stop, or nothing
     fault: Callable[[], str] = str  # runs before each wave; returns why the deploy must stop, or nothing
+    secure_servers: Hosts = field(default_factory=dict)  # those that make join tokens, also outside of ``hosts``
+    planned: dict[str, tuple[str, ...]] = field(default_factory=dict)  # by host, the steps that would change it
     done: dict[str, Outcome] = field(default_factory=dict)
     stopped: str = ""
 
@@ -84,6 +88,7 @@ class Rollout:
         self.tell("", "compare all hosts with the inventory")
         outcomes = run_steps(self.hosts, self.steps, dry=True, tell=silent)
         self.tell("", "")
+        self.planned = {outcome.host: outcome.changed for outcome in outcomes}
         servers = set(names_of(self.hosts, "server"))
         for outcome in outcomes:
             if needs_nothing(outcome):
@@ -110,7 +115,7 @@ class Rollout:
             servers = self.left("server")
             if servers and not self.stopped:
                 self.wave(servers, "servers")
-        elif self.roll_servers():
+        elif all(map(self.roll_servers, by_datacenter(self.hosts).values())):
             self.roll_clients()
 
     def wave(self, names: Sequence[str], title: str) -> list[Outcome]:
@@ -118,7 +123,13 @@ class Rollout:
         if reason := self.fault():
             raise HaltError(f"stopped before {title}: {reason}")
         self.say(f"== {title}: {', '.join(names[:5])}{' ...' if len(names) > 5 else ''}")
-        outcomes = list(run_steps({name: self.hosts[name] for name in names}, self.steps, dry=self.dry, tell=self.tell))
+        chosen = {name: self.hosts[name] for name in names}
+        joining = {name: data for name, data in chosen.items() if JOIN in self.planned.get(name, ())}
+        try:
+            with invited(joining, self.secure_servers, self.say) as with_tokens:
+                outcomes = list(run_steps({**chosen, **with_tokens}, self.steps, dry=self.dry, tell=self.tell))
+        except NoTokenError as error:
+            raise HaltError(f"stopped before {title}: {error}") from None
         if not self.dry and not self.is_removal:
             ready = [name for name, outcome in self.done.items() if outcome.is_good]
             outcomes = confirmed(outcomes, self.hosts, ready, self.tell)
@@ -133,14 +144,17 @@ class Rollout:
             self.stopped += f"; {f'{left} hosts were' if left != 1 else '1 host was'} not tried"
         return False
 
-    def roll_servers(self) -> bool:
-        """Deploy to the servers and return whether clients may follow.
+    def roll_servers(self, datacenter: Hosts) -> bool:
+        """Deploy to the servers of a datacenter and return whether clients may follow.
 
         In a running cluster servers follow one at a time, the leader last, each once the quorum is healthy; those
-        outside the quorum come first. Without a cluster all form it together, because one could not elect a leader.
+        outside the quorum come first. Without a cluster all form it together, because one could not elect a leader,
+        unless one starts it with `init`.
         """
-        servers = names_of(self.hosts, "server")
-        if not self.left("server"):
+        servers = names_of(datacenter, "server")
+        self.start_cluster(servers)
+        waiting = [name for name in servers if name not in self.done]
+        if not waiting:
             return True
         chosen = {name: self.hosts[name] for name in servers}
         views = self.settled_views(chosen)
@@ -149,7 +163,7 @@ class Rollout:
             reason = f"{names}: the cluster has lost its leader; bring back enough servers for it to elect one"
             return self.stop(f"stopped before the servers: {reason}")
         if not any(view.leader for view in views.values()):
-            outcomes = self.wave(self.left("server"), "servers, to form a cluster")
+            outcomes = self.wave(waiting, "servers, to form a cluster")
             return all(outcome.is_good for outcome in outcomes) or self.stop("stopped at the servers")
         members = {name: self.hosts[name] for name, view in views.items() if view.leader}
         members |= {name: self.hosts[name] for name in servers if name not in views}
@@ -170,6 +184,12 @@ class Rollout:
             members[name] = self.hosts[name]
         reason, _ = self.settled_quorum(members)
         return self.stop(f"stopped after the servers: {reason}") if reason else True
+
+    def start_cluster(self, servers: Sequence[str]) -> None:
+        """Deploy to the server that is to run `init`, if there is one."""
+        first = [name for name in servers if INIT in self.planned.get(name, ())]
+        if first and not self.wave(first, f"server {first[0]}, to start the cluster")[0].is_good:
+            raise HaltError(f"stopped at server {first[0]}")
 
     def settled_views(self, servers: Hosts) -> dict[str, View]:
         """Return the servers' views of the cluster, after waiting for a running election."""

@@ -202,8 +202,7 @@ def run_steps(
 
         def execute(host: Host) -> None:
             for op_hash in list(host.op_hash_order):
-                names = state.get_op_meta(op_hash).names
-                step = " ".join(sorted(name.rpartition("| ")[2] for name in names))
+                step = step_of(state, host, op_hash)
                 tell(host.name, step)
                 if not run_host_op(state, host, op_hash):
                     note_failure(opened, host, op_hash, step)
@@ -223,6 +222,12 @@ def run_steps(
             replace(conclude(opened, host, before, after, dry=dry), node=nodes.get(host.name, ""))
             for host in opened.inventory
         )
+
+
+def step_of(state: PyinfraState, host: Host, op_hash: str) -> str:
+    """Return the name of a host's step; pyinfra's own record has those of all hosts' steps at that position."""
+    name = state.get_op_data_for_host(host, op_hash).global_arguments.get("name")
+    return name or " ".join(sorted(each.rpartition("| ")[2] for each in state.get_op_meta(op_hash).names))
 
 
 def node_of(itself: Mapping[str, Any]) -> str:
@@ -249,7 +254,7 @@ def changes_of(opened: Session, host: Host, *, dry: bool) -> tuple[str, ...]:
     for op_hash in (each for each in host.op_hash_order if each in opened.state.ops[host]):
         meta = opened.state.get_op_data_for_host(host, op_hash).operation_meta
         if meta.will_change if dry else (meta.is_complete() and meta.did_change()):
-            steps += [name.rpartition("| ")[2] for name in sorted(opened.state.get_op_meta(op_hash).names)]
+            steps.append(step_of(opened.state, host, op_hash))
     return tuple(steps)
 
 

@@ -19,9 +19,10 @@ def test_the_answers_make_an_inventory(tmp_path: Path, capsys: pytest.CaptureFix
     exec(path.read_text(), names)  # noqa: S102 - pyinfra does the same
     hosts, data = names["servers"]
     assert hosts == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
-    assert (data["cdh_bootstrap_expect"], data["cdh_join"], data["_sudo"]) == (3, hosts, True)
+    shared = {"ssh_user": "deploy", "_sudo": True, "cdh_secure_cluster": True}
+    assert data == {**shared, "cdh_role": "server"}
     assert mistakes("10.0.0.1", data) == []
-    assert names["clients"] == (["web-1"], {"ssh_user": "deploy", "_sudo": True, "cdh_join": hosts})
+    assert names["clients"] == (["web-1"], shared)
     assert f"./inv deploy --inventory {path} --dry" in capsys.readouterr().out
     with pytest.raises(BuildError, match=r"fleet\.py: exists"):
         make_inventory(path, servers="a", clients="", user="")

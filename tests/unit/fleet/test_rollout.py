@@ -155,6 +155,13 @@ def test_servers_without_a_cluster_form_it_together(monkeypatch: pytest.MonkeyPa
     assert waves == [["s1", "s2", "s3"]]
 
 
+def test_each_datacenter_has_a_quorum_of_its_own(monkeypatch):
+    far = {"far": {"cdh_role": "server", "cdh_datacenter": "far"}}
+    views = LIVING | {"far": view(leader="10.1.0.1:8300", peers=1, leads=True)}
+    one, waves = rolled(monkeypatch, SERVERS | far, {}, views)
+    assert (waves, one.stopped) == ([["s2"], ["s3"], ["s1"], ["far"]], "")
+
+
 def test_a_cluster_that_has_lost_its_leader_is_not_taken_for_none(monkeypatch: pytest.MonkeyPatch) -> None:
     """All its servers at once would be the end of it."""
     lost = {"s1": view(leader="", peers=3), "s2": view(leader="", peers=3)}

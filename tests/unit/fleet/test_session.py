@@ -14,6 +14,7 @@ import pytest
 from consul_docker_host.fleet.outcome import Outcome, State, summary
 from consul_docker_host.fleet.session import run_steps
 from pyinfra_deploy import operations
+from pyinfra_deploy.cluster import ENTRY, Entry
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 
 FINE = json.dumps({"version": 1, "ok": True, "state": "ok", "links": [{"name": "joined", "state": "ok"}]})
@@ -91,6 +92,30 @@ def test_what_was_written_is_applied_also_where_the_host_seems_to_have_applied_i
     # A start of Consul that read the former lines may end, and leave its mark, after ours were written.
     host = fake(tmp_path, as_it_should_be(), cdh_datacenter="eu-1")
     assert "Apply the settings" in steps_of(plan({"@fake/a": host}, dry=False)["@fake/a"])
+
+
+def test_an_agent_with_a_replaced_program_needs_apply(tmp_path):
+    host = fake(tmp_path, as_it_should_be() | {"outdated.sh": '{"value": ["its program was replaced"]}'})
+    one = plan({"@fake/a": host})["@fake/a"]
+    assert one.changed == ("Apply the settings",)
+    assert one.differences == ("consul needs a restart: its program was replaced",)
+
+
+def test_steps_without_the_other_hosts_make_no_host_a_member(tmp_path):
+    """They are those of pyinfra's own command."""
+    host = fake(tmp_path, as_it_should_be() | {"member.sh": "asked"}, cdh_secure_cluster=True)
+    one = plan({"@fake/a": host}, dry=False)["@fake/a"]
+    assert (one.state, one.changed) == (State.FAILED, ())
+    assert "pyinfra's own command does not start or join a cluster with cdh_secure_cluster; run ./inv" in one.reason
+
+
+def test_each_host_has_the_names_of_its_own_steps(tmp_path):
+    entry = Entry(servers=("@fake/a",), is_new=True)
+    host = fake(tmp_path, as_it_should_be() | {"member.sh": "asked"}, cdh_secure_cluster=True, **{ENTRY: entry})
+    assert [each.changed for each in plan({"@fake/a": host, "@fake/b": host}).values()] == [
+        ("Start the cluster", "Apply the settings"),
+        ("Join the cluster", "Apply the settings"),
+    ]
 
 
 def test_a_fault_of_one_host_is_its_own(tmp_path: Path) -> None:

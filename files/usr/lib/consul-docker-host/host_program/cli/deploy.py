@@ -1,11 +1,12 @@
 """Answer one request of the deploy, which asks the host's own agent with the operator's rights.
 
 The request is a JSON object on standard input, so that no list of processes shows its secrets: the "action", its
-"arguments", and the operator's "token" (empty: the agent's own) and gossip "key". The answer is an object with a
-"state" and a "text", or with a "value"; it is empty if there is no agent or no cluster.
+"arguments", the operator's "token" (empty: the host's management token, or else the agent's own), and a "key": a gossip
+key or a join token. The answer is an object with a "state" and a "text", or with a "value"; it is empty if there is no
+agent or no cluster.
 
 The deploy sends this module and consul/lock.py to hosts of release 0.1, which lack the command, so both import only
-what pyinfra_deploy/scripts/agent.py provides there.
+what pyinfra_deploy/scripts/agent.py provides there. Actions that such hosts never get import the rest themselves.
 """
 
 from __future__ import annotations
@@ -47,12 +48,15 @@ class Agent:
 
     def __init__(self, host: Host, token: str, key: str) -> None:
         self.host = host
-        self.token = token or None
+        # Release 0.1 does not have this key.
+        has_management = bool(host.values.get("MANAGEMENT_TOKEN_FILE"))
+        self.own = (api.read_token(host, "MANAGEMENT_TOKEN_FILE") if has_management else "") or None
+        self.token = token or self.own
         self.key = key
 
     def read(self, path: str) -> Any:
-        """Return an answer that the agent's own token may read; None if it may not, or if the agent does not answer."""
-        answer = api.ask(self.host, path)
+        """Return an answer that the host's own token may read; None if it may not, or if the agent does not answer."""
+        answer = api.ask(self.host, path, token=self.own)
         return answer.value if answer.is_ok else None
 
     def lock(self, key: str = "", session: str = "") -> Lock:
@@ -275,6 +279,22 @@ def _send_key(agent: Agent, *, at: str | None = None) -> None:
             raise RefusedError(status, body.decode(errors="replace"))
 
 
+def revoke(agent: Agent) -> Reply:
+    """Revoke the join token that is the request's key; a token does not contain its ID."""
+    from host_program.cluster import invitations, join_token  # noqa: PLC0415 - not in release 0.1
+
+    secret = join_token.parse(agent.key.encode()).secret
+    invitations.revoke(agent.host, api.ask(agent.host, "acl/token/self", token=secret).text("AccessorID"))
+    return _reply("revoked")
+
+
+def why_outdated(agent: Agent) -> Reply:
+    """Return why `apply` would restart the agent although no setting has changed."""
+    from host_program.consul import outdated  # noqa: PLC0415 - not in release 0.1
+
+    return {"value": outdated.reasons(agent.host)}
+
+
 ACTIONS: dict[str, Callable[..., Reply]] = {
     "api": read_api,
     "lock": acquire,
@@ -288,4 +308,6 @@ ACTIONS: dict[str, Callable[..., Reply]] = {
     "seen": wait_for_members,
     "gossip-look": compare_gossip,
     "gossip-change": change_gossip,
+    "revoke": revoke,
+    "outdated": why_outdated,
 }
