@@ -56,7 +56,7 @@ OWN_KEYS = frozenset((*SETTINGS.values(), *SECRETS.values()))
 BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy", "# END deploy"
 INSTALL_SECONDS = 900
 # A server waits for its turn before it restarts.
-APPLY_SECONDS = 600
+APPLY_SECONDS = 900
 # Every file that a deploy may write, so that one question about all of them is enough.
 WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
 # What differs on a host, by its subject; kept with the host, because an operation is evaluated several times.
@@ -222,6 +222,9 @@ def install_consul(source: str, manager: str = "") -> Commands:
         host.noop(f"consul {have.version} is installed")
         return
     note_difference("consul", f"{have.version or 'not installed'} -> {wanted}")
+    if have.version:
+        # Consul's package restarts the agent by itself.
+        yield StringCommand(script.agent_command("hand-over"))
     if is_file:
         yield from installing_file(source, have.family)
     else:

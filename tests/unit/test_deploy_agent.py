@@ -146,6 +146,13 @@ def test_a_server_asks_and_locks_with_its_management_token(host: Host) -> None:
     assert {token for _, token, _ in host.agent.asked} == {"33333333-management"}
 
 
+def test_only_the_leader_hands_over(host: Host) -> None:
+    for leads, count in (("false", 0), ("true", 1)):
+        host.agent.answers["GET agent/self"] = (200, json.dumps({"Stats": {"consul": {"leader": leads}}}))
+        host.ask("hand-over", stdin="\n")
+        assert host.agent.lines().count("POST operator/raft/transfer-leader") == count
+
+
 @pytest.mark.parametrize("old", ["host", "deploy"])
 def test_a_mixed_cluster_is_locked_and_changed_alike(host: Host, release: Path, old: str) -> None:
     """The host, or else the deploy, is of the release before the command."""

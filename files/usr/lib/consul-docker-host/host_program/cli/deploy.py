@@ -279,6 +279,14 @@ def _send_key(agent: Agent, *, at: str | None = None) -> None:
             raise RefusedError(status, body.decode(errors="replace"))
 
 
+def hand_over(agent: Agent) -> Reply:
+    """Let another server lead if this one does; where that is refused, the others elect one when this one stops."""
+    if api.ask(agent.host, "agent/self").text("Stats", "consul", "leader") != "true":
+        return {}
+    status, _ = api.fetch(agent.host, "operator/raft/transfer-leader", method="POST", token=agent.token, seconds=10.0)
+    return {"value": status}
+
+
 def revoke(agent: Agent) -> Reply:
     """Revoke the join token that is the request's key; a token does not contain its ID."""
     from host_program.cluster import invitations, join_token  # noqa: PLC0415 - not in release 0.1
@@ -308,6 +316,7 @@ ACTIONS: dict[str, Callable[..., Reply]] = {
     "seen": wait_for_members,
     "gossip-look": compare_gossip,
     "gossip-change": change_gossip,
+    "hand-over": hand_over,
     "revoke": revoke,
     "outdated": why_outdated,
 }
