@@ -152,7 +152,7 @@ class Rollout:
         unless one starts it with `init`.
         """
         servers = names_of(datacenter, "server")
-        self.start_cluster(servers)
+        is_started = self.start_cluster(servers)
         waiting = [name for name in servers if name not in self.done]
         if not waiting:
             return True
@@ -162,7 +162,7 @@ class Rollout:
             names = ", ".join(leaderless)
             reason = f"{names}: the cluster has lost its leader; bring back enough servers for it to elect one"
             return self.stop(f"stopped before the servers: {reason}")
-        if not any(view.leader for view in views.values()):
+        if not is_started and not any(view.leader for view in views.values()):
             outcomes = self.wave(waiting, "servers, to form a cluster")
             return all(outcome.is_good for outcome in outcomes) or self.stop("stopped at the servers")
         members = {name: self.hosts[name] for name, view in views.items() if view.leader}
@@ -185,11 +185,12 @@ class Rollout:
         reason, _ = self.settled_quorum(members)
         return self.stop(f"stopped after the servers: {reason}") if reason else True
 
-    def start_cluster(self, servers: Sequence[str]) -> None:
-        """Deploy to the server that is to run `init`, if there is one."""
+    def start_cluster(self, servers: Sequence[str]) -> bool:
+        """Deploy to the server that is to run `init`, and return whether there is one."""
         first = [name for name in servers if INIT in self.planned.get(name, ())]
         if first and not self.wave(first, f"server {first[0]}, to start the cluster")[0].is_good:
             raise HaltError(f"stopped at server {first[0]}")
+        return bool(first)
 
     def settled_views(self, servers: Hosts) -> dict[str, View]:
         """Return the servers' views of the cluster, after waiting for a running election."""
