@@ -28,8 +28,8 @@ RIGHTS = {
     f"POST /v1/query {query('UNIQUE')}": {"open"},
     'PUT /v1/agent/service/register {"Name": "web"}': REGISTRARS,
     "PUT /v1/agent/service/maintenance/web?enable=false ": REGISTRARS,
-    # Consul ties these to the right to register a service or a node.
-    "GET /v1/agent/connect/ca/leaf/web ": REGISTRARS,
+    # Consul ties these to the right to register a service or a node. It does not check the token for a cached leaf.
+    "GET /v1/agent/connect/ca/leaf/UNIQUE ": REGISTRARS,
     'PUT /v1/config {"Kind": "service-defaults", "Name": "web"}': REGISTRARS,
     'PUT /v1/catalog/register {"Node": "victim", "SkipNodeUpdate": true, "Service": {"Service": "x"}}': REGISTRARS,
     'PUT /v1/catalog/register {"Node": "UNIQUE", "Address": "192.0.2.1"}': {"agent"},
