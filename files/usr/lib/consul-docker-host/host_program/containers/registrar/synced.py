@@ -13,7 +13,7 @@ from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
 from host_program.system.http import Address
 
-# It takes one that may read both the node and the service, which the registrar's own policy does not allow.
+# It takes one that may read both the node and the service, which a registrar's token may not allow.
 TOKENS = ("AGENT_TOKEN_FILE", "DNS_TOKEN_FILE", "REGISTRATOR_TOKEN_FILE")
 SECONDS = 2.0
 
