@@ -161,7 +161,7 @@ def test_a_replaced_program_is_reported_by_the_package_and_restarted_by_apply(se
     assert f"consul needs a restart, because its program was replaced; run: {NAME} apply" in output
     assert process(host) == before
     host.run([NAME, "apply"], seconds=SECONDS)
-    assert host.output(f"readlink /proc/{process(host)}/exe") == "/usr/bin/consul"
+    assert process(host) not in {before, "0"}
     assert json.loads(host.output(f"{NAME} plan --json"))["changes"] == []
 
 

@@ -1,5 +1,8 @@
 """Why a running agent needs a restart although its files are unchanged."""
 
+import os
+import time
+
 import pytest
 
 from host_program import state
@@ -63,4 +66,18 @@ def test_an_image_is_replaced_if_its_name_has_another_id(host, monkeypatch, imag
     loaded = load_host(str(host.root))
     loaded = loaded._replace(built_in=loaded.built_in._replace(consul_unit="consul-docker-host-agent.service"))
     monkeypatch.setattr(docker, "ask_socket", lambda _, path, **__: image if "/images/" in path else {"Image": "a"})
+    assert outdated.is_replaced(loaded) is expected
+
+
+@pytest.mark.parametrize(("seconds", "expected"), [(60, True), (0, False)])
+def test_without_the_right_to_trace_a_program_is_replaced_if_it_is_newer(host, monkeypatch, seconds, expected):
+    def deny(_):
+        raise PermissionError
+
+    run_agent(host, "/opt/new", "consul.service")
+    host.put("/opt/new", "")
+    loaded = load_host(str(host.root))
+    ticks = int((time.clock_gettime(time.CLOCK_BOOTTIME) - seconds) * os.sysconf("SC_CLK_TCK"))
+    host.put("/proc/7/stat", f"7 (consul) S {'0 ' * 18}{ticks} 0")
+    monkeypatch.setattr(os, "readlink", deny)
     assert outdated.is_replaced(loaded) is expected

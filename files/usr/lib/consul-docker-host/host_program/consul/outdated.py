@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import time
 
 from host_program import state
 from host_program.consul import api
@@ -10,6 +11,7 @@ from host_program.consul.advertise import ANY_IPV4, Network
 from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.settings import Host, is_address
 from host_program.system import docker, process_table
+from host_program.system.files import read_text
 
 CONTAINER = "consul-docker-host-agent"
 REPLACED = "its program was replaced"
@@ -34,7 +36,7 @@ def other_address(host: Host) -> str:
 
 
 def is_replaced(host: Host) -> bool:
-    """Return whether the next start would run another program or image; False without CAP_SYS_PTRACE."""
+    """Return whether the next start would run another program or image."""
     agents, unit = process_table.agents(host), host.built_in.consul_unit
     if unit == PACKAGED_UNIT:
         return any(_has_other_program(host, each) for each in agents if each.unit == unit)
@@ -45,12 +47,25 @@ def is_replaced(host: Host) -> bool:
 def _has_other_program(host: Host, agent: process_table.Process) -> bool:
     try:
         running = os.readlink(host.path(f"/proc/{agent.number}/exe"))
+    except PermissionError:
+        # Reading that link needs CAP_SYS_PTRACE.
+        return _is_newer_than_process(host, agent)
     except OSError:
         return False
     # The kernel appends " (deleted)" to a file that was replaced; a symbolic link may point to another version by now.
     started = agent.command[0]
     installed = os.path.realpath(host.path(started)) if os.path.isabs(started) else running.removesuffix(" (deleted)")
     return running != installed and os.path.exists(installed)
+
+
+def _is_newer_than_process(host: Host, agent: process_table.Process) -> bool:
+    try:
+        # The 22nd field is the start, in clock ticks since the boot; the second is the name, in parentheses.
+        ticks = int(read_text(host.path(f"/proc/{agent.number}/stat")).rpartition(")")[2].split()[19])
+        age = time.time() - os.stat(host.path(agent.command[0])).st_ctime
+    except (OSError, ValueError, IndexError):
+        return False
+    return 0 <= age < time.clock_gettime(time.CLOCK_BOOTTIME) - ticks / os.sysconf("SC_CLK_TCK") - 1
 
 
 def _has_other_image(host: Host) -> bool:
