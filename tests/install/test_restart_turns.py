@@ -192,7 +192,7 @@ def test_a_client_is_not_killed_before_a_server_can_sign_its_certificate(hosts, 
     client = hosts[3]
     before = process(client)
     at_once(servers, lambda host: host.run("systemctl stop consul"))
-    client.run(f"systemctl --no-block start {RESTART_UNIT}")
+    client.run(f"rm /run/{NAME}/consul-ours.started; systemctl --no-block start {RESTART_UNIT}")
     client.wait_until(f"grep -q 'no leader' /run/{NAME}/consul-restart", 60)
     assert process(client) == before
     at_once(servers, lambda host: host.run("systemctl start consul"))

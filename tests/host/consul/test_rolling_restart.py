@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from host_program import state
+from host_program import restarts, state
 from host_program.consul import api, quorum, restart, restart_checks, rolling_restart, turn
 from host_program.consul.config import agent_config
 from host_program.consul.turn import KEY
@@ -135,6 +135,14 @@ def test_an_upgrade_waits_longer_than_the_ttl_and_restarts_with_the_lock(host, s
     assert cluster.restarts == [(100, True)]
     assert list(cluster.expires.values()) == [-1], "one session, which is destroyed"
     assert not (host.root / state.CONSUL_RESTART[1:]).exists()
+
+
+def test_an_agent_that_has_started_with_the_new_files_meanwhile_is_not_restarted(host, start):
+    cluster = start()
+    loaded = load_host(str(host.root))
+    restarts.record(loaded, restarts.consul(loaded))
+    upgrade(host)
+    assert cluster.restarts == []
 
 
 def test_the_leader_hands_over_and_keeps_the_lock_until_it_votes_again(host, start):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from host_program import restarts
 from host_program.consul import restart, restart_checks, turn
 from host_program.consul.config import agent_config, effective
 from host_program.settings import APPLY, Host
@@ -20,6 +21,10 @@ REMOVAL_SECONDS = 20.0
 
 def after_upgrade(host: Host) -> None:
     """Wait until the cluster allows it, then restart Consul and wait until it is back."""
+    # A start that was under way when this was requested has the new files already.
+    if not restarts.is_stale(host, restarts.consul_ours(host)):
+        restart.note(host, "")
+        return
     started, text = restart.last_start(host), ""
     try:
         restart_when_safe(host, WAIT_SECONDS)
