@@ -110,6 +110,7 @@ LETTERS = {"settings": "s"}
 GROUPS = {
     "bench.build": "test",
     "bench.check": "test",
+    "bench.cluster": "test",
     "bench.deploy": "test",
     "bench.dns": "test",
     "bench.footprint": "test",

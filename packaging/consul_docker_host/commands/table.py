@@ -45,6 +45,7 @@ OF_CHECKOUT: Mapping[str, Command] = {
     **SHARED,
     "bench.build": bench.bench_build,
     "bench.check": bench.bench_check,
+    "bench.cluster": bench.bench_cluster,
     "bench.deploy": bench.bench_deploy,
     "bench.dns": bench.bench_dns,
     "bench.footprint": bench.bench_footprint,

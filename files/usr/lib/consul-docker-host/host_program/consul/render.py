@@ -67,6 +67,8 @@ def plan(host: Host, *, mode: str) -> Plan:
 
     ``mode`` is "start" before a start of Consul, "now" for a running one, or "render", which saves no copy.
     """
+    if member.record_problem(host):
+        return Plan(is_ok=False, problems=(f"{PROGRAM}: this host's role is unknown; {credentials.KEPT}",))
     try:
         present = storage.read(host, state.RUN)
     except PermissionError:
