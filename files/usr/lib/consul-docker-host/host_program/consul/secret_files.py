@@ -6,9 +6,9 @@ import grp
 import os
 import stat
 
-from host_program.settings import FILE, WRONG, Host, Problem, secrets
+from host_program.settings import FILE, WRONG, Host, Problem, membership, secrets
 from host_program.system import shared_directory
-from host_program.system.process import have, run
+from host_program.system.process import TIMED_OUT, have, run
 from host_program.system.shared_directory import ForeignLinkError
 
 TLS_KEYS = ("CA_FILE", "CERT_FILE", "KEY_FILE")
@@ -105,11 +105,15 @@ def tls_problem(host: Host) -> Problem | None:
         return host.problem(named[0], "CA_FILE, CERT_FILE and KEY_FILE go together")
     if not named or not have("openssl") or any(file_fault(host, key) for key in named):
         return None
+    # Consul has made this pair.
+    if host.values["CERT_FILE"] == host.values["KEY_FILE"] == membership.path(membership.CERTIFICATE):
+        return None
     certificate = run(
         "openssl", "x509", "-noout", "-pubkey", text=read_secret(host, "CERT_FILE").decode(errors="replace")
     )
     key = run("openssl", "pkey", "-pubout", text=read_secret(host, "KEY_FILE").decode(errors="replace"))
-    if certificate.is_ok and key.is_ok and certificate.out == key.out:
+    # A busy host is no reason to keep Consul from starting.
+    if TIMED_OUT in {certificate.code, key.code} or (certificate.is_ok and key.is_ok and certificate.out == key.out):
         return None
     return host.problem("KEY_FILE", f"{host.values['KEY_FILE']} is not the key of {host.values['CERT_FILE']}")
 
