@@ -32,7 +32,10 @@ undo_everything() {
         mkdir -p /run/consul-docker-host
         : >/run/consul-docker-host/removed
         # The units that would restore the others are stopped first.
-        stop consul-docker-host-join.service
+        stop consul-docker-host-join.service consul-docker-host-upkeep.timer \
+            consul-docker-host-upkeep.service consul-docker-host-backup.timer \
+            consul-docker-host-backup.service consul-docker-host-metrics.timer \
+            consul-docker-host-metrics.service
         stop consul-docker-host-resolver.path consul-docker-host-resolver.service \
             consul-docker-host-late.path consul-docker-host-late.service \
             consul-docker-host-watch.service consul-docker-host-registrator.service
