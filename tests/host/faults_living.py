@@ -27,7 +27,7 @@ AGENT = (
 )
 WAITS = (
     "consul waits to be restarted: another server of the cluster is being restarted; "
-    "consul-docker-host apply restarts it at once\n"
+    "wait, or restart it regardless of the cluster: systemctl restart consul.service\n"
 )
 CONFLICT = (
     "[ERROR] agent.client.serf.lan: serf: Node name conflicts with another node at 10.0.0.11:8301. Names must be\n"
@@ -231,7 +231,7 @@ FAULTS = {
         link="consul",
         state="warn",
         text="consul waits to be restarted: another server of the cluster is being restarted",
-        remedy="consul-docker-host apply",
+        remedy="systemctl restart consul.service",
         files=(
             (
                 "run/consul-docker-host/consul-restart",

@@ -91,8 +91,9 @@ def absences(host, since):
 def stops_as_leader(host, since):
     leads, count = False, 0
     for moment, line in events(host, 0):
-        if "cluster leadership" in line:
-            leads = "acquired" in line
+        # Consul reports "cluster leadership lost" only after its leader's routines have ended.
+        if "entering leader state" in line or "entering follower state" in line:
+            leads = "entering leader state" in line
         elif "Stopping consul.service" in line:
             count, leads = count + (leads and moment >= since), False
     return count

@@ -32,7 +32,7 @@ LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)|^\[[^\]]+\]: (?!https
 SEPARATORS = re.compile(r"&&|\|\||[;|]|\$\(|^\s*sudo |\)|^[A-Z_]+=\S+ (?=\S)")
 # Variables of containers, of Consul, of other programs, and words that stand for something.
 OTHER_VARIABLES = re.compile(
-    r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|BASE|CDH_SOURCE"
+    r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
 )
 # A mistake that a page shows.
 NOT_SETTINGS = {"consul.rol"}
@@ -40,7 +40,8 @@ NOT_SETTINGS = {"consul.rol"}
 MADE = re.compile(
     r"/etc/default/consul-docker-host|/etc/apt/.*|/usr/share/keyrings/.*|/var/lib/node_exporter/.*"
     r"|/(run|var/lib)/consul-docker-host(/.*)?|/etc/consul-docker-host/secrets"
-    r"|/etc/consul-docker-host/cluster.*|/var/backups/consul-docker-host.*"
+    r"|/etc/consul-docker-host/(cluster.*|left-TIME|restored)|/var/backups/consul-docker-host.*"
+    r"|/var/lib/prometheus/.*|/usr/share/consul-docker-host/policies/NAME\.hcl"
     r"|/etc/systemd/system/consul\.service\.d/51-consul-docker-host-sandbox\.conf"
 )
 # What a build, a test run or a user makes in a checkout.

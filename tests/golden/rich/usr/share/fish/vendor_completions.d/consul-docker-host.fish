@@ -36,8 +36,8 @@ complete -c consul-docker-host -n '__consul_docker_host_at token any' -l list -d
 complete -c consul-docker-host -n '__consul_docker_host_at token any' -l revoke -r -F -d 'Revoke a token; hosts that have joined with it stay'
 complete -c consul-docker-host -n '__consul_docker_host_at join any' -F
 complete -c consul-docker-host -n '__consul_docker_host_at join any' -l help -d 'Print this help'
-complete -c consul-docker-host -n '__consul_docker_host_at leave any' -F
-complete -c consul-docker-host -n '__consul_docker_host_at leave any' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at leave' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at leave' -l yes -d 'Do not ask for a confirmation'
 complete -c consul-docker-host -n '__consul_docker_host_at status' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at check any' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at check any' -l json -d 'Print the report as JSON'
@@ -55,10 +55,10 @@ complete -c consul-docker-host -n '__consul_docker_host_at apply' -l help -d 'Pr
 complete -c consul-docker-host -n '__consul_docker_host_at apply' -l render -d 'Only write the files below /run'
 complete -c consul-docker-host -n '__consul_docker_host_at backup any' -F
 complete -c consul-docker-host -n '__consul_docker_host_at backup any' -l help -d 'Print this help'
-complete -c consul-docker-host -n '__consul_docker_host_at restore any' -F
 complete -c consul-docker-host -n '__consul_docker_host_at restore any' -l help -d 'Print this help'
-complete -c consul-docker-host -n '__consul_docker_host_at recover any' -F
-complete -c consul-docker-host -n '__consul_docker_host_at recover any' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at restore any' -l yes -d 'Do not ask for a confirmation'
+complete -c consul-docker-host -n '__consul_docker_host_at recover' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at recover' -l yes -d 'Do not ask for a confirmation'
 complete -c consul-docker-host -n '__consul_docker_host_at consul any' -F
 complete -c consul-docker-host -n '__consul_docker_host_at consul any' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at services' -l help -d 'Print this help'
