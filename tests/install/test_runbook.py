@@ -211,7 +211,7 @@ def test_the_restored_cluster_takes_a_server_an_address_and_an_upgrade(hosts):
         f"set -e; route=$(ip route show default); ip address del {old}/24 dev eth0; ip address add {moved}/24 dev eth0;"
         ' [ -z "$route" ] || ip route replace $route'
     )
-    follow(client, "apply\nconsul members")
+    run(client, "apply")
     heir.wait_until(f"[ $({DIG} client.node.consul) = {moved} ]", 120)
     started = client.output("systemctl show --property=MainPID consul")
     client.run("cp -p /usr/bin/consul /usr/bin/consul.new && mv /usr/bin/consul.new /usr/bin/consul")

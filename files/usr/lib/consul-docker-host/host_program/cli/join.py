@@ -22,6 +22,8 @@ COMMAND_SECONDS = 120
 # The items of `check` that have warnings for a moment after Consul's start.
 SETTLING = {"consul", "api", "joined", "dns", "registrator"}
 SETTLE_SECONDS = 20
+# No cluster can fix these items, so they are only reported.
+UNRELATED = {"upstreams", "environment", "docker"}
 
 
 def init(host: Host, arguments: list[str]) -> int:
@@ -109,7 +111,7 @@ def _output(host: Host) -> bytes:
 
 
 def report(host: Host) -> None:
-    """Wait until the check passes, and print what it still finds; raise Failure if that is more than a warning."""
+    """Wait until the check passes, and print what it still finds; raise Failure if Consul or its names do not work."""
     open_lines: list[Line] = []
 
     def look() -> list[Line]:
@@ -117,7 +119,7 @@ def report(host: Host) -> None:
         return open_lines
 
     def works() -> bool:
-        return all(line.finding.state == WARN and line.link != "joined" for line in open_lines)
+        return all(link in UNRELATED or (found.state == WARN and link != "joined") for link, found in open_lines)
 
     def is_settled() -> bool:
         return SETTLING.isdisjoint(line.link for line in open_lines)
