@@ -29,7 +29,8 @@ API = f"http://{AT}/v1"
 AS_USER = "setpriv --reuid=nobody --regid=nogroup --clear-groups"
 OF_SERVERS = {"management", "ca-key.pem", "server.pem", "the clients' CA"}
 EVERYTHING = [*(each.line for each in ENDPOINTS if each.path not in STREAMS), *LISTS, *DETOURS]
-REFUSALS = ("Permission denied", "Access is restricted")
+# A server that refuses a snapshot closes the connection, at times before the client has read why.
+REFUSALS = ("Permission denied", "Access is restricted", "read: connection reset by peer")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -77,15 +78,16 @@ def manage(server, path):
     return json.loads(ask(server, "", AT, [f"GET /v1/{path} "], token=secret)[0][1])
 
 
-def answers(cluster, host, prefix, lines, secret=""):
+def answers(cluster, host, prefix, lines, secret="", *, at_once=1):
     names = {"SERVER": cluster.server.address(), "QUERY": cluster.query, "UNIQUE": uuid.uuid4().hex}
     filled = [re.sub("|".join(names), lambda match: names[match[0]], line) for line in lines]
-    return dict(zip(lines, ask(host, prefix, AT, filled, token=secret), strict=True))
+    return dict(zip(lines, ask(host, prefix, AT, filled, token=secret, at_once=at_once), strict=True))
 
 
 def assert_rights(cluster, host, prefix, policy, secret=""):
     """Assert that a caller has exactly the rights of a policy, and learns no secret but its own token."""
-    got = answers(cluster, host, prefix, [*RIGHTS, *EVERYTHING], secret)
+    got = answers(cluster, host, prefix, list(RIGHTS), secret)
+    got = answers(cluster, host, prefix, EVERYTHING, secret, at_once=8) | got
     wrong = {
         line: got[line]
         for line, allowed in RIGHTS.items()

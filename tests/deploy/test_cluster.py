@@ -118,6 +118,11 @@ def downtime(host):
     return tuple(int(host.output(f"{show} Active{event}TimestampMonotonic")) for event in ("Exit", "Enter"))
 
 
+def running_program(host):
+    """Return the agent's file; in a container, root lacks the capability to read that."""
+    return host.run(["readlink", f"/proc/{pids(host)['consul']}/exe"], user="consul").stdout.strip()
+
+
 def test_a_new_version_of_consul_restarts_one_server_at_a_time_and_then_the_client(fleet, tmp_path):
     version = f"{VERSION}.1"
     package = tmp_path / f"consul_{version}-1_any.deb"
@@ -132,7 +137,7 @@ def test_a_new_version_of_consul_restarts_one_server_at_a_time_and_then_the_clie
     assert moments == sorted(moments), times
     for host in fleet.hosts:
         assert host.output("dpkg-query -W -f '${Version}' consul") == f"{version}-1"
-        assert host.output(f"readlink /proc/{pids(host)['consul']}/exe") == "/usr/bin/consul"
+        assert running_program(host) == "/usr/bin/consul"
     assert voters(fleet.server) == SERVERS
 
 
@@ -143,7 +148,7 @@ def test_an_agent_whose_program_was_replaced_without_a_restart_is_restarted(flee
     assert report["ok"], trouble(report)
     restart = ["consul needs a restart: its program was replaced"]
     assert [each["differences"] for each in report["hosts"]] == [[], restart, [], []]
-    assert host.output(f"readlink /proc/{pids(host)['consul']}/exe") == "/usr/bin/consul"
+    assert running_program(host) == "/usr/bin/consul"
 
 
 def test_a_reinstalled_first_server_joins(fleet):

@@ -204,7 +204,8 @@ def test_a_killed_join_is_completed_at_the_prompt(site):
 def test_no_token_of_a_client_reads_the_secrets_of_servers(site):
     ask = "for file in *.token; do sed 's/^/X-Consul-Token: /' $file | curl -s -H @- '%s'; done"
     answers = site.client.output(f"cd {DIRECTORY}; {ask % f'{API}/{{query,acl/tokens,kv/?recurse}}'}")
-    assert f"{NAME}-servers" in answers
+    assert "lacks permission 'acl:read'" in answers
+    assert f"{NAME}-servers" not in answers
     assert site.first.file(f"{DIRECTORY}/management.token").text.strip() not in answers
     assert "PRIVATE KEY" not in answers
 
