@@ -171,7 +171,10 @@ def test_host_and_containers_find_all_names(host: Guest, owner: Owner, before: s
 
 def test_docker_copies_what_the_documentation_says(host: Guest, owner: Owner) -> None:
     """A musl program asks all of them at once, so it needs --dns or docker-dns."""
-    assert tuple(host.output(SERVERS).split()) == owner.copied
+    # A DHCP client writes the file at each renewal, here every 20 s, and an emulator takes seconds to repair it.
+    host.wait_until(
+        lambda: tuple(host.output(SERVERS).split()) == owner.copied, 90, what=f"Docker copies {owner.copied}"
+    )
 
 
 def test_docker_dns_leads_containers_without_a_flag(host: Guest) -> None:

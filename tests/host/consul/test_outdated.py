@@ -39,6 +39,15 @@ def run_agent(host, program, group):
     host.put("/proc/7/cgroup", f"0::/system.slice/{group}\n")
 
 
+def test_a_running_agent_that_does_not_answer_has_the_address_of_its_start(host, monkeypatch):
+    host.put(state.CONSUL_ADDRESS, "10.9.9.9\n")
+    monkeypatch.setattr(api, "ask", lambda *_: Answer(0, None))
+    monkeypatch.setattr(advertise.Network, "ipv4", [("eth0", PRESENT)])
+    assert outdated.other_address(load_host(str(host.root))) == ""
+    run_agent(host, "/usr/bin/consul", "consul.service")
+    assert outdated.other_address(load_host(str(host.root))) == "10.9.9.9"
+
+
 @pytest.mark.parametrize(
     ("started", "running", "unit", "expected"),
     [

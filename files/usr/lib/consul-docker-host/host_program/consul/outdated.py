@@ -24,14 +24,16 @@ def reasons(host: Host) -> tuple[str, ...]:
     return (*moved, REPLACED) if is_replaced(host) else moved
 
 
-def other_address(host: Host) -> str:
+def other_address(host: Host, agent: api.Answer | None = None) -> str:
     """Return the address that the agent advertises, if the host had it and no longer has it; else empty.
 
     The host had it if the agent is bound to it, or if we chose it. Neither is true of an address behind a NAT.
+    ``agent`` is its description of itself, if the caller has asked already.
     """
-    agent = api.ask(host, "agent/self")
-    advertised = agent.text("Member", "Addr")
-    had = {agent.text("DebugConfig", "BindAddr"), state.CONSUL_ADDRESS.read(host).strip()} - {ANY_IPV4, "::"}
+    agent, chosen = agent or api.ask(host, "agent/self"), state.CONSUL_ADDRESS.read(host).strip()
+    # Under ACLs an agent that is cut off cannot verify a token, and does not describe itself.
+    advertised = agent.text("Member", "Addr") or (chosen if process_table.agents(host) else "")
+    had = {agent.text("DebugConfig", "BindAddr"), chosen} - {ANY_IPV4, "::"}
     return advertised if advertised in had and is_address(advertised) and not Network(host).has(advertised) else ""
 
 

@@ -56,7 +56,8 @@ class Turn:
         self.is_server = bool(is_server)
         if self.is_server and not agent.status and not is_attended:
             raise Failure("its API does not answer, and it may be a server")
-        self._is_cut_off = self.is_server and is_attended and (cuts_off(agent, config) or outdated.other_address(host))
+        is_judged = self.is_server and is_attended
+        self._is_cut_off = is_judged and (cuts_off(agent, config) or outdated.other_address(host, agent))
         self._has_lock = not (is_attended and changes_acls(agent, config))
         self._peers: list[str] = []
         # Autopilot removes a server that is down, so the present peers may be fewer than the cluster is meant to have.

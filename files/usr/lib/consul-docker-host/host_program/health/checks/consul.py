@@ -41,7 +41,7 @@ def check(facts: Facts) -> Iterator[Finding]:
                 f"on the servers: {SET} ACL=deny; or here: {SET} ACL=off",
             )
     else:
-        yield _silent(facts)
+        yield _moved(facts) or _silent(facts)
 
 
 def _blocked_commands(facts: Facts) -> Iterator[Finding]:

@@ -269,7 +269,7 @@ def look(
         has_site_names=upstream_fallback.are_used(host),
         is_private=private_api.is_kept(host, effective_config.theirs) and (unit.is_live or not foreign),
         is_moved=state.API_MOVED.exists(host),
-        lost_address="" if is_silent else outdated.other_address(host),
+        lost_address=outdated.other_address(host, agent.itself),
         is_replaced=not is_silent and outdated.is_replaced(host),
         unsigned=join.parse_unsigned(join.read_log(unit)) if may_be_unsigned else None,
     )
