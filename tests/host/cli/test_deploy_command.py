@@ -12,5 +12,5 @@ from host_program.consul import api
 
 def test_a_refusal_that_is_not_utf_8_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(api, "fetch", lambda *_, **__: (500, b"no \xff keyring"))
-    reply = deploy.answer(deploy.Agent(Mock(), "", "key"), deploy.change_gossip, [])
+    reply = deploy.answer(deploy.Agent(Mock(values={}), "", "key"), deploy.change_gossip, [])
     assert reply == {"state": "refused", "text": "no \ufffd keyring 500"}

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -141,6 +142,7 @@ def report(
         output = capsys.readouterr()
         metrics = healthy.host.root / "metrics"
         written = metrics.read_text() if metrics.exists() else ""
+        written = re.sub(r"(?m)^(consul_docker_host_check_timestamp_seconds) \d+$", r"\1", written)
         metrics.unlink(missing_ok=True)
         return output.out + output.err, (code, form(command, output.out), form("", output.err), written)
 
