@@ -15,6 +15,7 @@ from pydantic import BaseModel, ConfigDict, TypeAdapter
 
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.settings.model import Settings
+from pyinfra_deploy.sources import host_module
 
 TABLE = ROOT / "packaging" / "host-keys.toml"
 Kind = Literal[
@@ -63,6 +64,8 @@ class HostKey(BaseModel):
 
     def line(self, value: str) -> str:
         """Return the key's line of the host's file; a value that may contain blanks is quoted."""
+        if value and self.name.endswith("_COMMAND"):
+            return str(host_module("settings.parser").format_line(self.name, value))
         return f'{self.name}="{value}"' if self.separator else f"{self.name}={value}"
 
     def rule(self) -> str:

@@ -162,7 +162,7 @@ class Consul(Table):
     services_token_file: v.HostFile
     management_token_file: v.HostFile = ""
     join_token_file: v.HostFile = ""
-    join_token_command: v.Text = ""
+    join_token_command: v.ShellCommand = ""
     ports: Ports
     extra: v.FurtherKeys
 
@@ -274,7 +274,7 @@ class Backup(Table):
 
     directory: v.HostFile = ""
     keep: Annotated[StrictInt, Field(ge=0, le=99)] = 14
-    command: v.Text = ""
+    command: v.ShellCommand = ""
 
 
 class Metrics(Table):

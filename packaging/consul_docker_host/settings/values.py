@@ -11,6 +11,7 @@ from typing import Annotated, Any
 from pydantic import AfterValidator, Field, PlainSerializer, StrictInt, StrictStr
 
 from consul_docker_host.settings import metadata
+from pyinfra_deploy.sources import host_module
 
 LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 METADATA_ADDRESS = "169.254.169.254"
@@ -175,6 +176,17 @@ def printable(value: str) -> str:
     return value
 
 
+def shell_command(value: str) -> str:
+    """Accept a command that a host's settings file could hold as well."""
+    if not value:
+        return value
+    parser = host_module("settings.parser")
+    is_kept = parser.parse_line(parser.format_line("KEY", value)).value == value
+    if not (is_kept and printable(value).isascii() and value == value.strip()):
+        raise ValueError("is not one line of ASCII with plain quotes and no spaces around it; put it into a script")
+    return value
+
+
 def join_address(value: str) -> str:
     """Accept what ``retry_join`` takes: an address, a name, either with a port, or cloud auto-join without secrets."""
     if re.fullmatch(r"[0-9.]+(:[0-9]+)?", value):
@@ -240,6 +252,7 @@ def json_tables(value: Mapping[str, Any]) -> Mapping[str, Any]:
 
 FurtherKeys = Annotated[Mapping[str, Any], AfterValidator(json_tables)]
 Text = Annotated[StrictStr, AfterValidator(printable)]
+ShellCommand = Annotated[StrictStr, AfterValidator(shell_command)]
 Port = Annotated[StrictInt, Field(ge=1, le=65535)]
 LinkName = Annotated[StrictStr, AfterValidator(link_name)]
 BridgePattern = Annotated[
