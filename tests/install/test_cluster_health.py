@@ -147,7 +147,10 @@ def test_a_failed_backup(hosts):
     two.run(f"systemctl start {NAME}-backup.service", check=False)
     line = fault(two, "backup", "the last backup failed: ")
     assert "BACKUP_COMMAND" in line["text"]
-    two.run(f"{NAME} unset BACKUP_COMMAND && {line['remedy'].rpartition('then: ')[2]}", seconds=SECONDS)
+    two.run([NAME, "unset", "BACKUP_COMMAND"], seconds=SECONDS)
+    # The timer may have started a run with the former command, whose result a start would share.
+    two.wait_until(f"! systemctl is-active {NAME}-backup.service | grep -qx activating", 60)
+    two.run(line["remedy"].rpartition("then: ")[2], seconds=SECONDS)
     assert findings(two) == []
     assert f"\nbackup       the newest in /var/backups/{NAME} is 0 h old\n" in two.output([NAME, "status"])
 
