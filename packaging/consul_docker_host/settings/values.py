@@ -183,7 +183,7 @@ def shell_command(value: str) -> str:
     parser = host_module("settings.parser")
     is_kept = parser.parse_line(parser.format_line("KEY", value)).value == value
     if not (is_kept and printable(value).isascii() and value == value.strip()):
-        raise ValueError("is not one line of ASCII with plain quotes and no spaces around it; put it into a script")
+        raise ValueError(f"{value!r} is not ASCII with plain quotes and no spaces around it; put it into a script")
     return value
 
 

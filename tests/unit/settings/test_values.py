@@ -9,6 +9,7 @@ from consul_docker_host.settings import values as v
 
 ACCEPTED: dict[str, tuple[object, list[object]]] = {
     "Text": (v.Text, ["", "a b", "quotes \" and '", "$x `y` %h # ; = \\", "ü 漢"]),
+    "ShellCommand": (v.ShellCommand, ["", "cat /run/token", 'cp "$BACKUP_FILE" /mnt', "echo 'a b'"]),
     "Port": (v.Port, [1, 53, 65535]),
     "LinkName": (v.LinkName, ["dummy0", "consul0", "a", "eth0.100", "a23456789012345"]),
     "BridgePattern": (v.BridgePattern, ["br-lan", "virbr*", "a", "a23456789012345"]),
@@ -47,6 +48,7 @@ ACCEPTED: dict[str, tuple[object, list[object]]] = {
 }
 REFUSED: dict[str, tuple[object, list[object]]] = {
     "Text": (v.Text, ["a\nb", "a\tb", "\x00", "\x1b[0m", "a\u2028b", "a\u202eb", "\ud800", 5]),
+    "ShellCommand": (v.ShellCommand, ["a\nb", " a", "echo ü", "echo a\\", 5]),
     "Port": (v.Port, [0, -1, 65536, "80", True, 1.0]),
     "LinkName": (
         v.LinkName,
