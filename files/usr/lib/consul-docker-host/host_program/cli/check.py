@@ -36,7 +36,7 @@ def main(host: Host, arguments: list[str]) -> int:
             raise Failure("cannot check: ip is not installed", UNKNOWN)
         facts = gather(host)
         lines = walk(facts)
-        report(facts, lines, options)
+        report(host, lines, options, facts)
     except Failure as failure:
         output.warn(str(failure))
         return UNKNOWN
@@ -69,8 +69,8 @@ def parse(arguments: list[str]) -> Options:
     return Options(is_json, prometheus)
 
 
-def report(facts: Facts, lines: tuple[Line, ...], options: Options) -> None:
-    """Print the lines in the requested form, and write the file of metrics."""
+def report(host: Host, lines: tuple[Line, ...], options: Options, facts: Facts | None = None) -> None:
+    """Print the lines in the requested form, and write the file of metrics; ``facts`` add those of the cluster."""
     if options.is_json:
         output.say_json(as_json(lines))
     elif not options.prometheus:
@@ -81,7 +81,7 @@ def report(facts: Facts, lines: tuple[Line, ...], options: Options) -> None:
         from host_program.health.metrics import render  # noqa: PLC0415
         from host_program.system import shared_directory  # noqa: PLC0415
 
-        text = as_prometheus(lines) + render(facts, int(time.time())) + metrics.read(facts.host)
+        text = as_prometheus(lines) + (render(facts, int(time.time())) if facts else "") + metrics.read(host)
         shared_directory.replace(options.prometheus, text.encode("ascii", "replace"))
 
 
