@@ -25,13 +25,18 @@ def start_consul(host: Host) -> None:
     apply(host)
 
 
-def apply(host: Host) -> None:
-    """Apply the settings, and print only what fails."""
+def apply_quietly(host: Host, outcome: str) -> None:
+    """Apply the settings, and print only what fails; ``outcome`` says what has become of the host regardless."""
     done = scripts.ask(host, "apply", seconds=300)
     if not done.is_ok:
         for line in done.err.splitlines():
             report(line)
-        raise Failure(f"this host is a member, but its settings are not applied; correct that, then: {PROGRAM} apply")
+        raise Failure(f"this host {outcome}, but its settings are not applied; correct that, then: {PROGRAM} apply")
+
+
+def apply(host: Host) -> None:
+    """Apply the settings of a member, and start its timers."""
+    apply_quietly(host, "is a member")
     # The generator adds a member's timers, but `apply` runs it only after a change, and Consul's start has left none.
     if not systemd.is_active(f"{PROGRAM}-upkeep.timer"):
         run("systemctl", "daemon-reload", seconds=120)

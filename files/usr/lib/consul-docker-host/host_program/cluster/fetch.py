@@ -13,7 +13,7 @@ from typing import Any
 
 from host_program.cluster import acl, manage, reach
 from host_program.cluster.join_token import NEW_ONE, JoinToken
-from host_program.consul import admin_agent, advertise, api, render
+from host_program.consul import admin_agent, advertise, api, quorum, render
 from host_program.consul.config import effective
 from host_program.settings import SET, Host
 from host_program.system import certificates
@@ -28,7 +28,6 @@ SECONDS = 30
 BACKDATED = 60
 # A new server dates its certificate by its own clock, and the others refuse it until then.
 SKEW_LIMIT = 60
-ALIVE = 1
 # Consul's own words for a token that does not exist, in its API and its log.
 NO_SUCH_TOKEN = "ACL not found"  # noqa: S105
 
@@ -133,7 +132,7 @@ def _require_clock(path: str, began: float) -> None:
 def _require_name(host: Host, members: list[Any]) -> None:
     name = host.values["NODE_NAME"] or effective.read(host).get("node_name") or socket.gethostname()
     for each in members:
-        if each["Name"].lower() == name.lower() and each["Status"] == ALIVE:
+        if each["Name"].lower() == name.lower() and each["Status"] == quorum.ALIVE:
             raise Failure(
                 f"the member at {each['Addr']} has this host's name, {name}; choose one: {SET} NODE_NAME=NAME"
             )

@@ -16,7 +16,7 @@ from host_program.settings.membership import Member
 from host_program.system import docker, systemd
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure
-from host_program.system.process import have, run
+from host_program.system.process import have
 
 IMAGE_SECONDS = 120
 # The keys of Consul that the membership decides.
@@ -51,7 +51,7 @@ def require_free(host: Host, member: Member) -> None:
 def _wait_for_image(host: Host) -> None:
     """Wait until the agent's unit has pulled Consul's image; `docker run` would pull it without its digest."""
     image = docker.local_image(host.values["CONSUL_IMAGE"])
-    if not manage.wait_until(lambda: run("docker", "image", "inspect", image).is_ok, IMAGE_SECONDS):
+    if not manage.wait_until(lambda: docker.has_image(image, seconds=5), IMAGE_SECONDS):
         raise Failure(f"Docker does not have {image} yet; see journalctl -u {host.built_in.consul_unit}")
 
 

@@ -6,13 +6,12 @@ import os
 from collections.abc import Callable
 
 from host_program import settings, state
-from host_program.cluster import local, preconditions, snapshot
+from host_program.cluster import activate, local, preconditions, snapshot
 from host_program.consul import command, leave, restart
 from host_program.consul.config import effective
 from host_program.settings import FILE, Host, membership
-from host_program.system import scripts
 from host_program.system.files import write_private
-from host_program.system.output import PROGRAM, Failure, report, say
+from host_program.system.output import PROGRAM, Failure, say
 from host_program.system.process import run
 
 # The values with which a host neither joins nor starts a cluster.
@@ -101,9 +100,5 @@ def _move(host: Host, paths: list[str], target: str) -> str:
 
 
 def _apply(host: Host) -> None:
-    done = scripts.ask(host, "apply", seconds=300)
-    if not done.is_ok:
-        for line in done.err.splitlines():
-            report(line)
-        raise Failure(f"this host has left, but its settings are not applied; correct that, then: {PROGRAM} apply")
+    activate.apply_quietly(host, "has left")
     restart.wait_until_ready(host, 60)

@@ -52,7 +52,7 @@ def program(host: Host) -> tuple[str, ...]:
     """Return how Consul's command is started; an agent in a container brings its own."""
     if host.built_in.consul_unit == PACKAGED_UNIT or have("consul"):
         return ("consul",)
-    return ("docker", "exec", *PASSED, "consul-docker-host-agent", "consul")
+    return ("docker", "exec", *PASSED, docker.AGENT_CONTAINER, "consul")
 
 
 class RootAgent:

@@ -26,8 +26,7 @@ def main(host: Host, arguments: list[str]) -> int:
     """Print the line for the output of a package manager, if a list applies."""
     del arguments
     # A host that joins by itself loses the list in a moment.
-    will_join = host.member is None and (host.values["JOIN_TOKEN_FILE"] or host.values["JOIN_TOKEN_COMMAND"])
-    if text := "" if will_join else describe(host, Answer(0, None)):
+    if text := "" if host.awaits_join else describe(host, Answer(0, None)):
         say(f"{PROGRAM}: {text}")
     return 0
 

@@ -13,7 +13,6 @@ from host_program.settings import Host, is_address
 from host_program.system import docker, process_table
 from host_program.system.files import read_text
 
-CONTAINER = "consul-docker-host-agent"
 REPLACED = "its program was replaced"
 
 
@@ -71,6 +70,9 @@ def _is_newer_than_process(host: Host, agent: process_table.Process) -> bool:
 
 
 def _has_other_image(host: Host) -> bool:
-    paths = (f"/containers/{CONTAINER}/json", f"/images/{docker.local_image(host.values['CONSUL_IMAGE'])}/json")
+    paths = (
+        f"/containers/{docker.AGENT_CONTAINER}/json",
+        f"/images/{docker.local_image(host.values['CONSUL_IMAGE'])}/json",
+    )
     container, image = (docker.ask_socket(host, path, seconds=docker.SECONDS) for path in paths)
     return isinstance(container, dict) and isinstance(image, dict) and container.get("Image") != image.get("Id")

@@ -16,6 +16,7 @@ from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit, show
 SECONDS = 5.0
 SOCKET = "/run/docker.sock"
 BRIDGE_NAME = "com.docker.network.bridge.name"
+AGENT_CONTAINER = "consul-docker-host-agent"
 REGISTRATOR_CONTAINER = "consul-docker-host-registrator"
 # Docker's message for a container that does not exist, in lower case.
 NO_CONTAINER = "no such container"
