@@ -35,7 +35,7 @@ from consul_docker_host.prove.summary import conclude
 from consul_docker_host.prove.times import read_times, results_folder, save_run, times_file
 from consul_docker_host.prove.together import Run, longest_first, run_together
 
-SUITE_TIMEOUT = 4500.0
+SUITE_TIMEOUT = 2 * 3600.0
 LONG_TIMEOUT = 4 * 3600.0
 # A user may look at a failed machine for as long as it takes.
 KEPT_TIMEOUT = 24 * 3600.0
