@@ -265,3 +265,14 @@ def test_a_client_starts_without_the_server_that_it_joined_by(site):
     client.run("systemctl restart consul")
     client.wait_until(f'[ "$({DIG} consul.service.consul)" = {second.address()} ]', 60)
     assert client.output(f"curl -s {API}/kv/article?raw") == "1"
+
+
+def test_a_server_is_a_member_again_after_a_purge_and_an_installation(site, installer):
+    second, digests = site.second, f"cd {DIRECTORY} && sha256sum ca* gossip* *.token"
+    before = second.output(digests)
+    assert f"{DIRECTORY} is kept" in installer.purge(second).output
+    assert second.output(f"ls -A /etc/{NAME}") == "cluster"
+    assert second.output(digests) == before
+    installer.install(second)
+    second.wait_until(lambda: voters(second) == {"second"}, 90, what="it leads again")
+    assert as_root(second, "consul kv get article").stdout.strip() == "1"
