@@ -21,6 +21,8 @@ from consul_docker_host.core.workspace import PROJECT
 Record = Callable[[str, object], None]
 # Consul runs a health check for the first time at some moment within its interval.
 FIRST_RUN_SECONDS = 15.0
+# A service that was refused before its token existed is sent again at the agent's next full sync, within two minutes.
+FULL_SYNC_SECONDS = 130.0
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -145,7 +147,8 @@ def test_service_resolves(host: InstalledHost, service: dict[str, Any], record_p
     def checks() -> list[dict[str, Any]]:
         return [each for each in host.api("/v1/agent/checks").values() if each["ServiceName"] == service["name"]]
 
-    eventually(host, lambda: host.api(f"/v1/catalog/service/{service['name']}"), f"{service['name']} is registered", 40)
+    path = f"/v1/catalog/service/{service['name']}"
+    eventually(host, lambda: host.api(path), f"{service['name']} is registered", FULL_SYNC_SECONDS)
     assert len(checks()) == len(service["checks"])
     with contextlib.suppress(AssertionError):
         host.wait_until(lambda: all(map(is_decided, checks())), FIRST_RUN_SECONDS)
