@@ -172,8 +172,10 @@ def test_a_secret_that_was_published_leaves_the_catalogue(cluster: Cluster) -> N
 
 
 def test_services_that_acls_keep_out_of_the_catalogue_are_named(cluster: Cluster) -> None:
-    for name in ("registrar", "client", "server"):
+    for name in ("registrar", "client"):
         cluster.network.end(name)
+    cluster.network.wait_until(lambda: cluster.api("catalog/service/web", port=9500) == [], "the client has left")
+    cluster.network.end("server")
     acl = {"enabled": True, "default_policy": "deny", "tokens": {"initial_management": MANAGEMENT, "agent": MANAGEMENT}}
     cluster.start("server", acl=acl)
     for name in ("agent", "dns", "registrator"):

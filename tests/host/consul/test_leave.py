@@ -30,7 +30,7 @@ NETWORK = "ip link set lo up" + "".join(f" && ip address add {each}/32 dev lo" f
 FAST = {"performance": {"raft_multiplier": 1, "leave_drain_time": "100ms"}, "retry_interval": "1s"}
 SYSTEMCTL = """case $1 in
     show) printf 'Id=consul.service\\nLoadState=loaded\\nActiveState=active\\nSubState=running\\n' ;;
-    stop) kill {pid} 2>/dev/null; while grep -qs '^State:.[^Z]' /proc/{pid}/status; do sleep 0.1; done ;;
+    stop) kill {pid} 2>/dev/null; while grep -qs '^State:.[^Z]' /proc/{pid}/task/*/status; do sleep 0.1; done ;;
 esac"""
 LEFT = 3
 TOKEN = str(uuid.uuid4())
