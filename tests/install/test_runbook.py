@@ -206,13 +206,17 @@ def test_the_restored_cluster_takes_a_server_an_address_and_an_upgrade(hosts):
     *_, heir, new, client = hosts
     join(new, token(heir, "--server"))
     heir.wait_until(lambda: voters(heir) == {"server-1", "server-3"}, 60)
+    # A client learns of new servers by its timer.
+    client.run(f"systemctl start {NAME}-upkeep.service")
+    assert set(client.output(f"cat {DIRECTORY}/servers").split()) == {heir.address(), new.address()}
     old, moved = client.address(), f"{client.address().rpartition('.')[0]}.200"
     client.run(
         f"set -e; route=$(ip route show default); ip address del {old}/24 dev eth0; ip address add {moved}/24 dev eth0;"
         ' [ -z "$route" ] || ip route replace $route'
     )
     run(client, "apply")
-    heir.wait_until(f"[ $({DIG} client.node.consul) = {moved} ]", 120)
+    heir.wait_until(f"consul members | grep 'client *{moved}:8301 *alive'", 120)
+    heir.wait_until(f"[ $({DIG} client.node.consul) = {moved} ]", 30)
     started = client.output("systemctl show --property=MainPID consul")
     client.run("cp -p /usr/bin/consul /usr/bin/consul.new && mv /usr/bin/consul.new /usr/bin/consul")
     follow(client, f"apply\n{NAME} status")
@@ -228,8 +232,8 @@ def test_a_cluster_without_acls_is_backed_up_recovered_and_restored(hosts):
     for host in hosts:
         run(host, "leave --yes")
     run(heir, "unset NODE_NAME")
-    run(first, f"set ROLE=server BOOTSTRAP_EXPECT=2 RETRY_JOIN={second.address()} BACKUP_DIR=/tmp/backups")
     run(second, "set ROLE=server BOOTSTRAP_EXPECT=2")
+    run(first, f"set ROLE=server BOOTSTRAP_EXPECT=2 RETRY_JOIN={second.address()} BACKUP_DIR=/tmp/backups")
     run(client, f"set RETRY_JOIN={first.address()}")
     client.wait_until(lambda: has_leader(client), 60)
     write_keys(client)
@@ -247,9 +251,16 @@ def test_a_cluster_without_acls_is_backed_up_recovered_and_restored(hosts):
     client.wait_until(lambda: has_keys(client), 60)
 
 
+@pytest.fixture
+def strangers(bed, settled, upstream):
+    """Give two further hosts: a cluster without a gossip key draws in any agent at the address of a failed member."""
+    with fresh_hosts(bed, settled, upstream, "by-hand", "its-heir") as made:
+        yield Hosts(made)
+
+
 @pytest.mark.long
-def test_a_cluster_with_acls_by_hand_is_restored(hosts):
-    first, *_, new, _ = hosts
+def test_a_cluster_with_acls_by_hand_is_restored(strangers):
+    first, new = strangers
     run(first, "set ROLE=server BOOTSTRAP_EXPECT=1")
     wait_for_consul(first)
     write_keys(first)
