@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -37,6 +39,8 @@ def _prepare(task: str, arguments: Mapping[str, object]) -> None:
 
 def main() -> None:
     """Run the command line."""
+    # Python's last garbage collection would take nearly a tenth of a build.
+    atexit.register(gc.freeze)
     try:
         way = Invocation(command="cdh", project=Path.cwd())
     except FileNotFoundError:
