@@ -59,6 +59,8 @@ def make_network(suffix: str = "") -> Iterator[Network]:
     made.connect(made.neighbour, "uplink", subnet="10.99.0")
     # As behind each uplink, there is more than one host. The pair would otherwise be a container's.
     ip("route", "add", "10.97.0.0/16", "via", "10.99.0.2", netns=made.host)
-    yield made
-    for name in names:
-        ip("netns", "delete", name)
+    try:
+        yield made
+    finally:
+        for name in names:
+            ip("netns", "delete", name)

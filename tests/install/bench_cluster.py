@@ -14,12 +14,13 @@ import time
 import pytest
 
 from consul_docker_host.core.report import say
-from tests.support.figures import tell
+from tests.support.figures import compare, tell
 from tests.support.members import DIRECTORY, SECONDS, fresh_hosts, token
 from tests.support.packages import NAME
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.timeout(3600)]
 COMMANDS = {"first": "init", "client": "join of a client", "second": "join of a server"}
+ROLES = ("first server", "client", "second server")
 STOP = f"""
 cp -r /run/{NAME}/base.d /run/{NAME}/consul.d /root/
 systemctl kill --signal=KILL consul; systemctl stop consul {NAME}.target
@@ -68,8 +69,9 @@ def test_init_and_join(bed, settled, upstream, rounds):
             ):
                 taken.append(measure(*hosts))
                 say(f"  {name}: {', '.join(f'{each:.1f} s' for each in taken[-1])}")
+    medians = {}
     for at, name in enumerate(COMMANDS.values()):
-        median, peer = (statistics.median(each[at] for each in taken) for taken in (ours, bare))
-        tell(
-            f"{name} until check passes; a bare agent {peer:.1f} s (medians of {rounds})", f"{median:.1f} s", "<= 15 s"
-        )
+        medians[name], peer = (statistics.median(each[at] for each in taken) for taken in (ours, bare))
+        medians[f"bare agent, {ROLES[at]}"] = peer
+    compare("Seconds until a host is ready", medians, own=COMMANDS.values())
+    tell("the slowest of the three commands", f"{max(medians[name] for name in COMMANDS.values()):.1f} s", "<= 15 s")

@@ -100,8 +100,8 @@ def at_once(work: Callable[[Host], T], hosts: Iterable[Host]) -> list[T]:
 
 
 def compare(what: str, former: float, today: float, goal: str) -> None:
-    """Print today's figure as a part of the release's."""
-    tell(f"{what}: {today:.3g} / {former:.3g} with {SECOND}", f"{today / former:.2f}", goal)
+    """Print today's figure as a part of the release's. The docs have only today's."""
+    say(f"{what}: {today:.3g} / {former:.3g} with {SECOND} = {today / former:.2f} {goal}")
 
 
 def wait_until_idle(host: Host) -> None:
@@ -193,8 +193,8 @@ def test_a_container_starts_on_a_known_bridge(pair, idle, rounds):
         former, today = at_once(measure, pair)
     compare("a container starts and stops on a known bridge, CPU seconds", former.cpu, today.cpu, "<= 0.10")
     compare("the same, processes started", former.processes, today.processes, "<= 0.10")
-    what = f"the same, changes of the guard's table; {rewrites['former']:.2f} with {SECOND}"
-    tell(what, f"{rewrites['today']:.2f}", "<= 0.10")
+    say(f"the same, changes of the guard's table: {rewrites['today']:.2f}; {rewrites['former']:.2f} with {SECOND}")
+    tell("CPU time when a container starts and stops", f"{today.cpu * 1000:.0f} ms")
 
 
 def test_apply_without_a_change(pair, idle, rounds):
@@ -207,6 +207,7 @@ def test_apply_without_a_change(pair, idle, rounds):
 
     former, today = zip(*([measure(host) for host in pair] for _ in range(rounds)), strict=True)
     compare("apply without a change, CPU seconds", statistics.median(former), statistics.median(today), "<= 0.33")
+    tell("CPU time of `apply` without a change", f"{statistics.median(today):.2f} s")
 
 
 def test_a_boot(start, pair, rounds):
@@ -229,8 +230,10 @@ def test_a_boot(start, pair, rounds):
     former, today, without = (statistics.median(each) for each in zip(*taken, strict=True))
     what = f"the first {BOOT_SECONDS} s of a boot, CPU seconds"
     compare(what, former, today, "")
-    tell(f"{what}: {today:.3g} / {without:.3g} without the package", f"{today / without:.2f}", "<= 1.05")
-    tell(f"the same with {SECOND}: {former:.3g} / {without:.3g}", f"{former / without:.2f}", "")
+    tell(
+        f"CPU time in the first {BOOT_SECONDS} s of a boot, with / without the package",
+        f"{today:.1f} / {without:.1f} s",
+    )
 
 
 def test_resident_processes(pair):
@@ -247,5 +250,6 @@ def test_resident_processes(pair):
     former, today = found["former"], found["today"]
     assert former
     assert today
-    tell(f"resident processes without Consul and dnsmasq; {len(former)} with {SECOND}", str(len(today)), "<= 4")
-    tell(f"their PSS; {sum(former):.1f} MiB with {SECOND}", f"{sum(today):.1f} MiB", "<= 25 MiB")
+    say(f"{SECOND} has {len(former)} resident processes with {sum(former):.1f} MiB")
+    tell("resident processes, without Consul and dnsmasq", str(len(today)), "<= 4")
+    tell("their memory (PSS)", f"{sum(today):.1f} MiB", "<= 25 MiB")

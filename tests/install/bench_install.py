@@ -21,7 +21,7 @@ from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
 from tests.install.rpm_kit import is_settled
 from tests.support.containers.upstream import Upstream
-from tests.support.figures import tell
+from tests.support.figures import counted, tell
 from tests.support.packages import INSTALL_SECONDS, NAME, Installer
 from tests.support.tested import DIST
 
@@ -70,12 +70,11 @@ def test_the_time_of_an_install(
 ) -> None:
     install, remove = INSTALL[distribution.family], REMOVE[distribution.family]
     taken: dict[str, list[float]] = {NAME: [], BARE: []}
-    for _ in range(rounds):
+    for _ in counted(rounds, f"{distribution.name}"):
         for name, path in ((NAME, installer.target), (BARE, f"/var/tmp/{bare.name}")):
             taken[name].append(int(host.output(TIMED.format(line=f"{install} {path}"), seconds=INSTALL_SECONDS)) / 1000)
             if name == NAME:
                 host.wait_until(lambda: is_settled(host), 60)
             host.run(f"{remove} {name}", seconds=INSTALL_SECONDS)
     ours, theirs = (statistics.median(taken[name]) for name in (NAME, BARE))
-    what = f"own time on {distribution.name}: {ours:.2f} s with scripts / {theirs:.2f} s without (medians of {rounds})"
-    tell(what, f"{ours - theirs:.2f} s", f"< {GOAL_SECONDS:.2f} s")
+    tell(f"time of the maintainer scripts on {distribution.name}", f"{ours - theirs:.2f} s", f"<= {GOAL_SECONDS:g} s")

@@ -9,7 +9,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from tests.support.figures import tell
+from tests.support.figures import counted, tell
 
 GOAL_SECONDS = 90
 CDH_TEST = """
@@ -25,10 +25,10 @@ with started_as(Invocation(command="cdh", project=Path.cwd())):
 def test_the_time_of_cdh_test(tmp_path_factory, rounds):
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "packaging")}
     taken = []
-    for _ in range(rounds + 1):  # the first one fills the cache
+    for _ in counted(rounds + 1, "cdh test"):  # the first one fills the cache
         project, begin = tmp_path_factory.mktemp("project"), time.monotonic()
         done = run([sys.executable, "-c", CDH_TEST], cwd=project, env=environment, timeout=3000)
         taken.append(time.monotonic() - begin)
         assert " passed, 0 failed" in done.stdout
-    what = f"cdh test on debian-13 with a warm cache, build included (median of {rounds})"
+    what = "`cdh test` on Debian 13 with a warm cache, build included"
     tell(what, f"{statistics.median(taken[1:]):.0f} s", f"<= {GOAL_SECONDS} s")

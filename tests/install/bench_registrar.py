@@ -1,267 +1,144 @@
-"""Figures of the registration of containers, measured with a real Consul and printed with their goals.
+"""How soon another host resolves a container that has started, beside bare registrations by Consul's API.
 
-`inv bench.registrar` runs this file. Docker is a stand-in that can start a thousand containers at one moment. What
-Consul itself needs for as many registrations is measured in turn with each burst. With --registrator PATH the same is
-measured of Registrator's own program.
+`inv bench.registrar` runs this file. There are a server, the agent of the containers' host, and the package's agent
+and dnsmasq of the other host. Docker is a stand-in, because the real one starts only a few containers a second. With
+--registrator PATH, Registrator's own program gets a burst as well.
 """
 
 from __future__ import annotations
 
-import http.client
-import json
-import os
-import queue
+import contextlib
+import itertools
 import socket
-import statistics
-import threading
 import time
-from collections.abc import Iterator
-from contextlib import closing
-from dataclasses import dataclass, field
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from host_program.system import netns
+from consul_docker_host.core.report import stage
+from tests.host.dns_cluster import PORT_53, STOCK, running_cluster, wait_until
 from tests.install.native import ADDRESS, NATIVE, engine_command
-from tests.support.containers.publishing import Publishing, publishing
-from tests.support.figures import draw, tell
+from tests.support.figures import OWN, compare, counted, draw, in_turn, percentile, tell
+from tests.support.machines.frames import dns_question
 from tests.support.programs.registrator import World, running_world
 
+pytestmark = pytest.mark.timeout(3600)
+BARE = "bare API calls"
+RATES, RATE_SECONDS, FEWEST = (1, 10, 20, 50), 3, 7
 BURST = 1000
-# How many registrations the package's own program sends at once.
-AT_ONCE = 8
-RATES = (10, 20, 50)
-RATE_SECONDS = 6
-RESTARTS = 100
-IDLE_SECONDS = 20.0
-# That of the package's settings.
-RESYNC_SECONDS = 30
-# The first regular look after a burst describes each container that had its event alone.
-SETTLE_SECONDS = 12.0
-WAIT_SECONDS = 300.0
-POLL_SECONDS = 0.01
-GOAL_BURST = 1.5
-GOAL_LATENCY = 100.0
-GOAL_IDLE = 0.5 * IDLE_SECONDS / 60
-GOAL_MEMORY = 40
-OWN = "registrar"
-TICK = os.sysconf("SC_CLK_TCK")
+# As many requests as the package's registrar sends at once, and the interval of Registrator's full sync.
+AT_ONCE, RESYNC_SECONDS = 8, 30
+POLL_SECONDS, WAIT_SECONDS = 0.005, 120
+# No name is used twice, so that none is in a cache.
+NUMBERS = itertools.count()
 
 
-@dataclass(kw_only=True)
-class Bench:
-    """An engine at work between the stand-in for Docker and a real Consul."""
+class Api:
+    """Registers services at the agent, with no other work."""
 
-    engine: str
-    host: Publishing
-    world: World
-    ports: Iterator[int] = field(default_factory=lambda: iter(range(20_000, 60_000)))
+    def __init__(self, cluster, pool):
+        self.call, self.pool = partial(cluster.api, at=STOCK), pool
 
-    def connect(self) -> http.client.HTTPConnection:
-        """Connect to Consul, which listens in the network of the bench."""
-        link = netns.inside(
-            f"/run/netns/{self.host.netns}", lambda: socket.create_connection(("127.0.0.1", 8500), timeout=60)
-        )
-        assert link
-        connection = http.client.HTTPConnection("127.0.0.1", 8500)
-        connection.sock = link
-        return connection
+    def start(self, name):
+        """Register a service, without waiting for the answer."""
+        service = {"Name": name, "Address": ADDRESS, "Port": 20_000, "Tags": ["a", "b"]}
+        self.pool.submit(self.call, "agent/service/register", service)
 
-    def services(self, connection: http.client.HTTPConnection) -> dict[str, int]:
-        """Return the ports of the registered services, by their containers' names."""
-        connection.request("GET", "/v1/agent/services")
-        found = json.loads(connection.getresponse().read())
-        return {name.split(":")[1]: each["Port"] for name, each in found.items()}
-
-    def start(self, *names: str) -> None:
-        """Start containers, or start them again at another port."""
-        for name in names:
-            ident = name.encode().hex().rjust(64, "0")
-            if ident in self.world.containers:
-                self.world.events.put({"status": "die", "id": ident, "Action": "die"})
-            self.world.containers[ident] = container(ident, name, next(self.ports))
-            self.world.events.put({"status": "start", "id": ident, "Action": "start"})
-
-    def stop_all(self) -> None:
-        """End all containers."""
-        idents = list(self.world.containers)
-        self.world.containers.clear()
-        for ident in idents:
-            self.world.events.put({"status": "die", "id": ident, "Action": "die"})
-
-    def wrong(self, connection: http.client.HTTPConnection) -> int:
-        """Return how many services are missing, left over or at a wrong port."""
-        wanted = {
-            each["Name"][1:]: int(each["NetworkSettings"]["Ports"]["80/tcp"][0]["HostPort"])
-            for each in self.world.containers.values()
-        }
-        found = self.services(connection)
-        return sum(found.get(name) != wanted.get(name) for name in found.keys() | wanted.keys())
-
-    def tell(self, what: str, value: str, goal: str) -> None:
-        """Print a figure of the engine; the goals are the package's own."""
-        tell(f"{self.engine}: {what}", value, goal if self.engine == OWN else "")
-
-    def until_equal(self) -> list[tuple[float, float]]:
-        """Wait until Consul has what runs; return after how many seconds how many services were wrong."""
-        found: list[tuple[float, float]] = []
-        begin = time.monotonic()
-        with closing(self.connect()) as connection:
-            while not found or found[-1][1]:
-                wrong = self.wrong(connection)
-                found.append((time.monotonic() - begin, float(wrong)))
-                assert found[-1][0] < WAIT_SECONDS, "the catalogue does not become equal"
-                time.sleep(0.02 if wrong else 0)
-        return found
+    def stop(self, name):
+        """Remove a service, without waiting for the answer."""
+        self.pool.submit(self.call, f"agent/service/deregister/{name}")
 
 
-def container(ident: str, name: str, port: int) -> dict[str, Any]:
-    """Return Docker's description of a container that publishes port 80."""
-    return {
-        "Id": ident,
-        "Name": f"/{name}",
-        "Config": {"Image": "site", "Env": ["SERVICE_TAGS=a,b"], "Labels": {}, "Hostname": name},
-        "State": {"Running": True},
-        "HostConfig": {"NetworkMode": "bridge"},
-        "NetworkSettings": {
-            "Ports": {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": str(port)}]},  # noqa: S104 - as Docker shows it
-            "Networks": {"bridge": {"IPAddress": "172.17.0.2"}},
-        },
-    }
+@contextlib.contextmanager
+def registrar(cluster, folder, engine=NATIVE, program=Path()):
+    """Give a Docker whose containers a registrar publishes."""
+    folder.mkdir()
+    world = World()
+    with running_world(world, folder) as (link, _):
+        options = {"socket": link, "consul": f"{STOCK}:8500", "resync": RESYNC_SECONDS}
+        argv, variables = engine_command(engine, program, folder, **options)
+        cluster.start("registrar", "env", *(f"{name}={value}" for name, value in variables.items()), *argv)
+        burst(cluster, world, 1)
+        yield world
+        cluster.stop("registrar")
 
 
-def floor(bench: Bench) -> float:
-    """Return how long Consul takes for as many registrations as a burst has, each sent without any other work."""
-    numbers: queue.SimpleQueue[int] = queue.SimpleQueue()
-    for number in range(BURST):
-        numbers.put(number)
+def new_names(count):
+    return [f"web-{next(NUMBERS)}" for _ in range(count)]
 
-    def work(prefix: str, *, is_removal: bool) -> None:
-        with closing(bench.connect()) as connection:
-            while True:
-                try:
-                    number = numbers.get_nowait()
-                except queue.Empty:
-                    return
-                service = {"ID": f"floor-{number}", "Name": "site", "Address": ADDRESS, "Port": 20_000 + number}
-                body = None if is_removal else json.dumps({**service, "Tags": ["a", "b"], "Meta": {"container": "x"}})
-                connection.request("PUT", prefix + (f"/floor-{number}" if is_removal else ""), body)
-                connection.getresponse().read()
 
-    def run(path: str, *, is_removal: bool) -> float:
-        begin = time.monotonic()
-        threads = [
-            threading.Thread(target=work, args=(f"/v1/agent/service/{path}",), kwargs={"is_removal": is_removal})
-            for _ in range(AT_ONCE)
-        ]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join(WAIT_SECONDS)
-        return time.monotonic() - begin
+def wait_for_catalogue(cluster, count):
+    """Wait until the server has so many services beside its own."""
+    begin = time.monotonic()
+    while len(cluster.api("catalog/services", method="GET")) != count + 1:
+        assert time.monotonic() - begin < WAIT_SECONDS, f"the catalogue does not get {count} services"
+        time.sleep(0.05)
 
-    seconds = run("register", is_removal=False)
-    for number in range(BURST):
-        numbers.put(number)
-    run("deregister", is_removal=True)
+
+def stop_all(cluster, source, names):
+    for name in names:
+        source.stop(name)
+    wait_for_catalogue(cluster, 0)
+
+
+def burst(cluster, source, count=BURST):
+    """Return the seconds until the catalogue has the services of containers that start at the same moment."""
+    names, begin = new_names(count), time.monotonic()
+    for name in names:
+        source.start(name)
+    wait_for_catalogue(cluster, count)
+    seconds = time.monotonic() - begin
+    stop_all(cluster, source, names)
     return seconds
 
 
-def latencies(bench: Bench, rate: int) -> list[float]:
-    """Start containers at a steady rate; return the milliseconds until each is in Consul."""
-    names = [f"at-{rate}-{number}" for number in range(rate * RATE_SECONDS)]
-    started: dict[str, float] = {}
-
-    def start() -> None:
-        for name in names:
-            started[name] = time.monotonic()
-            bench.start(name)
-            time.sleep(1 / rate)
-
-    # One thread asks for all of them: many would keep the stand-in, which is in this process, from answering.
-    starter = threading.Thread(target=start)
-    starter.start()
-    taken: dict[str, float] = {}
-    with closing(bench.connect()) as connection:
+def delays(cluster, source, rate):
+    """Start containers at a steady rate; return the milliseconds until the other host resolves each."""
+    names = new_names(max(FEWEST, rate * RATE_SECONDS))
+    started, taken, begin = {}, {}, time.monotonic()
+    with cluster.inside(lambda: socket.socket(socket.AF_INET, socket.SOCK_DGRAM)) as link:
+        link.settimeout(10)
+        link.connect(PORT_53)
         while len(taken) < len(names):
-            found = bench.services(connection).keys() & started.keys() - taken.keys()
-            taken |= {name: (time.monotonic() - started[name]) * 1000 for name in found}
-            assert not started or time.monotonic() - min(started.values()) < WAIT_SECONDS, "not all are registered"
+            assert time.monotonic() - begin < WAIT_SECONDS, "not all names resolve"
+            for name in names[len(started) : int((time.monotonic() - begin) * rate) + 1]:
+                started[name] = time.monotonic()
+                source.start(name)
             time.sleep(POLL_SECONDS)
-    starter.join()
-    return sorted(taken.values())
+            for name in started.keys() - taken.keys():
+                link.send(dns_question(f"{name}.service.consul"))
+                if link.recv(512)[7]:
+                    taken[name] = (time.monotonic() - started[name]) * 1000
+    stop_all(cluster, source, names)
+    return list(taken.values())
 
 
-def use_of(process: int) -> tuple[float, float]:
-    """Return the processor time of a process in seconds, and its memory in MiB."""
-    fields = Path(f"/proc/{process}/stat").read_text(encoding="utf-8").rpartition(")")[2].split()
-    resident = int(Path(f"/proc/{process}/statm").read_text(encoding="ascii").split()[1])
-    return (int(fields[11]) + int(fields[12])) / TICK, resident * os.sysconf("SC_PAGESIZE") / 2**20
+def report_delays(cluster, sources, rounds):
+    taken = {(name, rate): [] for rate in RATES for name in sources}
+    for _ in counted(rounds, f"{RATES[0]} to {RATES[-1]} starts a second"):
+        for name, rate in taken:
+            taken[name, rate] += delays(cluster, sources[name], rate)
+    p95 = {key: percentile(values, 95) for key, values in taken.items()}
+    for name in sources:
+        draw("Milliseconds until it resolves (p95), by starts a second", name, [(x, p95[name, x]) for x in RATES])
+    most = max(p95[OWN, rate] - p95[BARE, rate] for rate in RATES)
+    tell("p95 beyond that of bare API calls, at the worst rate", f"{most:.0f} ms", "<= 100 ms")
 
 
-def test_how_soon_containers_are_in_consul(request: pytest.FixtureRequest, rounds: int, tmp_path: Path) -> None:
-    """Print the figures of the package's own program, and of Registrator's if its path is given."""
-    own = str(request.config.getoption("registrator"))
-    for engine in (NATIVE, *(["image"] if own else [])):
-        folder = tmp_path / engine
-        folder.mkdir()
-        world = World()
-        with publishing(has_engine=False) as host, running_world(world, host.folder) as (link, _):
-            argv, variables = engine_command(
-                engine, Path(own), folder, socket=link, consul="127.0.0.1:8500", resync=RESYNC_SECONDS
-            )
-            host.start("registrar", *argv, environment=variables)
-            measure(Bench(engine=OWN if engine == NATIVE else "Registrator", host=host, world=world), rounds)
-
-
-def measure(bench: Bench, rounds: int) -> None:
-    """Print the figures of one engine."""
-    bench.start("first")
-    bench.until_equal()
-    bursts, floors, ends = [], [], []
-    for _ in range(rounds):
-        floors.append(floor(bench))
-        bench.start(*(f"web-{number}" for number in range(BURST)))
-        curve = bench.until_equal()
-        bursts.append(curve[-1][0])
-        bench.stop_all()
-        ends.append(bench.until_equal()[-1][0])
-    draw(f"Wrong services after {BURST} containers start at once, by seconds", bench.engine, curve)
-    burst, base = statistics.median(bursts), statistics.median(floors)
-    what = f"{BURST} containers start at once: {burst:.1f} s / as many bare registrations: {base:.1f} s"
-    bench.tell(what, f"{burst / base:.2f}", f"<= {GOAL_BURST:.2f}")
-    bench.tell(
-        f"{BURST} containers stop at once, compared with the same",
-        f"{statistics.median(ends) / base:.2f}",
-        f"<= {GOAL_BURST:.2f}",
-    )
-    times = []
-    for rate in RATES:
-        taken = latencies(bench, rate)
-        middle, late = statistics.median(taken), taken[int(len(taken) * 0.95)]
-        times.append((float(rate), late))
-        what = f"a container starts -> it is in Consul, p95 at {rate} a second; median {middle:.0f} ms"
-        bench.tell(what, f"{late:.0f} ms", f"<= {GOAL_LATENCY:.0f} ms")
-    draw("Milliseconds until 95 of 100 containers are in Consul, by starts in a second", bench.engine, times)
-    bench.start(*(f"again-{number}" for number in range(RESTARTS)))
-    bench.start(*(f"again-{number}" for number in range(RESTARTS)))
-    time.sleep(1)
-    with closing(bench.connect()) as connection:
-        bench.tell(f"wrong services 1 s after {RESTARTS} restarts at new ports", str(bench.wrong(connection)), "0")
-    idle(bench)
-
-
-def idle(bench: Bench) -> None:
-    """Print what the engine uses beside a thousand containers that do not change."""
-    bench.start(*(f"web-{number}" for number in range(BURST)))
-    bench.until_equal()
-    time.sleep(SETTLE_SECONDS)
-    process = bench.host.processes["registrar"].pid
-    before, _ = use_of(process)
-    time.sleep(IDLE_SECONDS)
-    after, memory = use_of(process)
-    what = f"processor time in {IDLE_SECONDS:.0f} s beside {BURST} containers that run on"
-    bench.tell(what, f"{after - before:.2f} s", f"<= {GOAL_IDLE:.2f} s")
-    bench.tell("memory then", f"{memory:.0f} MiB", f"<= {GOAL_MEMORY} MiB")
+def test_from_a_container_to_its_name(request, rounds, tmp_path):
+    with contextlib.ExitStack() as stack:
+        with stage("starting three agents"):
+            cluster = stack.enter_context(running_cluster(tmp_path, recursors=[]))
+            wait_until(lambda: cluster.api("catalog/node/stock", method="GET"), "the agent of the containers' host")
+        pool = ThreadPoolExecutor(AT_ONCE)
+        stack.callback(pool.shutdown, cancel_futures=True)
+        with registrar(cluster, tmp_path / "own") as docker:
+            sources = {OWN: docker, BARE: Api(cluster, pool)}
+            report_delays(cluster, sources, rounds)
+            seconds = in_turn(rounds, "bursts", {name: partial(burst, cluster, sources[name]) for name in sources})
+        if program := request.config.getoption("registrator"):
+            with stage("Registrator"), registrar(cluster, tmp_path / "other", "image", Path(program)) as docker:
+                seconds["Registrator"] = burst(cluster, docker)
+        compare(f"Seconds to register {BURST:,} containers that start at once", seconds)

@@ -41,6 +41,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--story", default="", metavar="WORD", help="only the stories with this word in their file's name")
     group.addoption("--package", default="", metavar="PATH", help="this package, not the one in dist/")
     group.addoption("--soak", type=int, default=600, metavar="SECONDS", help="how long test_soak keeps containers busy")
+    group.addoption("--hosts", type=int, default=100, metavar="N", help="the clients of bench_scale's larger cluster")
     group.addoption("--registrator", default="", metavar="PATH", help="this static Registrator, not the stand-in")
 
 

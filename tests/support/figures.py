@@ -1,34 +1,57 @@
-"""How figures are told: with the goal that they are measured by."""
+"""How benchmarks show their progress and report their results, which `./inv bench.record` keeps for the docs."""
 
 from __future__ import annotations
 
 import os
+import statistics
 from collections.abc import Sequence
 from pathlib import Path
 
-from consul_docker_host.core.report import say, table
-from consul_docker_host.docs.figures import Curve, Figure
-from consul_docker_host.prove.figures import VARIABLE, note
+from consul_docker_host.core.report import say
+from consul_docker_host.docs.figures import Bar, Curve, Figure, Table
+from consul_docker_host.prove.figures import VARIABLE, report
 
-POINTS = 60
+OWN = "this package"
 
 
-def tell(what: str, value: str, goal: str) -> None:
-    """Print a figure, its goal, and what it is of; note it where the task asks for that.
+def _report(*results):
+    path = os.environ.get(VARIABLE)
+    report(Path(path) if path else None, *results)
 
-    One without a goal is another program's, and is only printed.
-    """
-    say("")
-    for line in table(("figure", "goal", "of"), [(value, goal, what)]):
-        say(line)
-    if goal and (path := os.environ.get(VARIABLE)):
-        note(Path(path), Figure(subject=what, value=value, goal=goal))
+
+def tell(what: str, value: str, goal: str = "") -> None:
+    """Report a figure, and its goal."""
+    _report(Figure(subject=what, value=value, goal=goal))
+
+
+def compare(chart, values, own=(OWN,)):
+    """Report a chart with a bar for each name; ``own`` are those of the package."""
+    _report(*(Bar(chart=chart, name=name, value=round(each, 3), is_own=name in own) for name, each in values.items()))
 
 
 def draw(chart: str, name: str, points: Sequence[tuple[float, float]]) -> None:
-    """Note a line of a chart, with no more points than a picture shows."""
-    step = max(1, len(points) // POINTS)
-    shown = (*points[:-1:step], points[-1])
-    if path := os.environ.get(VARIABLE):
-        curve = Curve(chart=chart, name=name, points=tuple((float(f"{x:.3g}"), float(f"{y:.3g}")) for x, y in shown))
-        note(Path(path), curve)
+    """Report a line of a chart; the package's own comes first."""
+    _report(Curve(chart=chart, name=name, points=tuple((float(f"{x:.3g}"), float(f"{y:.3g}")) for x, y in points)))
+
+
+def tabulate(heads, rows):
+    """Report a table."""
+    _report(Table(rows=tuple(tuple(row) for row in (heads, *rows))))
+
+
+def counted(rounds, what):
+    """Yield the number of each round, and print it."""
+    for number in range(1, rounds + 1):
+        say(f"{what}: round {number} of {rounds}")
+        yield number
+
+
+def in_turn(rounds, what, jobs):
+    """Run the jobs in turn, because a machine's speed drifts, and return the median of each one's results."""
+    found = [{name: job() for name, job in jobs.items()} for _ in counted(rounds, what)]
+    return {name: statistics.median(each[name] for each in found) for name in jobs}
+
+
+def percentile(values, percent):
+    """Return the value that so many of a hundred do not exceed."""
+    return statistics.quantiles(values, n=100, method="inclusive")[percent - 1]

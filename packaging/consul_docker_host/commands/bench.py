@@ -4,41 +4,46 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from consul_docker_host.commands.build import ALL, build_into
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace
 
+if TYPE_CHECKING:
+    from consul_docker_host.docs.figures import Measured
+
 
 def bench_build(*, rounds: str = "7") -> None:
-    """Benchmark a build against bare fpm calls and bare Invoke."""
+    """Benchmark a build against two bare fpm calls."""
     from consul_docker_host.prove import bench_build
 
-    bench_build.build(Workspace(), rounds=rounds_of(rounds))
+    _in_process("build", Workspace(), bench_build.build, rounds=rounds)
 
 
 def bench_repository(*, rounds: str = "7") -> None:
     """Benchmark adding a package to a repository of 2,000, compared with apt-ftparchive."""
     from consul_docker_host.prove.bench_repository import repository
 
-    repository(Workspace(), rounds=rounds_of(rounds))
+    _in_process("repo", Workspace(), repository, rounds=rounds)
 
 
-def bench_image(*, suite: str = "bookworm", with_: str = "", rounds: str = "3") -> None:
+def bench_image(*, suite: str = "bookworm", with_: str = "", rounds: str = "1") -> None:
     """Benchmark making an image, with and without a cached base, against bare mmdebstrap."""
     from consul_docker_host.prove import bench_image as benchmark
     from consul_docker_host.prove import suites
 
     work = suites.tested(Workspace())
     build_into(work, *ALL)
-    benchmark.image(work, suite=suite, given=with_, rounds=rounds_of(rounds))
+    _in_process("image", work, partial(benchmark.image, suite=suite, given=with_), rounds=rounds)
 
 
-def bench_host(*, rounds: str = "5") -> None:
-    """Benchmark boot, DNS and service start on virtual machines, with and without the package."""
+def bench_host(*, rounds: str = "1") -> None:
+    """Benchmark the boot of a virtual machine, with and without the package."""
     _figures("host", "vm", "vm/bench_host.py", rounds=rounds)
 
 
@@ -57,23 +62,31 @@ def bench_cluster(*, rounds: str = "3") -> None:
     _figures("cluster", "install", "install/bench_cluster.py", rounds=rounds, options=("--distro=debian-13",))
 
 
+def bench_scale(*, hosts: str = "100") -> None:
+    """Benchmark clusters of 10 and more hosts with 5,000 services, and estimate what larger ones need."""
+    if not (hosts.isascii() and hosts.isdigit() and 10 < int(hosts) <= 240):
+        raise BuildError(f"--hosts {hosts}: must be between 11 and 240")
+    options = ("--distro=debian-13", f"--hosts={hosts}")
+    _figures("scale", "install", "install/bench_scale.py", rounds="1", options=options)
+
+
 def bench_own(*, rounds: str = "3") -> None:
     """Benchmark cdh test on one distribution with a warm cache."""
     _figures("own", "install", "install/bench_own.py", rounds=rounds)
 
 
-def bench_deploy(*, rounds: str = "3") -> None:
+def bench_deploy(*, rounds: str = "1") -> None:
     """Benchmark a deploy to fifty hosts against bare ssh running the same commands."""
     _figures("deploy", "deploy", "deploy/bench_deploy.py", rounds=rounds)
 
 
-def bench_check(*, rounds: str = "9") -> None:
-    """Benchmark check, status and Consul's rendering on a host."""
-    _figures("check", "unit", "host/bench_check.py", "host/bench_render.py", rounds=rounds)
+def bench_check(*, rounds: str = "5") -> None:
+    """Benchmark how the registrar, check and apply grow from 100 to 1,000 containers."""
+    _figures("check", "install", "install/bench_check.py", rounds=rounds, options=("--distro=debian-13",))
 
 
 def bench_registrar(*, rounds: str = "3", registrator: str = "") -> None:
-    """Benchmark the registration of containers: bursts, latency and an idle host, compared with Consul's own speed."""
+    """Benchmark how soon another host resolves a new container, against bare registrations by Consul's API."""
     options: tuple[str, ...] = ()
     if registrator:
         program = Path(registrator).expanduser().absolute()
@@ -82,7 +95,7 @@ def bench_registrar(*, rounds: str = "3", registrator: str = "") -> None:
                 f"--registrator {registrator}: is not a program", hint="build Registrator, and name the file"
             )
         options = (f"--registrator={program}",)
-    _figures("registrar", "install", "install/bench_registrar.py", rounds=rounds, options=options)
+    _figures("registrar", "install", "install/bench_registrar.py", rounds=rounds, options=options, needs=("unit",))
 
 
 def bench_guard(*, rounds: str = "15") -> None:
@@ -90,8 +103,8 @@ def bench_guard(*, rounds: str = "15") -> None:
     _figures("guard", "unit", "host/bench_guard.py", rounds=rounds)
 
 
-def bench_dns(*, rounds: str = "9") -> None:
-    """Benchmark DNS queries on a client agent against stock dnsmasq and Consul, and how soon a service is gone."""
+def bench_dns(*, rounds: str = "5") -> None:
+    """Benchmark containers' DNS queries against dnsmasq, CoreDNS and unbound in front of a stock Consul agent."""
     _figures("dns", "unit", "host/bench_dns.py", rounds=rounds)
 
 
@@ -103,7 +116,7 @@ def bench_test() -> None:
 
 
 def record_figures() -> None:
-    """Write the figures of the last benchmarks to docs/figures.toml, from which ./inv docs draws them."""
+    """Write the figures of the last benchmarks to docs/figures.toml, for docs/performance.md."""
     from consul_docker_host.docs.figures import figures_file
     from consul_docker_host.prove.figures import record
 
@@ -111,17 +124,27 @@ def record_figures() -> None:
     say(f"{work.shown(figures_file(work))}: {', '.join(record(work))}")
 
 
-def _figures(name: str, suite: str, *files: str, rounds: str, options: Sequence[str] = ()) -> None:
+def _in_process(name: str, work: Workspace, benchmark: Callable[..., Sequence[Measured]], *, rounds: str) -> None:
+    from consul_docker_host.prove.figures import PREFIX, measuring, report
+
+    count = rounds_of(rounds)
+    with measuring(work, f"{PREFIX}{name}", rounds=count) as notes:
+        report(notes, *benchmark(work, rounds=count))
+
+
+def _figures(
+    name: str, suite: str, file: str, *, rounds: str, options: Sequence[str] = (), needs: Sequence[str] = ()
+) -> None:
     from consul_docker_host.prove import suites
-    from consul_docker_host.prove.figures import PREFIX, notes_file
+    from consul_docker_host.prove.figures import PREFIX, measuring
 
     work, count = Workspace(), rounds_of(rounds)
-    suites.prepare(work, (suite,))
+    suites.prepare(work, (suite, *needs))
     build_into(suites.tested(work), *ALL)
-    notes = notes_file(work, f"{PREFIX}{name}")
-    notes.unlink(missing_ok=True)
-    for file in files:
-        if not suites.run_figures(work, file, rounds=count, notes=notes, options=options):
+    with measuring(work, f"{PREFIX}{name}", rounds=count) as notes:
+        is_done = suites.run_figures(work, file, rounds=count, notes=notes, options=options)
+        # pytest also succeeds if it skips all, for want of a tool.
+        if not (is_done and notes.exists()):
             raise BuildError("the benchmark failed", hint="see the messages above")
 
 

@@ -42,7 +42,9 @@ def build_docs() -> None:
 def generated_pages(work: Workspace) -> Mapping[Path, str]:
     """Return the files that follow from code and data, or have a table that does, with their texts."""
     from consul_docker_host.docs.commands_page import host_commands_page, tasks_page
+    from consul_docker_host.docs.figures import read_benchmarks
     from consul_docker_host.docs.inventory_keys import inventory_keys_page
+    from consul_docker_host.docs.performance_page import with_results
     from consul_docker_host.docs.pictures import draw_pictures
     from consul_docker_host.docs.settings_page import host_keys_page, settings_page
     from consul_docker_host.package.host_commands import read_host_commands
@@ -52,10 +54,11 @@ def generated_pages(work: Workspace) -> Mapping[Path, str]:
     settings, folder = project_settings(work), work.root / "docs" / "reference"
     names = {str(key["name"]): name_in_inventory(str(key["name"])) for key in KEYS}
     schemas = sorted((work.root / "tests" / "host").glob("*.schema.json"))
-    readme = work.root / "README.md"
+    readme, performance = work.root / "README.md", work.root / "docs" / "performance.md"
     return {
         **draw_pictures(work, settings),
         readme: with_platforms(readme.read_text(encoding="utf-8")),
+        performance: with_results(performance.read_text(encoding="utf-8"), read_benchmarks(work)),
         folder / "settings.md": settings_page(work),
         folder / "host-keys.md": host_keys_page(settings, names),
         folder / "inventory-keys.md": inventory_keys_page(),

@@ -97,6 +97,7 @@ HELP = {
     "new": "manifest of the newer image",
     "upgrade": "use the newest versions that pyproject.toml allows (default: keep what is locked)",
     "registrator": "also measure this Registrator binary",
+    "bench.scale.hosts": "number of clients in the larger cluster, from 11 to 240",
     "rounds": "number of rounds; the medians are compared",
 }
 
@@ -121,6 +122,7 @@ GROUPS = {
     "bench.own": "test",
     "bench.registrar": "test",
     "bench.repo": "repo",
+    "bench.scale": "test",
     "cache": "test",
     "deploy": "deploy",
     "deploy.keys": "",

@@ -57,6 +57,7 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "bench.record": bench.record_figures,
     "bench.registrar": bench.bench_registrar,
     "bench.repo": bench.bench_repository,
+    "bench.scale": bench.bench_scale,
     "bench.test": bench.bench_test,
     "cache": test.show_cache,
     "lint": test.lint,

@@ -72,6 +72,11 @@ def _step(high: float) -> float:
     return next(factor * power for factor in (1.0, 2.0, 5.0, 10.0) if factor * power * STEPS >= high * 0.999)
 
 
+def number(value: float) -> str:
+    """Return a value with three significant digits, or as a whole number from 100 on."""
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
 def make_charts(curves: Iterable[Curve]) -> tuple[Chart, ...]:
     """Return a chart for each title, in the order of the curves."""
     by_title: dict[str, list[Curve]] = {}

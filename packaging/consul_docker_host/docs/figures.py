@@ -1,28 +1,28 @@
-"""docs/figures.toml: what the benchmarks measured last, with the day and the machine, for their pictures."""
+"""docs/figures.toml: what the benchmarks measured last, with the day and the machine, for the performance page."""
 
 from __future__ import annotations
 
 import json
 import re
 import tomllib
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import astuple, dataclass
 from pathlib import Path
+from typing import Any
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
 
 HEAD = """\
-# What the benchmarks measured last: each figure with its value and its goal, drawn as docs/pictures/figures.svg, and
-# the points of each curve, drawn as docs/pictures/registrar.svg.
-# `./inv bench.record` writes this file from the last runs in this checkout.
+# What the benchmarks measured last. `./inv bench.record` writes this file, and `./inv docs` puts it into
+# docs/performance.md.
 """
-NUMBER = re.compile(r"\d+(?:\.\d+)?")
+NUMBER = re.compile(r"-?\d+(?:\.\d+)?")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Figure:
-    """What was measured, its value, and the goal: the most that it may be, or the least after ``>``."""
+    """What was measured, its value, and its goal, if any: the most that it may be, or the least after ``>``."""
 
     subject: str
     value: str
@@ -31,10 +31,15 @@ class Figure:
     @property
     def share(self) -> float:
         """How much of the goal the value takes; more than 1.0 misses it."""
-        value, goal = (float(NUMBER.findall(text)[0]) for text in (self.value, self.goal))
+        value, goal = (float(NUMBER.findall(text.replace(",", ""))[0]) for text in (self.value, self.goal))
         if self.goal.startswith(">"):
             value, goal = goal, value
         return value / goal if goal else float(value > 0) * 2
+
+    @property
+    def verdict(self) -> str:
+        """The word "met" or "missed"; empty without a goal."""
+        return "" if not self.goal else "met" if self.share <= 1 else "missed"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,14 +52,38 @@ class Curve:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Bar:
+    """A bar of a chart, in the unit that the chart's title names; one that ``is_own`` is the package's."""
+
+    chart: str
+    name: str
+    value: float
+    is_own: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Table:
+    """Rows of results, the first with the columns' heads."""
+
+    rows: tuple[tuple[str, ...], ...]
+
+
+Measured = Figure | Curve | Bar | Table
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Benchmark:
-    """The last run of a task."""
+    """The last run of a task, which took ``seconds``."""
 
     task: str
     day: str
     machine: str
     figures: tuple[Figure, ...]
     curves: tuple[Curve, ...] = ()
+    bars: tuple[Bar, ...] = ()
+    tables: tuple[Table, ...] = ()
+    rounds: int = 0
+    seconds: int = 0
 
 
 def figures_file(work: Workspace) -> Path:
@@ -68,37 +97,40 @@ def read_benchmarks(work: Workspace) -> tuple[Benchmark, ...]:
     if not path.exists():
         return ()
     try:
-        return tuple(
-            Benchmark(
-                task=task,
-                day=str(table["day"]),
-                machine=str(table["machine"]),
-                figures=tuple(
-                    Figure(subject=subject, value=value, goal=goal) for subject, value, goal in table["figures"]
-                ),
-                curves=tuple(
-                    Curve(chart=chart, name=name, points=tuple((x, y) for x, y in points))
-                    for chart, name, points in table.get("curves", ())
-                ),
-            )
-            for task, table in tomllib.loads(path.read_text(encoding="utf-8")).items()
-        )
+        return tuple(as_benchmark(*each) for each in tomllib.loads(path.read_text(encoding="utf-8")).items())
     except (KeyError, TypeError, ValueError) as error:
         raise BuildError(f"{work.shown(path)}: {error!r}", hint="./inv bench.record writes it") from error
+
+
+def as_benchmark(task: str, table: Mapping[str, Any]) -> Benchmark:
+    """Return the benchmark of one of the file's tables."""
+    return Benchmark(
+        task=task,
+        day=str(table["day"]),
+        machine=str(table["machine"]),
+        rounds=int(table.get("rounds", 0)),
+        seconds=int(table.get("seconds", 0)),
+        figures=tuple(Figure(subject=what, value=value, goal=goal) for what, value, goal in table.get("figures", ())),
+        curves=tuple(
+            Curve(chart=chart, name=name, points=tuple((x, y) for x, y in points))
+            for chart, name, points in table.get("curves", ())
+        ),
+        bars=tuple(
+            Bar(chart=chart, name=name, value=value, is_own=is_own)
+            for chart, name, value, is_own in table.get("bars", ())
+        ),
+        tables=tuple(Table(rows=tuple(map(tuple, rows))) for (rows,) in table.get("tables", ())),
+    )
 
 
 def benchmarks_text(benchmarks: Iterable[Benchmark]) -> str:
     """Return the file's text."""
     lines = [HEAD]
     for each in sorted(benchmarks, key=lambda each: each.task):
-        lines += [
-            f"[{json.dumps(each.task)}]",
-            f"day = {json.dumps(each.day)}",
-            f"machine = {json.dumps(each.machine)}",
-        ]
-        rows = [json.dumps([figure.subject, figure.value, figure.goal]) for figure in each.figures]
-        lines += ["figures = [", *(f"    {row}," for row in rows), "]"]
-        rows = [json.dumps([curve.chart, curve.name, curve.points]) for curve in each.curves]
-        lines += ["curves = [", *(f"    {row}," for row in rows), "]"] if rows else []
+        lines.append(f"[{json.dumps(each.task)}]")
+        lines += [f"{key} = {json.dumps(getattr(each, key))}" for key in ("day", "machine", "rounds", "seconds")]
+        for key in ("figures", "bars", "curves", "tables"):
+            if rows := [f"    {json.dumps(astuple(measured), ensure_ascii=False)}," for measured in getattr(each, key)]:
+                lines += [f"{key} = [", *rows, "]"]
         lines.append("")
     return "\n".join(lines)

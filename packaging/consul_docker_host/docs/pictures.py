@@ -1,4 +1,4 @@
-"""Draw the pictures of the documentation: docs/pictures/NAME.svg from NAME.svg.j2, the settings and the benchmarks.
+"""Draw the pictures of the documentation: docs/pictures/NAME.svg from NAME.svg.j2, and each benchmark's charts.
 
 The results are committed, because a checkout's README shows them without a build.
 """
@@ -14,11 +14,13 @@ import jinja2
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.docs.charts import make_charts
-from consul_docker_host.docs.figures import read_benchmarks
+from consul_docker_host.docs.charts import make_charts, number
+from consul_docker_host.docs.figures import Bar, Benchmark, read_benchmarks
+from consul_docker_host.docs.performance_page import picture_name
 from consul_docker_host.settings.model import Settings
 
 SUFFIX = ".j2"
+OF_BENCHMARKS = "_benchmark.j2"
 
 
 def draw_pictures(work: Workspace, settings: Settings) -> Mapping[Path, str]:
@@ -32,29 +34,28 @@ def draw_pictures(work: Workspace, settings: Settings) -> Mapping[Path, str]:
         autoescape=False,  # noqa: S701 - the templates are markup of this project, and the settings are escaped below
     )
     tables = {name: _escaped(getattr(settings, name).model_dump()) for name in ("consul", "dns", "link", "registrator")}
-    recorded = read_benchmarks(work)
-    charts = make_charts(
-        replace(curve, chart=escape(curve.chart), name=escape(curve.name)) for each in recorded for curve in each.curves
-    )
-    benchmarks = [
-        {
-            "title": escape(f"./inv {each.task}, {each.day}: {each.machine}"),
-            "rows": [
-                {"text": escape(row.subject), "value": escape(f"{row.value}, goal {row.goal}"), "share": row.share}
-                for row in each.figures
-            ],
-        }
-        for each in recorded
-    ]
+    wanted = {path.stem: (path.name, tables) for path in sorted(folder.glob(f"*.svg{SUFFIX}"))}
+    for each in read_benchmarks(work):
+        if each.bars or each.curves:
+            wanted[picture_name(each.task)] = OF_BENCHMARKS, _charts_of(each)
     pictures = {}
-    for template in sorted(folder.glob(f"*.svg{SUFFIX}")):
+    for name, (template, values) in wanted.items():
         try:
-            drawn = environment.get_template(template.name).render(tables, benchmarks=benchmarks, charts=charts)
+            drawn = environment.get_template(template).render(values)
         except jinja2.TemplateError as error:
-            raise BuildError(f"{work.shown(template)}: {error}") from error
+            raise BuildError(f"{work.shown(folder / template)}: {error}") from error
         lines = (line.strip() for line in drawn.splitlines())
-        pictures[template.with_suffix("")] = "".join(f"{line}\n" for line in lines if line)
+        pictures[folder / name] = "".join(f"{line}\n" for line in lines if line)
     return pictures
+
+
+def _charts_of(benchmark: Benchmark) -> dict[str, object]:
+    """Return what the template of a benchmark's picture takes."""
+    bars: dict[str, list[Bar]] = {}
+    for bar in benchmark.bars:
+        bars.setdefault(escape(bar.chart), []).append(replace(bar, name=escape(bar.name)))
+    curves = (replace(curve, chart=escape(curve.chart), name=escape(curve.name)) for curve in benchmark.curves)
+    return {"task": escape(benchmark.task), "bars": bars, "charts": make_charts(curves), "number": number}
 
 
 def _escaped(value: object) -> object:

@@ -11,20 +11,20 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from consul_docker_host.core.report import say, stage, table
+from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.docs.figures import Measured
 from consul_docker_host.image.bootstrap import BOOTSTRAP_SECONDS, mmdebstrap_command
 from consul_docker_host.image.machine import check_machine
 from consul_docker_host.image.request import read_request, with_packages
-from consul_docker_host.prove.bench_build import Ratio, copy_project, measure
+from consul_docker_host.prove.bench_build import Ratio, bars, copy_project, measure
 
-GOAL_FRESH = 1.3
-GOAL_SECONDS = 20.0
+GOAL = 1.0
 
 
-def image(work: Workspace, *, suite: str, given: str, rounds: int) -> None:
-    """Time the three commands ``rounds`` times in turn, without the boot test, and print medians and goals."""
+def image(work: Workspace, *, suite: str, given: str, rounds: int) -> tuple[Measured, ...]:
+    """Time the three commands ``rounds`` times in turn, without the boot test, and return medians and ratios."""
     options: dict[str, Any] = {"suite": suite, "format_name": "raw", "size": "", "given": given, "mirror": ""}
     # `inv image` makes a package of a program; the comparison leaves this step out.
     request = with_packages(work, read_request(work, **options, preload=[], is_bios=False), lambda program: program)
@@ -36,20 +36,17 @@ def image(work: Workspace, *, suite: str, given: str, rounds: int) -> None:
         shutil.copy(request.debs[-1], copy / "dist")
         wanted = [f"--suite={suite}", "--format=raw", "--no-proof", f"--with={given}"]
         jobs: dict[str, Callable[[], float]] = {
-            "bare mmdebstrap of the same packages": lambda: bare(mmdebstrap_command(request, target), target),
-            "inv image --fresh": lambda: bake_image(copy, [*wanted, "--fresh"]),
-            "inv image, base from the cache": lambda: bake_image(copy, wanted),
+            "image, fresh base": lambda: bake_image(copy, [*wanted, "--fresh"]),
+            "image, cached base": lambda: bake_image(copy, wanted),
+            "bare mmdebstrap": lambda: bare(mmdebstrap_command(request, target), target),
         }
-        with stage(f"{rounds} rounds"):
-            medians = measure(jobs, rounds)
-    for line in table(("seconds", "command (median)"), [(f"{value:.1f}", label) for label, value in medians.items()]):
-        say(line)
-    alone, fresh, cached = medians.values()
-    ratio = Ratio(label="inv image --fresh / bare mmdebstrap", value=fresh / alone, goal=GOAL_FRESH)
-    seconds = Ratio(label="seconds from the cached base to the image", value=cached, goal=GOAL_SECONDS)
-    say("")
-    for line in table(("figure", "goal", "verdict", "of"), [ratio.row(), seconds.row()]):
-        say(line)
+        # Whoever came first would otherwise wait for a mirror or proxy that the others find warm.
+        with stage("warming up"):
+            bare(mmdebstrap_command(request, target), target)
+        medians = measure(jobs, rounds, is_warm=True)
+    *own, (peer, alone) = medians.items()
+    ratios = (Ratio(label=f"{label} / {peer}", value=seconds / alone, goal=GOAL) for label, seconds in own)
+    return *bars("Seconds for a Debian system", medians), *(ratio.figure() for ratio in ratios)
 
 
 def bare(command: Sequence[str], target: Path) -> float:

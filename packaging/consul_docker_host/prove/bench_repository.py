@@ -12,9 +12,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.report import say, stage, table
+from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import find_program, run
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.docs.figures import Measured
 from consul_docker_host.package import archive_sources
 from consul_docker_host.prove.bench_build import Ratio, copy_project, measure
 from consul_docker_host.repository.signing import GPG, end_agent, make_key
@@ -59,8 +60,8 @@ Tree "dists/stable" {{
 """
 
 
-def repository(work: Workspace, *, rounds: int) -> None:
-    """Publish one deb after another into a repository of 2,000, and print seconds and ratios."""
+def repository(work: Workspace, *, rounds: int) -> tuple[Measured, ...]:
+    """Publish one deb after another into a repository of 2,000, and return the figures."""
     if not find_program("apt-ftparchive"):
         reason = "apt-ftparchive is not installed, but the benchmark compares with it"
         raise BuildError(reason, hint="apt-get install apt-utils")
@@ -73,15 +74,10 @@ def repository(work: Workspace, *, rounds: int) -> None:
             (copy / "bench.toml").write_text(SETTINGS, encoding="utf-8")
             archive = fill(copy, Path(name), key)
         try:
-            with stage(f"{rounds} rounds"):
-                medians = measure(jobs(copy, archive, key), rounds)
+            medians = measure(jobs(copy, archive, key), rounds)
         finally:
             end_agent({"GNUPGHOME": str(key)})
-    for line in table(("seconds", "command (median)"), [(f"{value:.3f}", label) for label, value in medians.items()]):
-        say(line)
-    say("")
-    for line in table(("figure", "goal", "verdict", "of"), [ratio.row() for ratio in ratios(medians)]):
-        say(line)
+    return tuple(ratio.figure() for ratio in ratios(medians))
 
 
 def fill(copy: Path, scratch: Path, key: Path) -> Path:

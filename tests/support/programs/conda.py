@@ -66,6 +66,12 @@ class Program:
             shutil.copyfile(Path(folder, "env", "bin", self.name), target)
 
 
+COREDNS = Program(
+    name="coredns",
+    version="1.8.4",
+    sha256="c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e",
+    version_argument="-version",
+)
 NOMAD = Program(
     name="nomad",
     version="1.11.3",
@@ -101,4 +107,4 @@ VAULT = Program(
     sha256="c76ca68dffd0ef1a685e5261e1e4ab9b40afc7e45ddc599b39cd65eddaef3f95",
     is_hashicorps=True,
 )
-PROGRAMS = (NOMAD, PACKER, PROMETHEUS, TERRAFORM, TRAEFIK, VAULT)
+PROGRAMS = (COREDNS, NOMAD, PACKER, PROMETHEUS, TERRAFORM, TRAEFIK, VAULT)

@@ -48,10 +48,31 @@ class World:
     changes: int = 0
     removed: list[str] = field(default_factory=list)
 
+    def start(self, name: str) -> None:
+        """Start a container that publishes port 80 as the service of this name."""
+        ident, port = name.encode().hex().rjust(64, "0"), 20_000 + len(self.containers)
+        self.containers[ident] = {
+            "Id": ident,
+            "Name": f"/{name}",
+            "Config": {"Image": "site", "Env": [f"SERVICE_NAME={name}", "SERVICE_TAGS=a,b"], "Labels": {}},
+            "State": {"Running": True},
+            "HostConfig": {"NetworkMode": "bridge"},
+            "NetworkSettings": {
+                "Ports": {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": str(port)}]},  # noqa: S104 - as Docker shows it
+                "Networks": {"bridge": {"IPAddress": "172.17.0.2"}},
+            },
+        }
+        self.events.put({"status": "start", "id": ident, "Action": "start"})
+
+    def stop(self, name: str) -> None:
+        """End a container that `start` has started."""
+        ident = self.containers.pop(name.encode().hex().rjust(64, "0"))["Id"]
+        self.events.put({"status": "die", "id": ident, "Action": "die"})
+
     def docker(self, path: str) -> object:
         """Answer a question to Docker; None: there is no such thing."""
         if path.endswith("/containers/json"):
-            return [{"Id": name, "Names": [each["Name"]]} for name, each in self.containers.items()]
+            return [{"Id": name, "Names": [each["Name"]]} for name, each in list(self.containers.items())]
         if match := re.search(r"/containers/([^/]+)/json$", path):
             return self.containers.get(match[1])
         return {"Version": "28.0.0", "ApiVersion": "1.41"}

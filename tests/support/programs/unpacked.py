@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import tempfile
 from pathlib import Path
 
@@ -26,3 +27,11 @@ def unpack(folder: Path, *packages: str) -> None:
             run(["dpkg-deb", "--extract", str(deb), f"{beside}/unpacked"])
         with contextlib.suppress(OSError):  # another worker was quicker
             Path(beside, "unpacked").rename(folder)
+
+
+def unpacked_command(folder: Path, package: str, program: str) -> tuple[str, ...]:
+    """Unpack a package and the libraries that the machine lacks; return the words that run a program of it."""
+    simulated = run(["apt-get", "install", "--simulate", "--no-install-recommends", package], check=False).stdout
+    unpack(folder, package, *re.findall(r"^Inst (lib\S+)", simulated, re.MULTILINE))
+    libraries = ":".join(str(each) for each in folder.glob("**/lib/*-linux-gnu"))
+    return "env", f"LD_LIBRARY_PATH={libraries}", str(folder / program)

@@ -25,7 +25,7 @@ def test_a_number_of_rounds_is_taken(rounds: str, number: int) -> None:
 @pytest.mark.parametrize(
     ("task", "suite", "file"),
     [
-        (bench.bench_check, "unit", "host/bench_check.py"),
+        (bench.bench_check, "install", "install/bench_check.py"),
         (bench.bench_dns, "unit", "host/bench_dns.py"),
         (bench.bench_guard, "unit", "host/bench_guard.py"),
         (bench.bench_registrar, "install", "install/bench_registrar.py"),
@@ -41,16 +41,23 @@ def test_figures_are_taken_on_what_was_built(
     # The notes of the last benchmarks in this checkout stay.
     monkeypatch.setattr(bench, "Workspace", lambda: Workspace(root=tmp_path))
     suites = "consul_docker_host.prove.suites"
-    monkeypatch.setattr(f"{suites}.prepare", lambda _, needs: steps.append(needs))
+    monkeypatch.setattr("consul_docker_host.prove.figures.cores_in_use", lambda: 0)
+    monkeypatch.setattr(f"{suites}.prepare", lambda _, needs: steps.append(needs[0]))
     monkeypatch.setattr(bench, "build_into", lambda work, *_: steps.append(work.dist.name))
+    # It succeeds without a result, as pytest does if it skips all tests.
     monkeypatch.setattr(
-        f"{suites}.run_figures",
-        lambda _, file, rounds, notes, options: steps.append((file, rounds, notes.name, options)),
+        f"{suites}.run_figures", lambda _, file, rounds, notes, **__: steps.append((file, rounds, notes.name)) or True
     )
     with pytest.raises(BuildError, match="the benchmark failed"):
         task(rounds="2")  # type: ignore[operator]
     name = file.rpartition("bench_")[2].removesuffix(".py")
-    assert steps == [(suite,), "tested", (file, 2, f"bench.{name}.jsonl", ())]
+    assert steps == [suite, "tested", (file, 2, f"bench.{name}.jsonl")]
+
+
+@pytest.mark.parametrize("hosts", ["10", "241", "many"])
+def test_the_larger_cluster_is_larger_and_fits_the_network(hosts):
+    with pytest.raises(BuildError, match=f"^--hosts {hosts}: must be between 11 and 240"):
+        bench.bench_scale(hosts=hosts)
 
 
 def test_another_registrator_has_to_be_a_program(tmp_path: Path) -> None:

@@ -12,7 +12,15 @@ from consul_docker_host.docs.figures import Figure, figures_file, read_benchmark
 
 
 @pytest.mark.parametrize(
-    ("value", "goal", "share"), [("3", "<= 4", 0.75), ("10", ">= 5", 0.5), ("0", "0", 0.0), ("2", "0", 2.0)]
+    ("value", "goal", "share"),
+    [
+        ("3", "<= 4", 0.75),
+        ("10", ">= 5", 0.5),
+        ("0", "0", 0.0),
+        ("2", "0", 2.0),
+        ("-200 ms", "<= 100 ms", -2.0),
+        ("1,500 ms", "<= 100 ms", 15.0),
+    ],
 )
 def test_a_value_takes_a_part_of_its_goal(value: str, goal: str, share: float) -> None:
     assert Figure(subject="", value=value, goal=goal).share == share

@@ -16,7 +16,7 @@ from consul_docker_host.settings.load import load_settings, project_settings
 from tests.unit.kit import DEFAULTS, plan_of, read_unit
 
 WORK = Workspace()
-NAMES = sorted(path.stem for path in (ROOT / "docs" / "pictures").glob("*.svg.j2"))
+NAMES = sorted(path.name for path in (ROOT / "docs" / "pictures").glob("*.svg"))
 
 
 @functools.cache

@@ -35,8 +35,6 @@ def test_a_copy_of_the_project_can_be_built(tmp_path: Path) -> None:
     bench_build.copy_project(ROOT, tmp_path / "copy")
     assert (tmp_path / "copy" / "tasks.py").is_file()
     assert not (tmp_path / "copy" / "dist").exists()
-    names = list(bench_build.jobs(tmp_path / "copy", tmp_path, Fpm(program=Path("/fpm"))))
-    assert len(bench_build.ratios(dict.fromkeys(names, 1.0))) >= 4
 
 
 def test_a_whole_cdh_build_in_a_new_project_is_compared_with_both_bare_calls(tmp_path):
@@ -48,8 +46,8 @@ def test_a_whole_cdh_build_in_a_new_project_is_compared_with_both_bare_calls(tmp
     medians = dict.fromkeys([*bench_build.jobs(tmp_path, tmp_path, Fpm(program=Path("/fpm"))), *installed], 1.0)
     medians |= {"bare fpm, rpm": 3.0, "cdh build --backend fpm": 5.0}
     assert [ratio.row() for ratio in bench_build.ratios(medians)[-2:]] == [
-        ("0.25", "<= 1.00", "met", "cdh build --backend nfpm / two bare fpm calls"),
-        ("1.25", "<= 1.00", "missed", "cdh build --backend fpm / two bare fpm calls"),
+        ("0.25", "<= 1.00", "met", "`cdh build --backend nfpm` / two bare fpm calls"),
+        ("1.25", "<= 1.00", "missed", "`cdh build --backend fpm` / two bare fpm calls"),
     ]
 
 

@@ -39,12 +39,11 @@ def test_a_bake_is_the_whole_command_as_a_user_types_it(tmp_path: Path, calls: l
 
 @pytest.mark.parametrize(
     ("medians", "verdicts"),
-    [((100.0, 120.0, 15.0), ["met", "met"]), ((100.0, 140.0, 25.0), ["missed", "missed"])],
+    [((100.0, 15.0, 100.0), ["met", "met"]), ((140.0, 25.0, 100.0), ["missed", "met"])],
 )
 def test_figures_are_shown_with_their_goals(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
     calls: list[list[str]],
     medians: Sequence[float],
     verdicts: list[str],
@@ -57,7 +56,7 @@ def test_figures_are_shown_with_their_goals(
     monkeypatch.setattr(bench_image, "check_machine", lambda *_: None)
     seen: dict[str, Any] = {}
 
-    def measure(jobs: Mapping[str, Callable[[], float]], rounds: int) -> dict[str, float]:
+    def measure(jobs: Mapping[str, Callable[[], float]], rounds: int, **_: bool) -> dict[str, float]:
         seen["rounds"] = rounds
         for job in jobs.values():
             job()
@@ -66,11 +65,11 @@ def test_figures_are_shown_with_their_goals(
     monkeypatch.setattr(bench_image, "measure", measure)
     work = copy_checkout(tmp_path / "checkout")
     work.dist.mkdir()
-    bench_image.image(Workspace(root=work.root), suite="bookworm", given="consul=x.deb", rounds=2)
-    printed = capsys.readouterr().out.splitlines()
-    assert [word for line in printed for word in line.split() if word in {"met", "missed"}] == verdicts
+    results = bench_image.image(Workspace(root=work.root), suite="bookworm", given="consul=x.deb", rounds=2)
+    assert [(bar.value, bar.is_own) for bar in results[:3]] == list(zip(medians, (True, True, False), strict=True))
+    assert [figure.verdict for figure in results[3:]] == verdicts
     assert seen["rounds"] == 2
-    assert calls[0][0] == "mmdebstrap"
+    assert calls[0][0] == calls[3][0] == "mmdebstrap"
     assert ("--fresh" in calls[1], "--fresh" in calls[2]) == (True, False)
-    assert all("--no-proof" in call for call in calls[1:])
+    assert all("--no-proof" in call for call in calls[1:3])
     assert list(work.dist.iterdir()) == []

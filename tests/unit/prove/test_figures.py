@@ -1,64 +1,96 @@
-"""What benchmarks print is kept with its day and machine, and drawn against its goals."""
+"""What benchmarks print is kept with its day and machine, and reaches the performance page."""
 
 from __future__ import annotations
-
-import os
-from pathlib import Path
 
 import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.docs.figures import Figure, read_benchmarks
+from consul_docker_host.docs.performance_page import with_results
 from consul_docker_host.docs.pictures import draw_pictures
-from consul_docker_host.prove.figures import VARIABLE, machine, notes_file, record
+from consul_docker_host.prove import figures
+from consul_docker_host.prove.figures import VARIABLE, measuring, note, notes_file, record
 from consul_docker_host.settings.load import project_settings
-from tests.support.figures import tell
+from tests.support.figures import OWN, compare, draw, tabulate, tell
+
+PAGE = "before\n<!-- results of ./inv bench.one --with X -->\nold\n<!-- end of results -->\nafter\n"
 
 
 @pytest.fixture
-def work(tmp_path: Path) -> Workspace:
-    """Give a checkout with the pictures' templates."""
+def work(tmp_path, monkeypatch):
+    """Give a checkout with the pictures' templates, on an idle machine."""
     pictures = tmp_path / "docs" / "pictures"
     pictures.mkdir(parents=True)
-    for name in ("_shapes.j2", "figures.svg.j2"):
+    for name in ("_shapes.j2", "_benchmark.j2"):
         (pictures / name).write_bytes((ROOT / "docs" / "pictures" / name).read_bytes())
+    monkeypatch.setattr(figures, "cores_in_use", lambda: 0.1)
     return Workspace(root=tmp_path)
 
 
-def note(work: Workspace, monkeypatch: pytest.MonkeyPatch, task: str, *figures: tuple[str, str, str]) -> None:
-    """Let a benchmark print its figures."""
-    notes = notes_file(work, task)
-    notes.parent.mkdir(parents=True, exist_ok=True)
-    notes.unlink(missing_ok=True)
-    monkeypatch.setenv(VARIABLE, str(notes))
-    monkeypatch.setattr("os.getloadavg", lambda: (9.6, 1.0, 1.0))
-    monkeypatch.setattr("os.cpu_count", lambda: 2)
-    for figure in figures:
-        tell(*figure)
-    os.utime(notes, (1_700_000_000, 1_700_000_000))
+def run(work, task, value):
+    with measuring(work, task, rounds=1) as notes:
+        note(notes, Figure(subject="a", value=value, goal=""))
 
 
-def test_the_last_run_of_each_task_is_recorded(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
-    note(work, monkeypatch, "bench.one", ("a < b", "1.20", "<= 1.50"))
-    note(work, monkeypatch, "bench.two", ("c", "7", ">= 5"))
-    assert record(work) == ("bench.one", "bench.two")
-    notes_file(work, "bench.two").unlink()
-    note(work, monkeypatch, "bench.one", ("a < b", "0.75 s", "<= 1.50 s"))
+def test_the_results_of_a_run_reach_the_page_and_its_picture(work, monkeypatch):
+    with measuring(work, "bench.one", rounds=3) as notes:
+        monkeypatch.setenv(VARIABLE, str(notes))
+        compare("a < b", {OWN: 4000, "peer": 1000})
+        draw("a curve", OWN, [(1, 2), (3, 4)])
+        tabulate(("size", "time"), [("10", "1 s")])
+        tell("fast", "4.00", ">= 3")
+        tell("slow", "386 ms", "<= 100 ms")
+        tell("plain", "7")
     assert record(work) == ("bench.one",)
-    one, two = read_benchmarks(work)
-    assert machine().startswith("2 cores, ")
-    assert machine().endswith(", busy (load 10)")
-    assert (one.task, one.day, one.machine) == ("bench.one", "2023-11-14", machine())
-    assert one.figures == (Figure(subject="a < b", value="0.75 s", goal="<= 1.50 s"),)
-    assert two.figures == (Figure(subject="c", value="7", goal=">= 5"),)
-    (drawn,) = draw_pictures(work, project_settings(Workspace())).values()
-    assert "a &lt; b" in drawn
-    assert "0.75 s, goal &lt;= 1.50 s" in drawn
-    assert f"./inv bench.one, 2023-11-14: {machine()}" in drawn
-    assert 'width="260.0" height="12"' in drawn, "half of the goal"
+    (one,) = read_benchmarks(work)
+    page = with_results(PAGE, [one])
+    assert page == (
+        "before\n<!-- results of ./inv bench.one --with X -->\n\n"
+        "![a < b; a curve](pictures/bench-one.svg)\n\n"
+        "| size | time |\n| --- | --- |\n| 10 | 1 s |\n\n"
+        "| measured | result | goal |\n| --- | --- | --- |\n"
+        "| fast | 4.00 | ≥ 3, met |\n| slow | 386 ms | ≤ 100 ms, **missed** |\n| plain | 7 |  |\n\n"
+        f"*`./inv bench.one --with X`, 3 rounds. {one.day} on {figures.machine()}.*\n\n"
+        "<!-- end of results -->\nafter\n"
+    )
+    assert with_results(page, [one]) == page
+    ((path, drawn),) = draw_pictures(work, project_settings(Workspace())).items()
+    assert path.name == "bench-one.svg"
+    assert "a &lt; b: this package 4,000, peer 1,000." in drawn
+    assert '<rect class="bar" x="200" y="43" width="230.0"' in drawn
+    assert '<rect class="peer" x="200" y="67" width="57.5"' in drawn, "a quarter of the length"
 
 
-def test_without_a_run_there_is_nothing_to_record(work: Workspace) -> None:
+def test_the_page_says_what_was_not_measured():
+    assert "\n`./inv bench.one --with X` has no recorded run.\n" in with_results(PAGE, [])
+
+
+def test_a_record_replaces_only_the_tasks_that_have_run_since(work):
+    run(work, "bench.one", "1")
+    run(work, "bench.two", "2")
+    assert record(work) == ("bench.one", "bench.two")
+    run(work, "bench.one", "3")
+    assert record(work) == ("bench.one",)
+    assert [each.figures[0].value for each in read_benchmarks(work)] == ["3", "2"]
+
+
+def test_a_run_that_did_not_end_is_not_recorded(work):
+    def interrupted():
+        with measuring(work, "bench.one", rounds=1) as notes:
+            note(notes, Figure(subject="a", value="1", goal=""))
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        interrupted()
+    note(notes_file(work, "bench.killed"), Figure(subject="a", value="1", goal=""))
     with pytest.raises(BuildError, match="no benchmark has run"):
         record(work)
+
+
+def test_a_busy_machine_is_named(work, monkeypatch, capsys):
+    monkeypatch.setattr(figures, "cores_in_use", lambda: 1.0)
+    run(work, "bench.one", "1")
+    record(work)
+    assert read_benchmarks(work)[0].machine.endswith(", busy")
+    assert "other programs use the processor" in capsys.readouterr().err
