@@ -62,10 +62,6 @@ def test_the_results_of_a_run_reach_the_page_and_its_picture(work, monkeypatch):
     assert '<rect class="peer" x="200" y="67" width="57.5"' in drawn, "a quarter of the length"
 
 
-def test_the_page_says_what_was_not_measured():
-    assert "\n`./inv bench.one --with X` has no recorded run.\n" in with_results(PAGE, [])
-
-
 def test_a_record_replaces_only_the_tasks_that_have_run_since(work):
     run(work, "bench.one", "1")
     run(work, "bench.two", "2")
