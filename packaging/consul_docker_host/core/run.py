@@ -37,8 +37,9 @@ NETWORK = (
 )
 # How long a program may take to exit after a signal.
 END_SECONDS = 10.0
-# How long a program on our terminal may clean up after an interruption: a deploy returns its lock.
-CLEANUP_SECONDS = 30.0
+# How long a program on our terminal may clean up after an interruption: a deploy returns its lock, and a
+# benchmark removes a hundred containers.
+CLEANUP_SECONDS = 90.0
 # The processes that `run` is waiting for, in any thread.
 _running: set[subprocess.Popen[bytes]] = set()
 
