@@ -94,7 +94,7 @@ def test_a_confext_is_the_tree_s_etc_and_the_same_again(plan: Plan, tmp_path: Pa
 def test_no_template_names_a_secret() -> None:
     for path in (*IMAGES.rglob("*.hcl"), *IMAGES.rglob("*.tf")):
         text = path.read_text().lower()
-        assert not re.findall(r"secret_key|access_key|client_secret|token *= *\"", text), path
+        assert not re.findall(r"secret_key|access_key|client_secret|(?<!by_)token =", text), path
 
 
 @pytest.mark.parametrize("template", ["packer/amazon-ebs.pkr.hcl", "terraform/main.tf"])
