@@ -7,6 +7,7 @@ interrupted install is repeated.
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import importlib
 import importlib.metadata
@@ -24,6 +25,7 @@ from pathlib import Path
 from consul_docker_host.core import uv
 from consul_docker_host.core.errors import BuildError, describe
 from consul_docker_host.core.locks import Lock
+from consul_docker_host.core.owner import give
 from consul_docker_host.core.workspace import ROOT, write_text
 
 BUILD = "build"
@@ -127,10 +129,16 @@ def ensure(environment: Environment, group: str, *, task: str) -> None:
 
 
 def hold(environment: Environment) -> None:
-    """Keep other processes from replacing .venv while this one runs in it."""
+    """Keep other processes from replacing .venv while this one runs in it.
+
+    Under sudo, .venv is given to the checkout's owner at the exit, who could neither extend nor replace it otherwise.
+    """
     if environment.is_running():
         _held.append(_use(environment))
         _held[-1].acquire(shared=True)
+        owner = environment.root.stat()
+        if os.geteuid() == 0 and owner.st_uid != 0:
+            atexit.register(give, environment.path, owner.st_uid, owner.st_gid)
 
 
 def declared(environment: Environment) -> dict[str, list[str]]:

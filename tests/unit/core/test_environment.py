@@ -383,6 +383,19 @@ def test_another_environment_has_the_group_or_hears_what_is_missing(checkout: Ch
     assert not checkout.venv.exists()
 
 
+@pytest.mark.needs("root")
+def test_a_run_under_sudo_leaves_the_environment_to_the_owner_of_the_checkout(checkout: Checkout) -> None:
+    user = 4321
+    os.chown(checkout.root, user, user)
+    with checkout.start("--stay") as process:
+        process.communicate(timeout=scaled(120))
+    assert process.returncode == 0
+    owners = {path.stat().st_uid for path in (checkout.venv, *checkout.venv.rglob("*")) if path.is_dir()}
+    assert owners == {user}
+    cached = {path.lstat().st_uid for path in checkout.index.with_name("uv").rglob("*")}
+    assert cached == {0}, "uv links the files of root's cache into the environment"
+
+
 def test_the_test_group_has_all_others(checkout: Checkout) -> None:
     environment = Environment(root=checkout.root)
     assert read_requirements(environment, "build") == ("invoke",)
