@@ -34,7 +34,6 @@ from pyinfra_deploy.facts import (
     HostSettings,
     InstalledPackage,
     IsApplied,
-    OutdatedAgent,
     PlacedFiles,
     RunsServer,
 )
@@ -141,7 +140,6 @@ def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Questi
     yield PlacedFiles, {"paths": operations.WRITTEN}
     yield HostSettings, {}
     yield IsApplied, {"paths": applied}
-    yield OutdatedAgent, {}
     yield Check, {}
 
 

@@ -270,10 +270,11 @@ def install_version(version: str, extra: tuple[str, ...] = (), manager: str = ""
 @operation()
 def text_file(path: str, text: str) -> Commands:
     """Write a file that everybody may read (0644 root:root), atomically."""
-    if placed().get(path) == f"644 root:root {digest_of(text)}":
+    have = placed()
+    if have.get(path) == f"644 root:root {digest_of(text)}":
         host.noop(f"{path} is up to date")
         return
-    note_difference(path, "would be replaced" if path in placed() else "would be added")
+    note_difference(path, "would be replaced" if path in have else "would be added")
     yield writing(path, text, mode="0644", owner="root:root")
 
 
@@ -302,7 +303,8 @@ def writing(path: str, text: str, *, mode: str, owner: str) -> StringCommand:
 @operation()
 def absent(paths: tuple[str, ...]) -> Commands:
     """Remove files of an earlier deploy that the inventory no longer names; keep files of packages."""
-    existing = tuple(path for path in paths if path in placed()) if paths else ()
+    have = placed() if paths else {}
+    existing = tuple(path for path in paths if path in have)
     packaged = known(PackagedFiles, paths=existing) if existing else []
     ours = [path for path in existing if path not in packaged]
     if ours:
@@ -360,6 +362,17 @@ def settings_block(lines: tuple[str, ...], kept: tuple[str, ...] = ()) -> Comman
     yield run_script("settings-write.sh", SETTINGS_FILE, digest_of(text), *mode, _stdin=text)
 
 
+def restart_reasons() -> list[str]:
+    """Return why the running agent needs a restart although no setting has changed."""
+    # The check that a comparison needs anyway warns of each such reason.
+    if not host.state.is_executing:
+        links = (known(Check) or {}).get("links", ())
+        if all(link["state"] == "ok" for link in links if link["name"] == "consul"):
+            return []
+    reasons: list[str] = known(OutdatedAgent)
+    return reasons
+
+
 @operation()
 def apply(paths: tuple[str, ...], after: tuple[OperationMeta, ...] = ()) -> Commands:
     """Apply settings and secrets; the host restarts only the programs whose settings have changed.
@@ -369,7 +382,8 @@ def apply(paths: tuple[str, ...], after: tuple[OperationMeta, ...] = ()) -> Comm
     """
     # A start of Consul that read the former lines may touch its mark after we wrote, so our own changes count first.
     has_written = any(meta.did_change() if host.state.is_executing else meta.will_change for meta in after)
-    if outdated := known(OutdatedAgent):
+    outdated = [] if has_written and host.state.is_executing else restart_reasons()
+    if outdated:
         note_difference("consul needs a restart", *outdated)
     if has_written or outdated or not known(IsApplied, paths=paths):
         yield StringCommand(f"{NAME} apply", _timeout=APPLY_SECONDS)

@@ -108,6 +108,8 @@ class Session:
         transport = client.get_transport() if client else None
         if transport is not None and getattr(transport.sock, "family", None) in (socket.AF_INET, socket.AF_INET6):
             for option, value in (
+                # Else each command waits 40 ms for a delayed acknowledgement.
+                (socket.TCP_NODELAY, 1),
                 (socket.TCP_USER_TIMEOUT, SILENT_SECONDS * 1000),
                 (socket.TCP_KEEPIDLE, SILENT_SECONDS // 2),
                 (socket.TCP_KEEPINTVL, 5),

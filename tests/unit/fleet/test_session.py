@@ -94,8 +94,16 @@ def test_what_was_written_is_applied_also_where_the_host_seems_to_have_applied_i
     assert "Apply the settings" in steps_of(plan({"@fake/a": host}, dry=False)["@fake/a"])
 
 
+def test_a_host_whose_check_finds_consul_well_is_not_asked_for_a_reason_to_restart(tmp_path):
+    check = json.dumps({"links": [{"name": "consul", "state": "ok"}, {"name": "backup", "state": "warn"}]})
+    host = fake(tmp_path, as_it_should_be() | {"check.sh": check, "outdated.sh": '{"value": ["it was asked"]}'})
+    assert plan({"@fake/a": host})["@fake/a"].differences == ()
+
+
 def test_an_agent_with_a_replaced_program_needs_apply(tmp_path):
-    host = fake(tmp_path, as_it_should_be() | {"outdated.sh": '{"value": ["its program was replaced"]}'})
+    check = json.dumps({"links": [{"name": "consul", "state": "warn"}]})
+    answers = {"check.sh": check, "outdated.sh": '{"value": ["its program was replaced"]}'}
+    host = fake(tmp_path, as_it_should_be() | answers)
     one = plan({"@fake/a": host})["@fake/a"]
     assert one.changed == ("Apply the settings",)
     assert one.differences == ("consul needs a restart: its program was replaced",)
