@@ -27,7 +27,9 @@ BASE_GIB = 1
 KEPT = 4
 # mmdebstrap's mounts and processes end with this process; its downloads need the network.
 BOOTSTRAP = tuple(part for part in ISOLATED if part != "--net")
-ANSWERS, DEVICES = SCRIPTS / "answers.sh", SCRIPTS / "devices.sh"
+ANSWERS, DEVICES, INITRAMFS = SCRIPTS / "answers.sh", SCRIPTS / "devices.sh", SCRIPTS / "initramfs.sh"
+# The base is flushed to the disk once, not file by file. DPKG_FORCE replaces dpkg's defaults, which are the first two.
+QUICKLY = {"DPKG_FORCE": "security-mac,downgrade,unsafe-io", "INITRD": "No"}
 
 
 def mmdebstrap_command(request: Request, target: Path) -> list[str]:
@@ -54,9 +56,9 @@ def foreign_options(request: Request) -> tuple[str, ...]:
 
 def base_key(request: Request) -> str:
     """Return one key for everything that the plain system depends on."""
-    # The hook counts by its content, because its path depends on the checkout.
+    # The hooks count by their content, because their paths depend on the checkout.
     command = [word for word in mmdebstrap_command(request, Path("target")) if str(ANSWERS) not in word]
-    return content_key([*command, ANSWERS.read_bytes()])[:16]
+    return content_key([*command, ANSWERS.read_bytes(), INITRAMFS.read_bytes()])[:16]
 
 
 @contextlib.contextmanager
@@ -99,9 +101,9 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
     forget_old(tree)
     beside, former = unfinished(tree)
     hint = "mmdebstrap needs the distribution's package archive; --mirror names another one"
-    environment = {**network_environment(), "SOURCE_DATE_EPOCH": str(epoch)}
+    environment = {**network_environment(), **QUICKLY, "SOURCE_DATE_EPOCH": str(epoch)}
     program, *options = mmdebstrap_command(request, beside)
-    argv = [*emulated, *BOOTSTRAP, program, *foreign_options(request), *options]
+    argv = [*emulated, *BOOTSTRAP, program, *foreign_options(request), f"--customize-hook={INITRAMFS}", *options]
     try:
         clear(beside, former)
         say(f"making the plain system, once: some minutes, and about {BASE_GIB} GiB in {tree.parent}")
@@ -110,6 +112,7 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
         if emulated:
             run(["sh", str(DEVICES), str(beside)])
         clamp_times(beside, epoch)
+        run(["sync", "--file-system", str(beside)], timeout=BOOTSTRAP_SECONDS)
         if tree.exists():
             tree.rename(former)
         beside.rename(tree)

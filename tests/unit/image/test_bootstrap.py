@@ -113,5 +113,5 @@ def test_a_base_for_another_architecture_is_made_among_its_programs(
     monkeypatch.setattr(platform, "machine", lambda: "aarch64")
     assert base_key(request) == key, "the image is the same wherever it is made"
     bootstrap.bootstrap(request, tmp_path / "suite-1", 1)
-    assert not [word for word in calls[2] if word.startswith("--architectures")]
-    assert len(calls) == 3
+    assert not [word for word in calls[3] if word.startswith("--architectures")]
+    assert [call[0] for call in calls[3:]] == ["setpriv", "sync"]
