@@ -74,6 +74,8 @@ def test_a_snippet_installs_the_package_with_docker_and_consul(cloud: Cloud, dis
         assert_works(cloud, host)
         host.run(IS_INSTALLED[distribution.family])
         host.wait_until(f"{NAME} check", 30)
+        if name == "repository":
+            host.run(IS_INSTALLED[distribution.family].replace(NAME, f"{NAME}-archive-keyring"))
 
 
 @pytest.mark.long

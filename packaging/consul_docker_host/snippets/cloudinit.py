@@ -114,11 +114,13 @@ def repository_snippet(plan: Plan, scripts: Path = programs.SCRIPTS) -> str:
         archive_sources.yum_source_path(channel): archive_sources.yum_source(repository.url, channel),
     }
     config = {"merge_how": APPEND, "write_files": [root_file(f"/{path}", text) for path, text in files.items()]}
+    # An upgrade of the keyring package brings the host the repository's next key.
+    packages = [plan.name, archive_sources.PACKAGE]
     if plan.install_programs:
-        values = installer.repository_values(repository, channel, [plan.name])
+        values = installer.repository_values(repository, channel, packages)
         steps: dict[str, Any] = {"runcmd": commands(programs.parts(scripts, "repository"), values)}
     else:
-        steps = {"package_update": True, "packages": [plan.name]}
+        steps = {"package_update": True, "packages": packages}
     note = "" if plan.install_programs else NO_PROGRAMS_NOTE
     return dump(config | steps, "repository.yaml", plan, title="installed from its repository", note=note)
 

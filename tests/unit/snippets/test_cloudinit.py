@@ -143,7 +143,7 @@ def test_without_a_key_there_is_no_repository_snippet(plan: Plan) -> None:
 
 def test_the_repository_snippet_has_key_source_and_package(every_snippet: dict[str, str]) -> None:
     text = every_snippet["repository.yaml"]
-    assert loaded(text)["packages"] == ["consul-docker-host"]
+    assert loaded(text)["packages"] == ["consul-docker-host", "consul-docker-host-archive-keyring"]
     key, source, rpm_key, repo = files(text).values()
     assert key["content"] == ARCHIVE_KEY
     assert source["path"] == "/etc/apt/sources.list.d/consul-docker-host-testing.sources", "beside stable's"
@@ -170,6 +170,8 @@ def test_only_a_setting_adds_docker_and_consul_and_the_snippets_still_suit_ec2(w
         assert text.index("add docker.io") < text.index("consul-docker-host apply")
         assert len(text) < 12 * 1024
         assert not [mark for mark in ("${", "%{") if mark in text]
+    packages = environment(cloudinit.repository_snippet(plan))["PACKAGES"]
+    assert packages == "consul-docker-host consul-docker-host-archive-keyring"
     assert not [name for name in ("package.yaml", "repository.yaml") if "hashicorp" in every_snippet[name]]
 
 
