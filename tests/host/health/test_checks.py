@@ -17,6 +17,7 @@ import pytest
 
 from host_program.health.finding import STATES
 from host_program.health.probes import docker as facts_docker
+from host_program.system import docker
 from tests.host import faults_cluster, faults_consul, faults_docker, faults_living
 from tests.host.check_page import PAGE, assert_documented, text_of
 from tests.host.conftest import REPOSITORY
@@ -142,6 +143,33 @@ def test_the_engine_is_named_as_far_as_it_names_itself(
     healthy.set_answer("info", info)
     (line,) = [link for link in check("ok")["links"] if link["name"] == "docker"]
     assert line["text"] == f"answers; docker-dns: off{shown}"
+
+
+@pytest.mark.parametrize(
+    ("answer", "state", "text"),
+    [
+        ({"Version": "5.4.2"}, "ok", "is not installed; Podman 5.4.2 answers"),
+        (None, "warn", "there is no docker command"),
+    ],
+    ids=["its socket answers", "its socket is off"],
+)
+def test_a_host_with_podman_needs_no_docker(
+    healthy: HealthyHost,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    *,
+    answer: dict[str, str] | None,
+    state: str,
+    text: str,
+) -> None:
+    (healthy.host.fakes / "docker").unlink()
+    healthy.host.fake("podman")
+    command = in_process(healthy, monkeypatch, capsys)
+    answers = {("/run/podman/podman.sock", "/version"): answer}
+    monkeypatch.setattr(docker, "ask_socket", lambda _, path, *, socket="", **__: answers.get((socket, path)))
+    report = json.loads(command("check", "--json", code=CODES[state]))
+    (line,) = [link for link in report["links"] if link["name"] == "docker"]
+    assert (line["state"], line["text"]) == (state, text)
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit, show
 
 SECONDS = 5.0
 SOCKET = "/run/docker.sock"
+PODMAN_SOCKET = "/run/podman/podman.sock"
 BRIDGE_NAME = "com.docker.network.bridge.name"
 AGENT_CONTAINER = "consul-docker-host-agent"
 REGISTRATOR_CONTAINER = "consul-docker-host-registrator"
@@ -87,10 +88,10 @@ def request(path: str) -> bytes:
     return http.request("GET", path.replace('"', "%22"), {"Host": "docker"})
 
 
-def ask_socket(host: Prefixed, path: str, *, seconds: float) -> Any:
+def ask_socket(host: Prefixed, path: str, *, seconds: float, socket: str = SOCKET) -> Any:
     """Return the JSON that Docker's API answers; None if it does not answer in time."""
     try:
-        status, body = http.parse(http.exchange(host.path(SOCKET), request(path), seconds))
+        status, body = http.parse(http.exchange(host.path(socket), request(path), seconds))
         return json.loads(body) if status == http.OK else None
     except (OSError, ValueError, RecursionError):
         return None

@@ -16,12 +16,12 @@ from urllib.parse import quote
 
 from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
-from host_program.system.docker import may_ask, request
+from host_program.system.docker import PODMAN_SOCKET, SOCKET, may_ask, request
 from host_program.system.http import ANSWER_LIMIT, END_OF_HEAD, NOT_FOUND, OK, connect, parse, receive
 from host_program.system.process import have, patience
 from host_program.system.threads import for_each
 
-SOCKETS = ("/run/docker.sock", "/run/podman/podman.sock")
+SOCKETS = (SOCKET, PODMAN_SOCKET)
 SECONDS = 5.0
 AT_ONCE = 8
 BURST_SECONDS = 60.0

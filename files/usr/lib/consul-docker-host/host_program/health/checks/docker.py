@@ -22,7 +22,9 @@ MISFIT = re.compile(r"client version \S+ is too (?:old|new)")
 def check(facts: Facts) -> Iterator[Finding]:
     """Check the engine; without it, Consul and DNS still work, so most faults are warnings."""
     docker, unit = facts.docker, facts.docker_unit
-    if not docker.has_command:
+    if not docker.has_command and docker.engine.is_podman:
+        yield ok(f"is not installed; Podman {shorten(docker.engine.version)} answers")
+    elif not docker.has_command:
         yield warn("there is no docker command", "install Docker (since Debian 13 the command is in docker-cli)")
     elif unit.is_masked:
         yield warn("docker.service is masked", "systemctl unmask docker && systemctl start docker")

@@ -49,7 +49,7 @@ class Asked(NamedTuple):
 class Engine(NamedTuple):
     """What the engine reports of itself: its version, and what it manages its rules with; empty if it does not.
 
-    ``is_podman``: the command has Docker's name, as the package podman-docker installs it.
+    ``is_podman``: Podman answers, at its own socket or under Docker's name, as the package podman-docker installs it.
     """
 
     version: str = ""
@@ -110,7 +110,9 @@ def look(host: Host, unit: Unit) -> Docker:
         has_command=have("docker"),
         may_ask=not unit.is_known or unit.is_missing or unit.is_running,
     )
-    if not engine.has_command or not engine.may_ask:
+    if not engine.has_command:
+        return engine._replace(engine=_describe_podman(host)) if have("podman") else engine
+    if not engine.may_ask:
         return engine
     networks = Future(_bridges)
     described = Future(lambda: _describe(host))
@@ -171,6 +173,12 @@ def _describe(host: Host) -> Engine:
     firewall = info.get("FirewallBackend")
     driver = firewall.get("Driver") if isinstance(firewall, dict) else ""
     return Engine(str(info.get("ServerVersion") or ""), str(driver or ""), "BuildahVersion" in info)
+
+
+def _describe_podman(host: Host) -> Engine:
+    """Ask Podman's own socket, which the registrar uses on a host without Docker."""
+    answer = docker.ask_socket(host, "/version", seconds=SECONDS, socket=docker.PODMAN_SOCKET)
+    return Engine(str(answer.get("Version") or ""), is_podman=True) if isinstance(answer, dict) else Engine()
 
 
 def _parse(line: str) -> Container:
