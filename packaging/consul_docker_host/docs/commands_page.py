@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from consul_docker_host.docs.markdown import block, code, page, plain, table
+from consul_docker_host.docs.markdown import block, code, help_text, page, table
 
 INTRODUCTION = (
     "Each command exits with 0 on success, 1 on failure, and 3 for an unknown command or option, or if python3 is"
@@ -64,14 +64,17 @@ def host_commands_page(commands: Mapping[str, HostCommand], schemas: Sequence[Pa
         INTRODUCTION,
         table(
             ["command", "does"],
-            [[code(f"consul-docker-host {name}"), f"{plain(command.summary)}."] for name, command in commands.items()],
+            [
+                [code(f"consul-docker-host {name}"), f"{help_text(command.summary)}."]
+                for name, command in commands.items()
+            ],
         ),
     ]
     for name, command in commands.items():
         if command.words or command.details:
-            parts += [f"## {name}", f"{plain(command.summary)}."]
+            parts += [f"## {name}", f"{help_text(command.summary)}."]
         if command.words:
-            rows = [[code(f"{word.name} {word.value}".strip()), plain(word.meaning)] for word in command.words]
+            rows = [[code(f"{word.name} {word.value}".strip()), help_text(word.meaning)] for word in command.words]
             parts.append(table(["option", "meaning"], rows))
         if command.details:
             parts.append(block(command.details.strip("\n")))
@@ -109,7 +112,7 @@ def _type_of(value: Mapping[str, Any]) -> str:
 
 
 def _meaning(value: Mapping[str, Any]) -> str:
-    return plain(str(value.get("description", "")))
+    return help_text(str(value.get("description", "")))
 
 
 def tasks_page(tasks: Sequence[TaskHelp]) -> str:
@@ -119,13 +122,18 @@ def tasks_page(tasks: Sequence[TaskHelp]) -> str:
         "Without arguments, each prints its common tasks. `--list` prints all, and `--help TASK` a task's options.",
         table(
             ["task", "does"],
-            [[f"[{task.name}](#{task.name.replace('.', '')})", plain(task.text.partition("\n")[0])] for task in tasks],
+            [
+                [f"[{task.name}](#{task.name.replace('.', '')})", help_text(task.text.partition("\n")[0])]
+                for task in tasks
+            ],
         ),
     ]
     for task in tasks:
-        parts += [f"## {task.name}", plain(task.text)]
+        parts += [f"## {task.name}", help_text(task.text)]
         if task.programs:
             parts.append(f"A task of {' and '.join(map(code, task.programs))}.")
         if task.options:
-            parts.append(table(["option", "meaning"], [[code(option), plain(text)] for option, text in task.options]))
+            parts.append(
+                table(["option", "meaning"], [[code(option), help_text(text)] for option, text in task.options])
+            )
     return page("Tasks", "the tasks themselves", *parts)

@@ -29,6 +29,13 @@ def plain(text: str) -> str:
     return re.sub(r"([<*])", r"\\\1", text)
 
 
+def help_text(text: str) -> str:
+    """Return a help text with its options as code, so that no line breaks after their dashes."""
+    return re.sub(
+        r"`[^`]*`|(?<![\w-])(--[a-z][\w-]*)", lambda found: code(found[1]) if found[1] else found[0], plain(text)
+    )
+
+
 def block(text: str, language: str = "text") -> str:
     """Return a block of code."""
     return f"```{language}\n{text.strip(chr(10))}\n```"

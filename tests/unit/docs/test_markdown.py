@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from consul_docker_host.docs.markdown import code, plain, table
+from consul_docker_host.docs.markdown import code, help_text, plain, table
 
 
 def test_a_pipe_stays_in_its_cell() -> None:
@@ -12,3 +12,8 @@ def test_a_pipe_stays_in_its_cell() -> None:
 def test_a_text_is_neither_a_tag_nor_emphasis() -> None:
     assert plain("NAME <mail@host>, br-*") == r"NAME \<mail@host>, br-\*"
     assert code("") == ""
+
+
+def test_the_options_of_a_help_text_become_code_once() -> None:
+    text = "with --user-data, as in `image --format raw`; a--b"
+    assert help_text(text) == "with `--user-data`, as in `image --format raw`; a--b"

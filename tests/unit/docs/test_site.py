@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import re
 from pathlib import Path
 
@@ -37,6 +38,14 @@ def test_a_page_loads_nothing_from_elsewhere(site: Path) -> None:
             r"<(?:script|img|link|iframe)\b[^>]*?(?:src|href)=\"([^\"]+)", path.read_text(encoding="utf-8")
         )
         assert not [url for url in loaded if re.match(r"(https?:)?//", url)], path.name
+
+
+def test_a_long_word_of_code_may_wrap_and_keeps_its_text(site: Path) -> None:
+    source = (ROOT / "docs" / "reference" / "settings.md").read_text(encoding="utf-8")
+    image = re.findall(r"hashicorp/consul:\S+@sha256:\w+", source)[0]
+    page = (site / "reference" / "settings.html").read_text(encoding="utf-8")
+    assert image in html.unescape(re.sub(r"<[^>]+>", "", page))
+    assert max(len(html.unescape(part)) for part in re.findall(r'<span class="pre">([^<]*)', page)) <= 24
 
 
 def test_a_broken_link_is_an_error_that_names_its_page(tmp_path: Path) -> None:
