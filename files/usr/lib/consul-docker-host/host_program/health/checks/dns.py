@@ -35,7 +35,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif reply is None and facts.consul.effective.config.values and _is_elsewhere(facts):
         yield _elsewhere(facts)
     elif reply is None:
-        again = f"fix the links above; if they are ok: systemctl restart {built_in.consul_unit}"
+        again = f"fix the items above; if they are ok: systemctl restart {built_in.consul_unit}"
         yield broken(
             f"Consul's DNS does not answer at {built_in.address}:{port}",
             'fix "consul" first' if facts.consul.is_left_alone else again,
