@@ -53,7 +53,7 @@ def bench_install(*, rounds: str = "5") -> None:
 
 
 def bench_footprint(*, rounds: str = "3") -> None:
-    """Benchmark the CPU time and memory that the package takes on a host, against the release b12270f."""
+    """Benchmark the CPU time and memory that the package takes on a host."""
     _figures("footprint", "install", "install/bench_footprint.py", rounds=rounds, options=("--distro=debian-13",))
 
 
