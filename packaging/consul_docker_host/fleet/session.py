@@ -296,6 +296,7 @@ def ask(
 
         def note(host: Host) -> None:
             answers[host.name] = question(opened, host)
+            tell(host.name, "")
 
         opened.each(note, step="ask")
         return answers, tuple(opened.faults.values())

@@ -36,9 +36,12 @@ def report_status(hosts: Mapping[str, Mapping[str, Any]], *, as_json: bool) -> i
 
 
 def look(opened: Session, host: Host) -> dict[str, Any]:
-    """Return who the host's agent is, and the state that its own check finds."""
+    """Return who the host's agent is, the state that its own check finds, and the first item in that state."""
     check = opened.fact(host, Check) or {}
-    return {**opened.fact(host, Itself), "health": one_line(str(check.get("state") or ""))}
+    state = str(check.get("state") or "")
+    item = next((each for each in check.get("links", ()) if each["state"] == state != "ok"), None)
+    reason = f"{item['name']}: {item['text']} -> {item['remedy']}" if item else ""
+    return {**opened.fact(host, Itself), "health": one_line(state), "reason": one_line(reason)}
 
 
 def described(compared: Outcome, seen: Mapping[str, Any]) -> dict[str, Any]:
@@ -53,7 +56,7 @@ def described(compared: Outcome, seen: Mapping[str, Any]) -> dict[str, Any]:
         "health": seen.get("health") or ("not installed" if compared.is_good else compared.state.value),
         "drift": list(compared.changed),
         "differences": list(compared.differences),
-        "reason": compared.reason,
+        "reason": compared.reason or seen.get("reason", ""),
     }
 
 

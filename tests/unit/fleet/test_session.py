@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from consul_docker_host.fleet.outcome import Outcome, State, summary
-from consul_docker_host.fleet.session import run_steps
+from consul_docker_host.fleet.session import ask, run_steps
 from pyinfra_deploy import operations
 from pyinfra_deploy.cluster import ENTRY, Entry
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
@@ -204,3 +204,9 @@ def test_a_package_of_another_name_replaces_ours_and_is_compared_by_its_own_name
     planned = plan({name: fake(tmp_path, each, cdh_package_name="acme") for name, each in answers.items()})
     assert planned["@fake/ours"].differences == ("package: consul-docker-host 0.1.0 -> acme 1.0",)
     assert (planned["@fake/own"].before, planned["@fake/own"].changed) == ("1.0", ())
+
+
+def test_a_host_that_has_answered_is_no_longer_shown_at_work(tmp_path):
+    steps = {}
+    assert ask({"@fake/a": fake(tmp_path, {})}, lambda _opened, _host: 1, steps.__setitem__) == ({"@fake/a": 1}, ())
+    assert steps == {"@fake/a": ""}

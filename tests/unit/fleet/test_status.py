@@ -31,3 +31,14 @@ def test_each_host_has_its_line_and_what_differs(tmp_path: Path, capsys: pytest.
     report = json.loads(capsys.readouterr().out)
     assert [row["drift"] for row in report["hosts"]] == [[], ["Set what differs between hosts", "Apply the settings"]]
     assert '/etc/default/consul-docker-host: +DATACENTER="eu-1"' in report["hosts"][1]["differences"]
+
+
+def test_a_host_that_is_not_ok_has_its_reason(tmp_path, capsys):
+    items = [
+        {"name": "dns", "state": "ok", "text": "answers", "remedy": ""},
+        {"name": "backup", "state": "warn", "text": "is three days old", "remedy": "consul-docker-host backup"},
+    ]
+    answers = {"agent.py": json.dumps(ITSELF), "check.sh": json.dumps({"state": "warn", "links": items})}
+    assert report_status({"@fake/a": fake(tmp_path, as_it_should_be() | answers)}, as_json=False) == 1
+    last = capsys.readouterr().out.splitlines()[-1]
+    assert last == "@fake/a: backup: is three days old -> consul-docker-host backup"
