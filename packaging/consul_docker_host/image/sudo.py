@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 import os
 import shlex
-import stat
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from consul_docker_host.core.invocation import LAUNCHER, command
+from consul_docker_host.core.owner import give
 from consul_docker_host.core.run import network_environment
 from consul_docker_host.core.workspace import Workspace, cache_path
 from consul_docker_host.image.bootstrap import CACHE
@@ -43,23 +43,10 @@ def for_project_owner(work: Workspace) -> Iterator[None]:
         yield
     finally:
         for top in tops:
-            _give(top, owner.st_uid, owner.st_gid)
+            give(top, owner.st_uid, owner.st_gid, without=ROOTS)
 
 
 def _tops(directories: Sequence[Path], user: int) -> list[Path]:
     """Return each directory, or its first parent that is still missing, if it is in a directory of the user."""
     tops = [next(each for each in (path, *path.parents) if each.parent.exists()) for path in directories]
     return [top for top in tops if top.parent.stat().st_uid == user]
-
-
-def _give(top: Path, user: int, group: int) -> None:
-    """Change the owner of root's files in a directory; no link is followed."""
-    if top.is_symlink() or not top.is_dir():
-        return
-    for _, folders, names, parent in os.fwalk(top):
-        folders[:] = [name for name in folders if not name.startswith(ROOTS)]
-        for name in (".", *names):
-            with contextlib.suppress(OSError):  # removed meanwhile, or a file system without owners
-                status = os.stat(name, dir_fd=parent, follow_symlinks=False)
-                if status.st_uid == 0 and (stat.S_ISDIR(status.st_mode) or status.st_nlink == 1):
-                    os.chown(name, user, group, dir_fd=parent, follow_symlinks=False)
