@@ -32,7 +32,7 @@ def bench_repository(*, rounds: str = "7") -> None:
     _in_process("repo", Workspace(), repository, rounds=rounds)
 
 
-def bench_image(*, suite: str = "bookworm", with_: str = "", rounds: str = "1") -> None:
+def bench_image(*, suite: str = "bookworm", with_: str = "", rounds: str = "3") -> None:
     """Benchmark making an image, with and without a cached base, against bare mmdebstrap."""
     from consul_docker_host.prove import bench_image as benchmark
     from consul_docker_host.prove import suites

@@ -52,15 +52,20 @@ def image(work: Workspace, *, suite: str, given: str, rounds: int) -> tuple[Meas
 def bare(command: Sequence[str], target: Path) -> float:
     """Run mmdebstrap alone and return its seconds."""
     shutil.rmtree(target, ignore_errors=True)
+    os.sync()
     begin = time.perf_counter()
     run(command, timeout=BOOTSTRAP_SECONDS, env=network_environment())
     return time.perf_counter() - begin
 
 
 def bake_image(copy: Path, options: Sequence[str]) -> float:
-    """Build an image in a copy of the project and return the command's seconds."""
-    kept = {name: os.environ[name] for name in ("HOME", "XDG_CACHE_HOME") if name in os.environ}
+    """Build an image in a copy of the project, with a cache of its own, and return the command's seconds."""
+    cache = copy / "cache"
+    # As for the peer, the files of the previous job are removed and flushed before the clock starts.
+    for folder in (copy / "dist" / "images", *([cache] if "--fresh" in options else [])):
+        shutil.rmtree(folder, ignore_errors=True)
+    os.sync()
     begin = time.perf_counter()
     argv = [sys.executable, "-m", "invoke", "image", *options]
-    run(argv, cwd=copy, timeout=BOOTSTRAP_SECONDS, env={**network_environment(), **kept})
+    run(argv, cwd=copy, timeout=BOOTSTRAP_SECONDS, env={**network_environment(), "XDG_CACHE_HOME": str(cache)})
     return time.perf_counter() - begin

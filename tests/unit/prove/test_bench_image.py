@@ -20,6 +20,7 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> list[list[str]]:
     """Return what is run; nothing is."""
     found: list[list[str]] = []
     monkeypatch.setattr(bench_image, "run", lambda argv, **_: found.append(list(argv)))
+    monkeypatch.setattr(bench_image.os, "sync", lambda: None)
     return found
 
 
@@ -33,7 +34,9 @@ def test_bare_mmdebstrap_begins_with_an_empty_directory(tmp_path: Path, calls: l
 
 
 def test_a_bake_is_the_whole_command_as_a_user_types_it(tmp_path: Path, calls: list[list[str]]) -> None:
+    (tmp_path / "cache").mkdir()
     assert bench_image.bake_image(tmp_path, ["--fresh"]) >= 0
+    assert not (tmp_path / "cache").exists()
     assert calls[0][1:] == ["-m", "invoke", "image", "--fresh"]
 
 
