@@ -23,7 +23,7 @@ with started_as(Invocation(command="cdh", project=Path.cwd())):
 
 @pytest.mark.timeout(3600)
 def test_the_time_of_cdh_test(tmp_path_factory, rounds):
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / "packaging")}
+    environment = {**os.environ, "PYTHONPATH": f"{ROOT}/packaging:{ROOT}"}
     taken = []
     for _ in counted(rounds + 1, "cdh test"):  # the first one fills the cache
         project, begin = tmp_path_factory.mktemp("project"), time.monotonic()

@@ -145,8 +145,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         while (event := self.world.events.get()) is not None:
             line = json.dumps(event | {"Type": "container", "time": int(time.time())}).encode() + b"\n"
             self.wfile.write(b"%x\r\n%s\r\n" % (len(line), line) if is_chunked else line)
-        if is_chunked:
-            self.wfile.write(b"0\r\n\r\n")
+        # The client may have ended first.
+        with contextlib.suppress(BrokenPipeError):
+            self.wfile.write(b"0\r\n\r\n" if is_chunked else b"")
         self.close_connection = True
 
     def address_string(self) -> str:
