@@ -33,6 +33,7 @@ SEPARATORS = re.compile(r"&&|\|\||[;|]|\$\(|^\s*sudo |\)|^[A-Z_]+=\S+ (?=\S)")
 # Variables of containers, of Consul, of other programs, and words that stand for something.
 OTHER_VARIABLES = re.compile(
     r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
+    r"|GOGC"
 )
 # A mistake that a page shows.
 NOT_SETTINGS = {"consul.rol"}
