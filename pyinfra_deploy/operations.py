@@ -364,10 +364,10 @@ def settings_block(lines: tuple[str, ...], kept: tuple[str, ...] = ()) -> Comman
 
 def restart_reasons() -> list[str]:
     """Return why the running agent needs a restart although no setting has changed."""
-    # The check that a comparison needs anyway warns of each such reason.
+    # A comparison needs the check anyway, and that says just "runs" only if there is no such reason.
     if not host.state.is_executing:
         links = (known(Check) or {}).get("links", ())
-        if all(link["state"] == "ok" for link in links if link["name"] == "consul"):
+        if all(link.get("text") == "runs" for link in links if link["name"] == "consul"):
             return []
     reasons: list[str] = known(OutdatedAgent)
     return reasons

@@ -95,13 +95,21 @@ def test_what_was_written_is_applied_also_where_the_host_seems_to_have_applied_i
 
 
 def test_a_host_whose_check_finds_consul_well_is_not_asked_for_a_reason_to_restart(tmp_path):
-    check = json.dumps({"links": [{"name": "consul", "state": "ok"}, {"name": "backup", "state": "warn"}]})
+    items = [{"name": "consul", "state": "ok", "text": "runs"}, {"name": "backup", "state": "warn"}]
+    check = json.dumps({"links": items})
     host = fake(tmp_path, as_it_should_be() | {"check.sh": check, "outdated.sh": '{"value": ["it was asked"]}'})
     assert plan({"@fake/a": host})["@fake/a"].differences == ()
 
 
-def test_an_agent_with_a_replaced_program_needs_apply(tmp_path):
-    check = json.dumps({"links": [{"name": "consul", "state": "warn"}]})
+@pytest.mark.parametrize(
+    ("state", "text"),
+    [
+        ("warn", "still runs version 1.22.6, although its program was replaced"),
+        ("ok", "runs; the agent in other.service keeps its own configuration"),
+    ],
+)
+def test_an_agent_with_a_replaced_program_needs_apply(tmp_path, state, text):
+    check = json.dumps({"links": [{"name": "consul", "state": state, "text": text}]})
     answers = {"check.sh": check, "outdated.sh": '{"value": ["its program was replaced"]}'}
     host = fake(tmp_path, as_it_should_be() | answers)
     one = plan({"@fake/a": host})["@fake/a"]
