@@ -81,7 +81,7 @@ def test_all_mistakes_are_reported_at_once() -> None:
 @pytest.fixture
 def flaky(tmp_path: Path) -> Workspace:
     """Give a checkout with a test that fails the second time."""
-    for name in ("packaging", "files", "locks", "tasks.py"):
+    for name in ("packaging", "pyinfra_deploy", "files", "locks", "tasks.py"):
         (tmp_path / name).symlink_to(ROOT / name)
     (tmp_path / "tests").mkdir()
     for path in (ROOT / "tests").iterdir():
