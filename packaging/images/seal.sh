@@ -28,7 +28,7 @@ rm -rf /var/cache/apt/* /var/lib/apt/lists/* /var/cache/ldconfig/aux-cache \
 rm -rf /var/lib/consul-docker-host/rendered
 # What a boot falls back to is true of the build machine alone.
 rm -f /var/lib/consul-docker-host/consul.address /var/lib/consul-docker-host/settings.env \
-    /var/lib/consul-docker-host/guard.nft
+    /var/lib/consul-docker-host/guard.nft /var/lib/consul-docker-host/identity.json
 rm -rf /var/lib/consul-docker-host/dns
 # That of the agent in a container, which the test of the build machine has used.
 rm -rf /var/lib/consul-docker-host/consul/*

@@ -50,6 +50,7 @@ remove_leftovers() {
         "$root/var/lib/consul-docker-host/consul.address" \
         "$root/var/lib/consul-docker-host/consul.servers" \
         "$root/var/lib/consul-docker-host/consul.version" \
+        "$root/var/lib/consul-docker-host/identity.json" \
         "$root/var/lib/consul-docker-host/loopback-server" \
         "$root/var/lib/consul-docker-host/everywhere-server" \
         "$root/var/lib/consul-docker-host/other-registrar" \

@@ -95,6 +95,7 @@ CONSUL_LOCK = _runtime("render.lock", "consul")
 CONSUL_SERVERS = _runtime("consul.servers", "consul")  # dnsmasq's lines for Consul's domains, where they are unusual
 CONSUL_SERVERS_SAVED = _stored("consul.servers", "consul")
 CONSUL_ADDRESS = _stored("consul.address", "consul")  # the advertised address of the last start
+CONSUL_IDENTITY = _stored("identity.json", "consul")  # the machine, name and address of the last start
 CONSUL_VERSION = _stored("consul.version", "consul")  # the version of Consul's program
 CONSUL_RESTART = _runtime("consul-restart", "consul")  # why a restart waits, or what prevents it
 LAST_ACCESS = _runtime("access", "consul")  # the last valid CONSUL_ACCESS

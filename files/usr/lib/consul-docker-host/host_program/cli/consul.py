@@ -6,8 +6,10 @@ import contextlib
 import os
 
 from host_program import restarts, state
-from host_program.consul import autojoin, credentials, secret_files, storage
+from host_program.consul import autojoin, credentials, data, identity, secret_files, storage
+from host_program.consul.config import effective
 from host_program.consul.render import plan
+from host_program.containers.registrar import last_boot
 from host_program.settings import APPLY, Host, load_host, shell
 from host_program.system import systemd
 from host_program.system.changes import REPORTED, execute, optional
@@ -49,6 +51,12 @@ def render(host: Host, arguments: list[str]) -> int:
         if not state.CONSUL_COMPLETE.exists(host):
             warn(f"Consul is not started until that is fixed; then: {APPLY}")
             return REPORTED
+        config = effective.read(host)
+        if refusal := identity.settle(host, config):
+            warn(f"Consul is not started: {refusal}; {identity.remedy(host)}")
+            return REPORTED
+        if host.built_in.registrator and not state.CONSUL_STARTED.exists(host):
+            last_boot.discard(host, data.directory(host, config))
         restarts.record(host, restarts.consul(host))
         # The first boot of an image runs no apply. A full disk has been reported for the copy of Consul's files.
         execute(optional(shell.save(host)))

@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 from host_program import state
-from host_program.consul import render, restart
+from host_program.consul import data, render, restart
+from host_program.consul.config import effective
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.settings import Host, load_host
 from host_program.system import changes, scripts, systemd
 from host_program.system.files import locked
 from host_program.system.output import PROGRAM, Failure, report, shorten
 from host_program.system.process import run
+
+
+def discard_node_id(host: Host) -> None:
+    """Let a host that is in no cluster get a new ID at Consul's next start: its disk may be a copy of a template."""
+    data.remove(host, data.directory(host, effective.read(host)), data.NODE_ID)
 
 
 def start_consul(host: Host) -> None:

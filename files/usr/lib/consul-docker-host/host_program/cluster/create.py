@@ -30,6 +30,7 @@ def create(host: Host) -> Host:
         membership.CLIENT_CA: pki.client_ca(host, member_settings.cluster_id(ca)),
         **{name: f"{uuid.uuid4()}\n" for name in (*acl.MEMBER_FILES, membership.MANAGEMENT_TOKEN)},
     }
+    activate.discard_node_id(host)
     host = store.create(host, files)
     activate.start_consul(host)
     return host

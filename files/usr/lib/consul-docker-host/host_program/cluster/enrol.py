@@ -30,6 +30,7 @@ def enrol(host: Host, token: JoinToken) -> Host:
         if member.is_server:
             ca_key = secrets[membership.CA_KEY]
             files[membership.CERTIFICATE] = pki.server_certificate(host, member.datacenter, token.ca, ca_key)
+        activate.discard_node_id(host)
         host = store.create(host, files)
         activate.start_consul(host)
     return host

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import os
 import re
 
 from host_program import state
 from host_program.cluster import manage
-from host_program.consul import admin_agent, releases, version
+from host_program.consul import admin_agent, data, releases, version
 from host_program.consul.config import effective
-from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
 from host_program.consul.credentials import TOKEN_KEYS
 from host_program.settings import FILE, SET, UNSET, Host, membership
 from host_program.settings.membership import Member
 from host_program.system import docker, systemd
-from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, shorten
 from host_program.system.process import have, run
 
@@ -94,20 +91,11 @@ def require_running(host: Host) -> None:
 
 def data_directory(host: Host, config: Effective) -> str:
     """Return the directory of Consul's data, without the host's prefix."""
-    return config.config.text("data_dir") if host.built_in.consul_unit == PACKAGED_UNIT else state.CONSUL_DATA
+    return data.directory(host, config)
 
 
 def other_data(host: Host, config: Effective) -> str:
     """Return Consul's data directory if the agent is or was a server, or knows other members; else empty."""
-    directory = data_directory(host, config)
-    if not directory:
-        return ""
-    members: set[str] = set()
-    # https://github.com/hashicorp/serf/blob/master/serf/snapshot.go
-    for line in read_text(host.path(f"{directory}/serf/local.snapshot")).splitlines():
-        event, _, rest = line.partition(": ")
-        if event == "alive":
-            members.add(rest.rpartition(" ")[0])
-        elif event == "leave":
-            members.clear()
-    return directory if len(members) > 1 or os.path.isdir(host.path(f"{directory}/raft")) else ""
+    directory = data.directory(host, config)
+    is_used = directory and (len(data.members(host, directory)) > 1 or data.was_server(host, directory))
+    return directory if is_used else ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from collections.abc import Callable
 
 from host_program import settings, state
@@ -95,7 +96,8 @@ def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> Non
 
 def _move(host: Host, paths: list[str], target: str) -> str:
     for path in paths:
-        os.rename(host.path(path), host.path(f"{target}/{os.path.basename(path)}"))
+        # An overlay file system renames no directory of its lower layer.
+        shutil.move(host.path(path), host.path(f"{target}/{os.path.basename(path)}"))
     return target
 
 

@@ -28,12 +28,9 @@ ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]+:[0-9]+(:udp)?")
 def main(host: Host, arguments: list[str]) -> int:
     """Deregister all services of ours in parallel; raise Failure if Consul keeps any."""
     del arguments
-    # Another Registrator gives its services the same IDs, and may never register them again.
-    has_other = any(each.name == "registrator" for each in other_registrars(host))
-    if has_other or state.OTHER_REGISTRAR.exists(host) or not host.built_in.registrator:
+    if is_left_to_another(host):
         return 0
-    token = read_token(host, "REGISTRATOR_TOKEN_FILE") or read_token(host, "AGENT_TOKEN_FILE")
-    place = api.find(host)
+    token, place = token_of(host), api.find(host)
     deregister(host, registered(host, token, place), token, place)
     kept = len(registered(host, token, place))
     if kept:
@@ -45,19 +42,31 @@ def main(host: Host, arguments: list[str]) -> int:
     return 0
 
 
-def registered(host: Host, token: str, place: Address | None) -> list[str]:
-    """Return the IDs of the services that were registered for containers of this host."""
+def is_left_to_another(host: Host) -> bool:
+    """Return whether another program registers the containers, with the same IDs, and may never do so again."""
+    has_other = any(each.name == "registrator" for each in other_registrars(host))
+    return has_other or state.OTHER_REGISTRAR.exists(host) or not host.built_in.registrator
+
+
+def token_of(host: Host) -> str:
+    """Return the token with which the services are removed."""
+    return read_token(host, "REGISTRATOR_TOKEN_FILE") or read_token(host, "AGENT_TOKEN_FILE")
+
+
+def registered(host: Host, token: str, place: Address | None, *, is_marked: bool = False) -> list[str]:
+    """Return the IDs of the services that were registered for containers of this host; see is_of_container."""
     services = ask(host, "agent/services", token=token, at=place).value
     entries = services if isinstance(services, dict) else {}
-    return [name for name, entry in entries.items() if is_of_container(name, entry)]
+    return [name for name, entry in entries.items() if is_of_container(name, entry, is_marked=is_marked)]
 
 
-def is_of_container(ident: str, entry: Any) -> bool:
-    """Return whether a service was registered for a container of this host, by its mark or by Registrator's ID."""
+def is_of_container(ident: str, entry: Any, *, is_marked: bool = False) -> bool:
+    """Return whether a service is of a container here: by our mark or, unless ``is_marked``, by Registrator's ID."""
     meta = entry.get("Meta") if isinstance(entry, dict) else None
     prefix = f"{os.uname().nodename}:"
-    is_marked = isinstance(meta, dict) and CONTAINER in meta
-    return is_marked or (ident.startswith(prefix) and ID.fullmatch(ident[len(prefix) :]) is not None)
+    if isinstance(meta, dict) and CONTAINER in meta:
+        return True
+    return not is_marked and ident.startswith(prefix) and ID.fullmatch(ident[len(prefix) :]) is not None
 
 
 def deregister(host: Host, names: list[str], token: str, place: Address | None) -> None:
