@@ -137,8 +137,11 @@ def restart(host: Host, pending: Iterable[Change] = ()) -> Iterator[Change]:
             raise InvalidError(f"dnsmasq keeps running and is not restarted, because it could not start: {mistake}")
 
     def execute(change: Change) -> None:
+        from host_program.dns import handover  # noqa: PLC0415 - a start of dnsmasq does not need it
+
         try:
-            change.execute()
+            with handover.keeping_queries(host):
+                change.execute()
         except InvalidError as error:
             # The mistake is in a file of the administrator's, and fails no installation.
             warn(str(error))

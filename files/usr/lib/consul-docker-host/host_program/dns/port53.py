@@ -23,6 +23,8 @@ ENGINES = {"docker-": systemd.DOCKER, "libpod-": "podman-restart.service"}
 CONTAINER_SECONDS = 600
 # A program opens its ports some time after its unit has become active.
 OPENING_SECONDS = 10
+# After this time, the marker of handover.py is that of a process that was killed.
+HANDOVER_SECONDS = 120
 
 
 class Port53(NamedTuple):
@@ -61,7 +63,7 @@ def is_loopback(address: str) -> bool:
 
 def observe(host: Host, consul_servers: str, *, forget_servers: bool = False) -> Port53:
     """Read the sockets, and the claims of earlier servers; ``forget_servers`` drops that to every address."""
-    found = sockets.holders(53, seconds=30, root=host.root) if systemd.is_booted(host) else []
+    found = _sockets(host) if systemd.is_booted(host) else []
     others = {_address(each): _unit(each) for each in reversed(found) if each.unit != systemd.DNSMASQ}
     wildcard = "" if forget_servers else state.WILDCARD_SERVER.read(host).strip()
     seen = "" if forget_servers else state.WILDCARD_SERVER_SEEN.read(host).strip()
@@ -76,6 +78,16 @@ def observe(host: Host, consul_servers: str, *, forget_servers: bool = False) ->
     loopback = Port53(others).holder(LOOPBACK) or _expected_at_loopback(host, consul_servers)
     udp = frozenset(_address(each) for each in found if each.protocol == "udp")
     return Port53(others, loopback, wildcard, seen, udp)
+
+
+def _sockets(host: Host) -> list[sockets.Holder]:
+    """Return the sockets at port 53, without that of handover.py."""
+    since = state.DNSMASQ_HANDOVER.read(host).strip()
+    found = sockets.holders(53, seconds=30, root=host.root)
+    if not files.is_recent(since or state.DNSMASQ_HANDOVER.read(host).strip(), HANDOVER_SECONDS):
+        return found
+    own = ("udp", host.built_in.address)
+    return [each for each in found if each.unit == systemd.DNSMASQ or (each.protocol, each.address) != own]
 
 
 def claims(host: Host, port: Port53) -> Iterator[Change]:
