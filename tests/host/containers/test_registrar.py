@@ -226,6 +226,7 @@ def test_a_signal_is_kept_until_its_container_is_looked_at() -> None:
         ("15", "", True),
         ("SIGTERM", "15", True),
         ("37", "SIGRTMIN+3", True),
+        ("9", "", True),
         ("1", "", False),
         ("what", "ever", False),
         ("1", "SIGRTMIN+²", False),
@@ -406,6 +407,16 @@ def test_a_container_that_takes_minutes_to_stop_stays_out(
     monkeypatch.setattr(time, "monotonic", lambda: clock() + stopping.SECONDS)
     look(host)
     assert len(agent.services) == 1
+
+
+def test_a_killed_container_leaves_before_the_engine_describes_it(host, agent, monkeypatch):
+    docker = Engine(monkeypatch, "web")
+    registrar = look(host)
+    docker.asked = set()
+    registrar.withdraw_killed({"web": Event("web", "kill", "1", 2**62)})
+    assert len(agent.services) == 1
+    registrar.withdraw_killed({"web": Event("web", "kill", "9", 2**62)})
+    assert (agent.services, docker.asked) == ({}, set())
 
 
 def test_a_service_that_consul_has_removed_for_its_failures_comes_back_as_critical(

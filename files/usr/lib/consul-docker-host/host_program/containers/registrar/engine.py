@@ -49,6 +49,11 @@ class Event(NamedTuple):
     signal: str = ""
     time: int = 0
 
+    @property
+    def is_kill(self) -> bool:
+        """Whether the signal is the one that no container survives."""
+        return _number(self.signal) == signal.SIGKILL
+
 
 class Listed(NamedTuple):
     """A container in the engine's list: its name, a line that changes with all that matters here, and its pause."""
@@ -166,9 +171,10 @@ def read_object(parts: Iterable[bytes]) -> dict[str, Any]:
 
 
 def is_stop(container: dict[str, Any], event: Event) -> bool:
-    """Return whether the engine has sent the signal that stops the container, to the run that is described."""
+    """Return whether the engine has sent a signal that stops the container, to the run that is described."""
     number = _number(event.signal)
-    if not number or number != _number(str((container.get("Config") or {}).get("StopSignal") or "SIGTERM")):
+    own = _number(str((container.get("Config") or {}).get("StopSignal") or "SIGTERM"))
+    if not number or number not in {own, signal.SIGKILL}:
         return False
     # The description may be younger than the event, and of a container that has started again since.
     return event.time >= nanoseconds(str((container.get("State") or {}).get("StartedAt") or ""))

@@ -103,6 +103,17 @@ class Registrar:
             self._missed += self.catalogue.corrected - self.catalogue.expected - before
         self._report(refused)
 
+    def withdraw_killed(self, hints: dict[str, engine.Event]) -> None:
+        """Deregister the containers that were killed: the engine describes one only when its network is gone."""
+        killed = {
+            ident: Seen("", seen.name, seen.started, Published())
+            for ident, event in hints.items()
+            if event.is_kill and (seen := self.seen.get(ident)) and event.time >= engine.nanoseconds(seen.started)
+        }
+        if killed:
+            self.seen.update(killed)
+            self.correct()
+
     def count(self) -> Metrics:
         """Return the counts after a look at everything."""
         return Metrics(
@@ -235,6 +246,7 @@ def main(host: Host, arguments: list[str]) -> int:
         try:
             is_due = is_everything or time.monotonic() >= due
             former = registrar.unknown
+            registrar.withdraw_killed(containers)
             registrar.look(containers, is_everything=is_due)
             registrar.correct(is_announced=is_everything or bool(containers))
             if is_due:
