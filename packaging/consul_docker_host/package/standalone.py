@@ -161,6 +161,9 @@ def _host_settings(settings: Settings, files: Path) -> Iterator[tuple[str, objec
     if consul.node_name:
         yield "node_name", consul.node_name
     yield "server", consul.role == "server"
+    if consul.role != "server":
+        # See RestartKillSignal= in Consul's drop-in.
+        yield "skip_leave_on_interrupt", True
     if consul.role == "server" and consul.bootstrap_expect:
         yield "bootstrap_expect", consul.bootstrap_expect
     if servers := [entry for entry in consul.retry_join if AUTO_JOIN not in entry]:

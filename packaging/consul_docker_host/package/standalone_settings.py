@@ -15,7 +15,7 @@ from pydantic import ValidationError
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys
 from consul_docker_host.settings.mistakes import mistake_reason
-from consul_docker_host.settings.model import WITHOUT_RULES, Backup, Settings
+from consul_docker_host.settings.model import WITHOUT_RULES, Backup, Registrator, Settings
 
 # Each setting is in exactly one of these three.
 HONOURED = frozenset(
@@ -48,6 +48,7 @@ ONLY = {
     **dict.fromkeys(("consul.join_token_file", "consul.join_token_command", "consul.management_token_file"), ""),
     **dict.fromkeys(("backup.directory", "backup.command", "metrics.file"), ""),
     "backup.keep": Backup().keep,
+    "registrator.drain_seconds": Registrator.model_fields["drain_seconds"].default,
 }
 # Host keys that choose what a standalone host does not have, each with the values that it can honour.
 ONLY_KEYS = {"CONSUL_IMAGE": (), "REGISTRATOR_ENGINE": ("image",)}

@@ -258,6 +258,7 @@ class Registrator(Table):
     tags: tuple[v.Tag, ...]
     options: tuple[v.RegistratorOption, ...]
     token_file: v.HostFile
+    drain_seconds: Annotated[StrictInt, Field(ge=0, le=99)] = 5
 
     @property
     def flags(self) -> tuple[str, ...]:

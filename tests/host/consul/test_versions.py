@@ -1,6 +1,7 @@
 """What is rendered for each series of Consul is that of golden/; --rewrite-golden writes it.
 
-The file of 1.22 was made by release 0.2.0, which was tested with that series. Later series get the same.
+But for signals.json, the file of 1.22 is that of release 0.2.0, which was tested with that series.
+Later series get the same.
 """
 
 import json

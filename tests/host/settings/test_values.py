@@ -42,7 +42,7 @@ SAMPLES = {
 OWN_SAMPLES = {
     "JOIN_TOKEN_COMMAND": ("cat /run/token", "-\x1b", ""),
     "BACKUP_COMMAND": ('cp "$BACKUP_FILE" /mnt', "-\x1b", ""),
-    "BACKUP_KEEP": ("0|2|99", "three|-1|100", ""),
+    **dict.fromkeys(("BACKUP_KEEP", "DRAIN_SECONDS"), ("0|2|99", "three|-1|100", "")),
 }
 
 

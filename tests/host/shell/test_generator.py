@@ -122,7 +122,7 @@ def test_no_program_of_roots_gets_the_variables_of_consuls_unit(host: FakeHost, 
     unset = {word for line in lines if line.startswith("Unset") for word in line.partition("=")[2].split()}
     assert unset >= {"LD_PRELOAD", "LD_LIBRARY_PATH", "LD_AUDIT", "LD_DEBUG_OUTPUT", "GLIBC_TUNABLES"}
     of_root = [line.partition("+")[2] for line in lines if re.match(r"Exec\w+=-?\+", line)]
-    assert len(of_root) == 2
+    assert len(of_root) == 3
     assert [line for line in of_root if not line.startswith("/usr/bin/env -i ")] == []
 
 

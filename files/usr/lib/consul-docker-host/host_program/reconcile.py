@@ -26,7 +26,8 @@ from host_program.system.output import PROGRAM, say
 from host_program.system.process import have, run
 
 TARGET = f"{PROGRAM}.target"
-# Our units that stay active, beside Consul, dnsmasq and the registrar.
+SHUTDOWN = f"{PROGRAM}-shutdown.service"
+# Our units that stay active, beside Consul, dnsmasq and those for containers.
 OWN_UNITS = (
     TARGET,
     f"{PROGRAM}-clock.timer",
@@ -171,7 +172,7 @@ class Reconciliation:
 
     def _show_units(self) -> dict[str, systemd.Unit]:
         return systemd.show(
-            *OWN_UNITS, self.host.built_in.consul_unit, systemd.DNSMASQ, systemd.REGISTRATOR, seconds=30
+            *OWN_UNITS, self.host.built_in.consul_unit, systemd.DNSMASQ, systemd.REGISTRATOR, SHUTDOWN, seconds=30
         )
 
     def _stopped(self, units: dict[str, systemd.Unit]) -> list[str]:
@@ -183,6 +184,7 @@ class Reconciliation:
             consul: not state.OTHER_AGENT.exists(host) and (consul == "consul.service" or has_engine),
             systemd.DNSMASQ: not state.DNSMASQ_OFF.exists(host),
             systemd.REGISTRATOR: has_engine and not state.OTHER_REGISTRAR.exists(host),
+            SHUTDOWN: True,
         }
         shown = (units.get(name) or systemd.Unit(name) for name, is_wanted in wanted.items() if is_wanted)
         return [unit.name for unit in shown if not (unit.is_missing or unit.is_masked or unit.active in systemd.UP)]

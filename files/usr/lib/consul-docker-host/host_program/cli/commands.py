@@ -234,6 +234,7 @@ containers still run. At its next start it registers them again.""",
 INTERNAL = {
     "advertise": Command("cli.internal:print_advertised_address"),
     "block-list": Command("consul.block_list:main"),
+    "catch-up": Command("consul.catching_up:main"),
     "cut-off": Command("firewall.firewall_block:main", hidden=("--first",)),
     "deploy": Command("cli.deploy:main"),
     "dnsmasq": Command("cli.dns:dnsmasq", parses=True),
@@ -249,5 +250,9 @@ INTERNAL = {
     "render-consul": Command("cli.consul:render", hidden=("--now", "--render")),
     "scheduled-backup": Command("cluster.backups:main"),
     "shell-settings": Command("cli.internal:print_settings"),
+    "suspend-checks": Command("containers.registrar.stops:suspend_checks"),
     "upkeep": Command("cluster.upkeep:main"),
+    "withdraw": Command(
+        "containers.registrar.stops:withdraw", hidden=("--docker-stops", "--docker-restarts", "--docker-ended")
+    ),
 }

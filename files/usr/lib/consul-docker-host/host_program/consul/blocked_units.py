@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from host_program.consul import subcommands
 from host_program.consul.config.effective import Effective
-from host_program.consul.config.unit import ENGINES
+from host_program.consul.config.unit import ENGINES, ConsulUnit
 from host_program.settings import Host
 from host_program.system import unit_files
 from host_program.system.files import read_text
@@ -50,8 +50,7 @@ def find(host: Host, effective_config: Effective, blocked: Sequence[str]) -> Ite
 
 def is_stopped_by_interrupt(host: Host) -> bool:
     """Return whether Consul's unit stops it with SIGINT, for which Consul has another setting than for SIGTERM."""
-    unit = unit_files.load(host, host.built_in.consul_unit)
-    return unit is not None and unit.last("KillSignal") in {"SIGINT", "INT", "2"}
+    return ConsulUnit(unit_files.load(host, host.built_in.consul_unit)).is_stopped_by_interrupt
 
 
 def _commands(value: str) -> Iterator[list[str]]:

@@ -84,6 +84,12 @@ def documents(host: Host, facts: Facts) -> Layers:
         layer["access"] = access.document(host, facts.theirs, facts.merged, level)
     if not facts.is_existing:
         is_server = _is_server(host, given)
+        # Our drop-in restarts Consul with SIGINT, and stops it with SIGTERM, at which a client still leaves its
+        # cluster. A server leaves at neither.
+        if not is_server and not (
+            facts.theirs.unit.is_stopped_by_interrupt or "skip_leave_on_interrupt" in facts.merged
+        ):
+            below["signals"] = {"skip_leave_on_interrupt": True}
         # Also beside a file that cannot be read: it overrides these values, and may be gone when Consul reads them.
         below["host"] = _host_below(host, given)
         # But such a file may have any of the keys that rule these out.

@@ -11,6 +11,7 @@ from host_program import restarts
 from host_program.consul import restart, restart_checks, turn
 from host_program.consul.config import agent_config, effective
 from host_program.settings import APPLY, Host
+from host_program.system import scripts
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, say, shorten
 from host_program.system.process import run
@@ -66,13 +67,14 @@ def restart_when_safe(host: Host, seconds: float) -> None:
 def _request(host: Host, *, is_server: bool) -> None:
     """Request the restart.
 
-    A client that is asked to stop leaves its cluster, which ends the sessions and locks of its programs and takes its
-    services out of DNS. One that is killed is back before the others count it as failed, and joins by its own record.
+    A client that still has its former settings leaves its cluster at any stop, which ends the locks of its programs and
+    takes its services out of DNS. One that is killed is back before the others count it as failed.
     """
     unit = host.built_in.consul_unit
     if is_server or unit != agent_config.PACKAGED_UNIT:
         done = run("systemctl", "--no-block", "try-restart", unit)
     else:
+        scripts.ask(host, "stopping", "agent", "--killed", seconds=20)
         run("systemctl", "kill", "--kill-who=main", "--signal=KILL", unit)
         done = run("systemctl", "--no-block", "restart", unit)
     if not done.is_ok:

@@ -24,6 +24,8 @@ DEBIAN_FILE = "/run/dnsmasq/resolv.conf"
 PRIVATE = r"10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|100\.|169\.254\.|127\.|f[cde]"
 # Stands for the upstream servers in the saved command line; dns-fallback.sh puts those of the day in its place.
 PLACEHOLDER = "@SERVERS@"
+# dnsmasq repeats a query that a restarting Consul has missed, sooner than the client would after 5 s.
+RETRY = "--fast-dns-retry=250"
 
 
 class Facts(NamedTuple):
@@ -39,6 +41,7 @@ class Facts(NamedTuple):
     accepts_mapped: bool  # older versions do not start with an IPv6 address in bogus-nxdomain
     has_ipv6: bool
     uses_site_servers: bool  # see consul/upstream_fallback.py
+    accepts_retry: bool = False  # from 2.88 on
 
 
 class Names(NamedTuple):
@@ -70,6 +73,7 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
     ours = f"{LIBRARY}/dnsmasq.conf" if is_purged else OUR_FILE
     profiles = read_text(host.path("/sys/kernel/security/apparmor/profiles"))
     test = ("dnsmasq", "--test", "--conf-file=/dev/null", _mapped(host))
+    accepts_retry = not host.root and run(*test, RETRY, seconds=30).is_ok
     return Facts(
         vendor=vendor,
         config=config,
@@ -78,9 +82,10 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
         unread_lines="" if OUR_FILE in config.files else read_text(host.path(ours)),
         was_everywhere=state.DNSMASQ_EVERYWHERE.exists(host),
         is_confined="dnsmasq (enforce)" in profiles,
-        accepts_mapped=not host.root and run(*test, seconds=30).is_ok,
+        accepts_mapped=accepts_retry or (not host.root and run(*test, seconds=30).is_ok),
         has_ipv6=f"{1:032} " in read_text("/proc/net/if_inet6"),
         uses_site_servers=state.UPSTREAM_FALLBACK.exists(host),
+        accepts_retry=accepts_retry,
     )
 
 
@@ -96,6 +101,10 @@ def render(host: Host, facts: Facts, names: Names) -> Arguments:
     if facts.uses_site_servers and all(f"/{host.built_in.address}#" in each for each in _consul_servers(config)):
         before.insert(0, "--server=/consul/#")
     after = list(_local_names(host, facts, names))
+    # Each repetition goes to the next server, so a public one would deny the names of a slow server of the site.
+    is_ordered = "--strict-order" in upstreams or config.has("strict-order")
+    if facts.accepts_retry and not is_ordered and not config.has("fast-dns-retry"):
+        after.append(RETRY)
     is_limited = is_excepting and is_local_service and not config.has("except-interface")
     return Arguments(before + upstreams + after, before + saved_upstreams + after, is_limited)
 

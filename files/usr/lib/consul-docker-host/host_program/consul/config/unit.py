@@ -65,6 +65,11 @@ class ConsulUnit(NamedTuple):
     command: CommandLine | None = None
     extended: CommandLine | None = None
 
+    @property
+    def is_stopped_by_interrupt(self) -> bool:
+        """Whether the unit stops Consul with SIGINT instead of SIGTERM."""
+        return self.file is not None and self.file.last("KillSignal") in {"SIGINT", "INT", "2"}
+
 
 def read_unit(host: Host) -> ConsulUnit:
     """Read Consul's unit."""

@@ -159,7 +159,13 @@ class Catalogue:
     def has(self, service: Service) -> bool:
         """Return whether the agent has the service as it should be, with its health."""
         is_healthy = not service.health or self.health.get(service.health_check) == service.health
-        return is_healthy and self.services.get(service.ident) == self._with_their_tags(service).entry
+        is_same = self.services.get(service.ident) == self._with_their_tags(service).entry
+        return is_healthy and is_same and not self._lacks_check(service)
+
+    def _lacks_check(self, service: Service) -> bool:
+        """Return whether the agent has the service without its check, as after a restart: see stops.py."""
+        has_service = self._marks(service) == (service.meta[CONTAINER], service.meta.get(CHECKS))
+        return has_service and bool(service.checks) and service.own_check not in self.health
 
     def _marks(self, service: Service) -> tuple[object, object]:
         """Return the marks of the container and of the checks with which the agent has the service."""
@@ -188,13 +194,16 @@ class Catalogue:
         reason = self.conflict(service)
         if reason:
             return reason
-        if self.services.get(service.ident) != service.entry or service.ident not in self._current:
+        is_same = self.services.get(service.ident) == service.entry and not self._lacks_check(service)
+        if not is_same or service.ident not in self._current:
             reason = self._send(service)
             if reason:
                 return reason
             self.services[service.ident] = service.entry
             self._current.add(service.ident)
             self._reaped.discard(service.ident)
+            if service.checks:
+                self.health.setdefault(service.own_check, "")
         if service.health:
             # A registration keeps the status of a check that exists.
             reason = self._put(f"agent/check/update/{quote(service.health_check, safe='')}", {"Status": service.health})
@@ -205,9 +214,10 @@ class Catalogue:
 
     def _send(self, service: Service) -> str:
         """Send the definition of a service; return why the agent refuses it."""
-        if service.ident in self._reaped:
-            # It stays out of DNS until its check passes, whatever its initial status is.
-            service = service._replace(checks=tuple({**check, "Status": "critical"} for check in service.checks))
+        # Whatever its initial status is, a service stays out of DNS, or in it, until its check has run.
+        status = "critical" if service.ident in self._reaped else "passing" if self._lacks_check(service) else ""
+        if status:
+            service = service._replace(checks=tuple({**check, "Status": status} for check in service.checks))
         definition = service.definition
         # Replacing the checks would also end a maintenance, and remove the checks that others have added.
         is_same = self._marks(service) == (service.meta[CONTAINER], service.meta.get(CHECKS))

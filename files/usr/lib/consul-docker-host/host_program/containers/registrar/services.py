@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from host_program.containers.registrar import UnansweredError, engine, options
+from host_program.consul import api
+from host_program.containers.registrar import UnansweredError, engine, forget, options
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.checks import join_port
 from host_program.containers.registrar.contract import Service
@@ -19,6 +20,7 @@ NOTES = {
     UNVERIFIED: "the agent has the service, but the catalogue cannot be read: no server answers, or no token of this "
     "host may read the node and the service",
 }
+STOPPED = "Docker is stopped, so no container is published"
 IMAGE = (
     "with REGISTRATOR_ENGINE=image, Registrator publishes every variable SERVICE_* as metadata, also a secret; "
     "the lines above compare Consul with what the engine native would register"
@@ -28,7 +30,8 @@ IMAGE = (
 def main(host: Host, arguments: list[str]) -> int:
     """Print the services of this host's containers; change nothing."""
     if engine.is_stopped(host):
-        raise Failure("Docker is stopped, so no container runs")
+        left = shorten(" ".join(forget.registered(host, forget.token_of(host), api.find(host))))
+        raise Failure(f"Docker is stopped, and Consul still has: {left}" if left else STOPPED)
     registrar = Registrar(host)
     try:
         registrar.look({}, is_everything=True)
