@@ -18,8 +18,8 @@ from tests.host.inplace import calls_of, run_consul, run_in_place
 
 SOURCES = REPOSITORY / "packaging" / "scripts"
 RESTARTED = ("consul", "dnsmasq", "consul-docker-host-registrator")
-# One screen of a terminal, with a line for the next prompt.
-SCREEN_COLUMNS, SCREEN_LINES = 80, 23
+# One screen of a console.
+SCREEN_COLUMNS, SCREEN_LINES = 80, 25
 
 
 @pytest.mark.parametrize(

@@ -191,6 +191,28 @@ and stops it, unless the cluster would lose its quorum.""",
         details="""
 It also shows what is not published, and why.""",
     ),
+    "drain": Command(
+        target="cli.drain:drain",
+        summary="Take this host or some containers out of DNS",
+        words=(YES, Word("--json", "Print the result as JSON")),
+        parses=True,
+        usage="[OPTIONS] [CONTAINER...]",
+        details="""
+It returns when the catalogue shows it and DRAIN_SECONDS have passed. It asks
+before it removes the last healthy instance of a service. A server also hands
+over its leadership, and says whether the quorum survives its reboot.
+A host stays drained until undrain, a container until undrain or its end.""",
+    ),
+    "undrain": Command(
+        target="cli.drain:undrain",
+        summary="Put what drain has taken out back into DNS",
+        words=(Word("--json", "Print the result as JSON"),),
+        parses=True,
+        usage="[--json] [CONTAINER...]",
+        details="""
+Without a container it undrains the host and all its containers. A maintenance
+that somebody else has set stays.""",
+    ),
     "forget": Command(
         target="containers.registrar.forget:main",
         summary="Remove the services of a stopped registrar from Consul",

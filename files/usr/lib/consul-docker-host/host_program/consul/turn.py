@@ -129,7 +129,7 @@ class Turn:
             return CATCHING_UP
         if is_leader and not self._has_handed_over:
             self._has_handed_over = True
-            self._hand_over()
+            hand_over(self.host, self.agent, self.lock.token)
             return self._why_peer_waits(own)
         return ""
 
@@ -161,17 +161,6 @@ class Turn:
         if self.lock.release() == api.OK:
             self.lock.session = ""
 
-    def _hand_over(self) -> None:
-        """Let another server lead; if that fails, the others elect one after the restart."""
-        if not releases.has(self.agent.text("Config", "Version"), releases.TRANSFER_LEADER):
-            return
-        path, token = "operator/raft/transfer-leader", self.lock.token
-        if not f"/v1/{path}".startswith(tuple(access.running_list(self.agent) or ())):
-            api.fetch(self.host, path, method="POST", token=token, seconds=ASK_SECONDS)
-            return
-        with contextlib.suppress(Failure, OSError), admin_agent.running(self.host) as second:
-            api.fetch(self.host, path, method="POST", token=token, seconds=ASK_SECONDS, at=second.socket)
-
     def _acquire(self, step: str, *, node: str = "") -> bool:
         return self.lock.acquire(KEY, SESSION_SECONDS, f"{os.uname().nodename} {step}", node=node)
 
@@ -202,6 +191,18 @@ class Turn:
 
     def _ask(self, path: str) -> api.Answer:
         return api.ask(self.host, path, token=self.lock.token, seconds=ASK_SECONDS)
+
+
+def hand_over(host: Host, agent: api.Answer, token: str | None) -> None:
+    """Let another server lead; if that fails, the others elect one after this one's stop."""
+    if not releases.has(agent.text("Config", "Version"), releases.TRANSFER_LEADER):
+        return
+    path = "operator/raft/transfer-leader"
+    if not f"/v1/{path}".startswith(tuple(access.running_list(agent) or ())):
+        api.fetch(host, path, method="POST", token=token, seconds=ASK_SECONDS)
+        return
+    with contextlib.suppress(Failure, OSError), admin_agent.running(host) as second:
+        api.fetch(host, path, method="POST", token=token, seconds=ASK_SECONDS, at=second.socket)
 
 
 def cuts_off(agent: api.Answer, config: AgentConfig) -> bool:
