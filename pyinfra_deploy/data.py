@@ -85,7 +85,7 @@ CHOICES = {
 }
 LINKS = (
     "settings", "link", "address", "guard", "consul", "api", "joined", "servers", "certificates", "backup",
-    "dns", "dnsmasq", "upstreams", "resolver", "environment", "docker", "registrator", "container",
+    "dns", "dnsmasq", "upstreams", "resolver", "environment", "docker", "registrator", "maintenance", "container",
 )  # fmt: skip
 SWITCHES = (SECURE, OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")

@@ -241,8 +241,8 @@ FAULTS = {
     "the API does not answer": Fault(
         link="api",
         state="broken",
-        text="no answer at http://169.254.1.1:8500",
-        remedy="systemctl restart consul.service",
+        text="a request to http://169.254.1.1:8500 timed out",
+        remedy="run the check again",
         answers=(("agent.self", ""),),
     ),
     "ACLs deny requests without a token": Fault(

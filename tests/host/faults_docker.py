@@ -73,8 +73,8 @@ FAULTS = {
     "dnsmasq hangs": Fault(
         link="dnsmasq",
         state="broken",
-        text="no answer",
-        remedy="systemctl restart dnsmasq.service",
+        text="a query to 169.254.1.1:53 timed out",
+        remedy="run the check again",
         answers=(*NO_DNSMASQ, ("units", units())),
         also_not_ok=AFTER_DNSMASQ,
     ),

@@ -48,7 +48,9 @@ def test_a_service_cannot_forge_a_line_of_the_report(connected: HealthyHost) -> 
     report = json.loads(connected.run("check", "--json", "--prometheus", str(file), code=2).stdout)
     assert all(text.isprintable() for link in report["links"] for text in link.values())
     lines = [line for line in file.read_text().splitlines() if not line.startswith("#")]
-    assert all(re.fullmatch(r"consul_docker_host_([a-z_]+|link\{link=\"[a-z]+\"\}) (\d+|0\.5)", line) for line in lines)
+    assert all(
+        re.fullmatch(r"consul_docker_host_[a-z_]+(\{(link|by)=\"[a-z]+\"\})? (\d+|0\.5)", line) for line in lines
+    )
 
 
 def test_a_member_cannot_write_to_the_terminal_that_shows_the_status(connected: HealthyHost) -> None:
@@ -265,7 +267,7 @@ def test_the_agent_s_token_goes_out_in_a_header_alone(connected: HealthyHost, mo
     connected.run("check", code=0)
     # One comes from a container, which is not entitled to the token, and two are the registrar's, which has none.
     own = [request for request in asked if b"X-Consul-Token" in request]
-    assert (len(asked), len(own)) == (11, 8)
+    assert (len(asked), len(own)) == (12, 9)
     for request in own:
         assert b"\r\nX-Consul-Token: b1946ac9-2de5\r\n" in request
         assert request.count(b"b1946ac9") == 1

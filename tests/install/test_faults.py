@@ -285,8 +285,6 @@ def test_a_port_that_another_holds_is_named_with_its_holder(server: Host, unit: 
         pytest.param("dnsmasq", "systemctl stop dnsmasq", "is stopped", marks=pytest.mark.long),
         pytest.param("dnsmasq", "systemctl mask --now dnsmasq", "is masked", marks=pytest.mark.long),
         pytest.param("consul", "systemctl mask --now consul", "is masked", marks=pytest.mark.long),
-        pytest.param("api", "systemctl kill --signal=STOP consul", "no answer", marks=pytest.mark.long),
-        pytest.param("dnsmasq", "systemctl kill --signal=STOP dnsmasq", "no answer", marks=pytest.mark.long),
     ],
 )
 def test_the_remedy_mends(server: Host, name: str, damage: str, text: str) -> None:
@@ -319,11 +317,13 @@ def test_a_consul_that_is_gone_is_missed_and_taken_up_again(server: Host) -> Non
 def test_the_walk_ends_in_time_when_all_hang(server: Host) -> None:
     with mended(server, "systemctl kill --signal=CONT consul dnsmasq"):
         server.run("systemctl kill --signal=STOP consul dnsmasq")
-        for command in ("check", "status"):
+        # A check that times out looks a second time.
+        for command, bound in (("check", 2 * BOUND_SECONDS), ("status", BOUND_SECONDS)):
             begin = time.monotonic()
-            server.run([NAME, command], check=False, seconds=BOUND_SECONDS + 10)
+            output = server.run([NAME, command], check=False, seconds=bound + 10).stdout
+            assert command == "status" or ("timed out" in output and "restart" not in output), output
             print(f"{command}: {time.monotonic() - begin:.1f} s")
-            assert is_within(time.monotonic() - begin, BOUND_SECONDS)
+            assert is_within(time.monotonic() - begin, bound)
 
 
 def test_an_ordinary_user_sees_what_it_can(server: Host) -> None:

@@ -18,7 +18,7 @@ import pytest
 from host_program.health.finding import STATES
 from host_program.health.probes import docker as facts_docker
 from host_program.system import docker
-from tests.host import faults_cluster, faults_consul, faults_docker, faults_living
+from tests.host import faults_cluster, faults_consul, faults_docker, faults_living, faults_serving
 from tests.host.check_page import PAGE, assert_documented, text_of
 from tests.host.conftest import REPOSITORY
 from tests.host.faults import LOOPING, NO_REGISTRATOR, Fault, held
@@ -26,7 +26,9 @@ from tests.host.faults_docker import THE_IMAGE, engine_info
 from tests.host.healthy import ADDRESS, DATA, RESOLV_CONF, UNKNOWN, HealthyHost, build, in_process, inspected, units
 
 SCHEMA = json.loads((REPOSITORY / "tests/host/check.schema.json").read_text())
-FAULTS = faults_consul.FAULTS | faults_docker.FAULTS | faults_living.FAULTS | faults_cluster.FAULTS
+FAULTS = (
+    faults_consul.FAULTS | faults_docker.FAULTS | faults_living.FAULTS | faults_cluster.FAULTS | faults_serving.FAULTS
+)
 # A changed line of the settings file has no effect by itself.
 CHANGED_LINE = re.compile(r"\b(set|correct|remove) .*?[A-Z]= ?.*?in /etc/default/consul-docker-host")
 CODES = {"ok": 0, "warn": 1, "starting": 1, "stopping": 1, "broken": 2}
@@ -101,7 +103,8 @@ def test_nothing_is_wrong_with_a_healthy_host(healthy: HealthyHost, check: Check
     make_first_server(healthy)
     report = check("ok")
     names = [link["name"] for link in report["links"]]
-    assert names == SCHEMA["properties"]["links"]["items"]["properties"]["name"]["enum"]
+    known = SCHEMA["properties"]["links"]["items"]["properties"]["name"]["enum"]
+    assert names == [name for name in known if name != "maintenance"]
 
 
 def test_the_readme_shows_what_a_healthy_host_prints(
@@ -494,7 +497,7 @@ def test_the_text_file_for_prometheus_has_the_links_and_the_exit_code(
     assert f"\nconsul_docker_host_state {code}\n" in text
     assert f'consul_docker_host_link{{link="link"}} {0 if code == 2 else 1}\n' in text
     assert all(
-        re.fullmatch(r"# (HELP|TYPE) .*|[a-z_]+(\{link=\"[a-z]+\"\})? [0-9.]+", line) for line in text.splitlines()
+        re.fullmatch(r"# (HELP|TYPE) .*|[a-z_]+(\{(link|by)=\"[a-z]+\"\})? [0-9.]+", line) for line in text.splitlines()
     )
 
 

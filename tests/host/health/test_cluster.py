@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 import time
 
 import pytest
 
 from host_program.consul import outdated
 from host_program.consul.api import Answer
+from host_program.health import examination
 from host_program.health.probes import join
 from host_program.health.probes.servers import compare
 from tests.host.faults import Fault
@@ -28,7 +30,7 @@ from tests.host.faults_cluster import (
     with_unit,
 )
 from tests.host.faults_consul import CLIENT
-from tests.host.healthy import in_process, units
+from tests.host.healthy import DATA, in_process, units
 
 HOUR = 3600
 
@@ -77,6 +79,37 @@ def test_a_server_that_has_just_started_waits_for_those_that_it_has_not_seen(hea
     fresh = f"Id=consul.service\nStateChangeTimestampMonotonic={int(time.monotonic() * 1e6)}\n"
     arrange(healthy, answers=(*servers(*states), ("units", units().replace("Id=consul.service\n", fresh))))
     assert [each[0] for each in lines(command, "joined", 1 + (state == "broken"))] == [state]
+
+
+@pytest.mark.parametrize(("age", "state"), [(30, "starting"), (61, "broken")])
+def test_a_client_without_a_leader_is_broken_after_a_minute(healthy, command, age, state):
+    FAULTS["two of three servers are down"].inject(healthy)
+    since = f"Id=consul.service\nStateChangeTimestampMonotonic={int((time.monotonic() - age) * 1e6)}\n"
+    unit = "units", units().replace("Id=consul.service\n", since)
+    arrange(healthy, answers=(*servers(ALIVE), described(Config={"Server": False}), unit))
+    assert [each[0] for each in lines(command, "joined", 1 + (state == "broken"))] == [state]
+
+
+def test_an_answer_that_comes_at_the_second_look_is_no_fault(healthy, command, monkeypatch):
+    gather, answers = examination.gather, iter(("", DATA["agent.self"]))
+    monkeypatch.setattr(
+        examination, "gather", lambda host: healthy.set_answer("agent.self", next(answers)) or gather(host)
+    )
+    assert "timed out" not in command("check")
+    assert next(answers, None) is None
+
+
+@pytest.mark.parametrize(("program", "item"), [("systemctl", "registrator"), ("ip", "link")])
+def test_a_program_that_times_out_is_not_taken_for_another_fault(healthy, command, monkeypatch, program, item):
+    def run(argv, real=subprocess.run, **options):
+        if argv[0] == program:
+            raise subprocess.TimeoutExpired(argv, 5)
+        return real(argv, **options)
+
+    monkeypatch.setattr(subprocess, "run", run)
+    report = command("check", code=2)
+    assert f"broken    {item:12} cannot be checked: {program} timed out\n" in report
+    assert "restart" not in report
 
 
 def test_a_peer_that_gossip_does_not_know_is_removed_by_its_address(healthy, command):
@@ -156,6 +189,9 @@ def test_the_timers_command_writes_the_metrics_whatever_the_check_finds(healthy,
         "servers_alive": 2,
         'certificate_expiry_timestamp_seconds{certificate="tls.defaults.cert_file"}': 1_700_000_000,
         "backup_last_success_timestamp_seconds": NOW,
+        "drained": 0,
+        'maintenance{by="drain"}': 0,
+        'maintenance{by="other"}': 0,
     }
     healthy.host.configure("METRICS_FILE=/none/a.prom\n")
     command("metrics", code=1)

@@ -8,9 +8,10 @@ from __future__ import annotations
 import time
 from typing import NamedTuple
 
-from host_program.health.checks import Line, walk, worst
+from host_program.health.checks import Line, worst
+from host_program.health.examination import examine
 from host_program.health.finding import BROKEN, OK, STARTING, STOPPING, WARN
-from host_program.health.probes import Facts, gather
+from host_program.health.probes import Facts
 from host_program.settings import Host
 from host_program.system import output
 from host_program.system.output import Failure
@@ -34,8 +35,7 @@ def main(host: Host, arguments: list[str]) -> int:
         options = parse(arguments)
         if not have("ip"):
             raise Failure("cannot check: ip is not installed", UNKNOWN)
-        facts = gather(host)
-        lines = walk(facts)
+        facts, lines = examine(host)
         report(host, lines, options, facts)
     except Failure as failure:
         output.warn(str(failure))

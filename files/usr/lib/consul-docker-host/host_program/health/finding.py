@@ -9,6 +9,7 @@ OK, WARN, BROKEN = "ok", "warn", "broken"
 STARTING, STOPPING = "starting", "stopping"
 # From the worst to the best.
 STATES = (BROKEN, STOPPING, STARTING, WARN, OK)
+TIMED_OUT = "timed out"
 
 
 class Finding(NamedTuple):
@@ -42,3 +43,14 @@ def stopping(text: str, remedy: str) -> Finding:
 def broken(text: str, remedy: str) -> Finding:
     """Return the finding that a link does not work."""
     return Finding(BROKEN, text, remedy)
+
+
+def timed_out(subject: str, unit: str = "") -> Finding:
+    """Return the finding that an answer has not come in time; a busy program is the last that should be restarted."""
+    log = f", and journalctl -u {unit}" if unit else ""
+    return Finding(BROKEN, f"{subject} {TIMED_OUT}", f"run the check again; if that lasts, see the load (uptime){log}")
+
+
+def is_timeout(finding: Finding) -> bool:
+    """Return whether a finding is one of timed_out."""
+    return finding.text.endswith(TIMED_OUT)

@@ -13,12 +13,15 @@ MEANINGS = {
     "servers_alive": "Those of them that gossip finds alive.",
     "certificate_expiry_timestamp_seconds": "When a certificate or CA expires.",
     "backup_last_success_timestamp_seconds": "When the newest verified backup was made; 0: there is none.",
+    "drained": "1: drain has taken this host out of DNS, 0: it has not.",
+    "maintenance": "How much is in maintenance here, the node and each service, by who has set it.",
 }
 
 
 def render(facts: Facts, now: int) -> str:
     """Return the gauges; one whose value is unknown, or does not apply to this host, is left out."""
-    servers = facts.servers
+    servers, found, is_known = facts.servers, facts.node.maintenance, facts.consul.agent.itself.is_ok
+    ours = sum(each.is_ours for each in found)
     samples: tuple[dict[str, int | None], ...] = (
         {"": now},
         {"": int(bool(facts.consul.agent.leader))},
@@ -27,6 +30,8 @@ def render(facts: Facts, now: int) -> str:
         {"": servers.alive if servers.is_visible else None},
         {f'{{certificate="{each.key}"}}': each.validity.end for each in facts.certificates},
         {"": facts.last_backup},
+        {"": sum(each.is_ours and not each.service for each in found)} if is_known else {},
+        {'{by="drain"}': ours, '{by="other"}': len(found) - ours} if is_known else {},
     )
     text = []
     for (name, meaning), by_labels in zip(MEANINGS.items(), samples):

@@ -17,6 +17,8 @@ TIMED_OUT = 124
 PATIENCE = "CONSUL_DOCKER_HOST_PATIENCE"
 # An agent of Consul takes about four seconds to leave its cluster.
 STOP_SECONDS = 15
+# The programs that have timed out, for `check`.
+timed_out: set[str] = set()
 
 
 class Done(NamedTuple):
@@ -58,6 +60,7 @@ def run(*argv: str, seconds: float = 5.0, text: str = "", has_terminal: bool = T
             env={**os.environ, "LC_ALL": "C"},
         )
     except subprocess.TimeoutExpired:
+        timed_out.add(argv[0])
         return Done(TIMED_OUT, "", f"{argv[0]} timed out after {seconds:g} s")
     except OSError as error:
         return Done(NOT_FOUND, "", f"{argv[0]}: {error.strerror}")

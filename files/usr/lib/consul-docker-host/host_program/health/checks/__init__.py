@@ -19,6 +19,7 @@ from host_program.health.checks import (
     guard,
     joined,
     link,
+    maintenance,
     registrator,
     resolver,
     servers,
@@ -47,6 +48,7 @@ LINKS: dict[str, Callable[[Facts], Iterable[Finding]]] = {
     "environment": environment.check,
     "docker": docker.check,
     "registrator": registrator.check,
+    "maintenance": maintenance.check,
     "container": container.check,
 }
 

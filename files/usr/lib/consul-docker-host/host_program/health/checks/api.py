@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from host_program.consul import access, discovery, private_api
 from host_program.consul.config import endpoints
 from host_program.health.checks import consul
-from host_program.health.finding import OK, Finding, broken, ok, warn
+from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
 from host_program.health.probes import Facts
 from host_program.settings import FILE, OTHER_REGISTRAR, SET, WRONG
 from host_program.system import systemd
@@ -73,6 +73,8 @@ def _elsewhere(facts: Facts, at: str) -> Finding:
     if is_other_port:
         # Another port would leave those who use the present one without Consul.
         return _answering(facts, f"{agent.shown_place} ({facts.consul.effective.place('ports.http')})")
+    if f"{built_in.address}:{built_in.http_port}" in agent.plain_addresses:
+        return timed_out(f"a request to {at}", built_in.consul_unit)
     return _lacking(facts, f"no answer at {at}, but at {agent.shown_place}")
 
 
@@ -115,6 +117,8 @@ def _silent(facts: Facts, at: str) -> Finding:
     http, https = endpoints.apis(facts.host, config)
     if not facts.is_root and facts.consul.is_moved:
         return warn("only root can use the endpoint of this agent's API", "sudo consul-docker-host check")
+    if facts.is_late(http.port):
+        return timed_out(f"a request to {at}", facts.host.built_in.consul_unit)
     if http.port:
         is_usual = http.serves(facts.host.built_in.address, facts.host.built_in.http_port) or not http.reasons
         return broken(f"no answer at {at if is_usual else http.shown}", restart)

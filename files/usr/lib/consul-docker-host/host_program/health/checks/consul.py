@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from host_program.consul import access, blocked_units, private_api, releases, subcommands, version
+from host_program.consul import access, blocked_units, identity, private_api, releases, subcommands, version
 from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.health.checks import reasons
@@ -144,6 +144,8 @@ def _silent(facts: Facts) -> Finding:
     name = host.built_in.consul_unit
     if not consul.has_command:
         return broken("not installed: there is no consul command", f"{INSTALL}; it then starts by itself")
+    if (copied := identity.recorded(host)) and copied.refusal:
+        return broken(f"is not started: {shorten(copied.refusal)}", identity.remedy(host))
     for port in (host.built_in.http_port, host.built_in.dns_port):
         if port in facts.holders:
             return reasons.held(facts.holders[port], port, "consul")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -9,7 +10,7 @@ from host_program import state
 from host_program.consul import recursors, releases
 from host_program.consul.config import endpoints
 from host_program.consul.config.effective import BUILT_IN
-from host_program.health.finding import Finding, broken, ok, starting, stopping, warn
+from host_program.health.finding import Finding, broken, ok, starting, stopping, timed_out, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.consul import dns_port
 from host_program.settings import APPLY, FILE, SET
@@ -34,6 +35,8 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield starting("Consul's DNS does not answer yet")
     elif reply is None and facts.consul.effective.config.values and _is_elsewhere(facts):
         yield _elsewhere(facts)
+    elif reply is None and facts.is_late(port):
+        yield timed_out(f"a query to Consul's DNS at {built_in.address}:{port}", built_in.consul_unit)
     elif reply is None:
         again = f"fix the items above; if they are ok: systemctl restart {built_in.consul_unit}"
         yield broken(
@@ -49,7 +52,7 @@ def check(facts: Facts) -> Iterator[Finding]:
 def settings_of(facts: Facts) -> dict[str, Any]:
     """Return Consul's settings by their dotted keys, with the domain in which it answers."""
     values = {key: value.value for key, value in facts.consul.effective.config.values.items()}
-    return values | {"domain": facts.consul_name.removeprefix("consul.service.")}
+    return values | {"domain": re.sub(r"^.*?\.(service|node)\.", "", facts.consul_name)}
 
 
 def _truncation(facts: Facts) -> Iterator[Finding]:

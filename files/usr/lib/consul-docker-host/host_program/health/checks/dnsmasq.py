@@ -8,7 +8,7 @@ from host_program.consul import recursors
 from host_program.health import dnsmasq_effects
 from host_program.health.checks import reasons
 from host_program.health.checks.dns import nameless, settings_of
-from host_program.health.finding import OK, Finding, broken, ok, warn
+from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
 from host_program.health.probes import Facts
 from host_program.settings import APPLY, FILE
 from host_program.system import systemd
@@ -37,6 +37,8 @@ def check(facts: Facts) -> Iterator[Finding]:
         )
     elif "command" in dnsmasq.limits and not facts.unit(systemd.DNSMASQ).is_stopped:
         yield _overridden(facts)
+    elif not dnsmasq.is_answering and facts.is_late(53) and facts.unit(systemd.DNSMASQ).is_running:
+        yield timed_out(f"a query to {facts.host.built_in.address}:53", systemd.DNSMASQ)
     elif not dnsmasq.is_answering:
         yield reasons.stopped(facts, systemd.DNSMASQ)
     else:

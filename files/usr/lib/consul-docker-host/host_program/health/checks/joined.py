@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program.consul import data
 from host_program.consul.config.agent_config import without_secrets
 from host_program.consul.config.effective import Effective
 from host_program.health.checks import consul
@@ -17,6 +18,8 @@ from host_program.settings import SET, UNSET, Host
 OPEN_GOSSIP = "; warning: gossip is not encrypted, so whoever reaches its port can join the cluster (GOSSIP_KEY_FILE=)"
 # A server that waits for others cannot know whether they are late or do not exist.
 FORMING_SECONDS = 300
+# A client without a leader publishes and resolves nothing new.
+CLIENT_SECONDS = 60
 NOT_JOINED = "not joined with the configured join token"
 RECOVER = "start the servers that are down; if they are gone for good, on a remaining one: consul-docker-host recover"
 
@@ -29,13 +32,25 @@ def check(facts: Facts) -> Iterator[Finding]:
         return
     if agent.is_leaving or (not agent.advertised and not (agent.itself.is_refused and consul.is_running(facts))):
         return
-    if agent.leader:
+    if facts.node.twin:
+        yield _same_id(facts, facts.node.twin)
+    elif agent.leader:
         # A key divides a cluster whose other members have none, so this is not a fault of this host.
         yield ok(f"leader {agent.leader}" + (OPEN_GOSSIP if agent.is_gossip_open else ""))
     elif is_server(facts.host, agent, facts.consul.effective):
         yield _server(facts)
     else:
         yield _client(facts)
+
+
+def _same_id(facts: Facts, twin: str) -> Finding:
+    """Return the finding that two agents replace each other in the catalogue."""
+    path = f"{data.directory(facts.host, facts.consul.effective)}/{data.NODE_ID}"
+    return broken(
+        f"the node {twin} has this host's node ID, as after the copy of a disk",
+        f"on the copy: rm {path} && systemctl restart {facts.host.built_in.consul_unit}; if it is a server:"
+        " systemctl stop consul && consul-docker-host leave",
+    )
 
 
 def _unfinished(facts: Facts) -> Finding | None:
@@ -58,7 +73,7 @@ def _unfinished(facts: Facts) -> Finding | None:
     return broken(NOT_JOINED, "sudo consul-docker-host join")
 
 
-def _without_quorum(facts: Facts) -> Finding | None:
+def _without_quorum(facts: Facts, seconds: float = FORMING_SECONDS) -> Finding | None:
     """Return the finding that too few servers of an existing cluster run; one that is forming has no Raft peers."""
     servers = facts.servers
     if servers.alive < servers.quorum and servers.peers:
@@ -68,7 +83,7 @@ def _without_quorum(facts: Facts) -> Finding | None:
     else:
         return None
     # After a power cut the servers start one after the other.
-    is_early = not servers.failed and facts.consul_unit.is_younger_than(FORMING_SECONDS)
+    is_early = not servers.failed and facts.consul_unit.is_younger_than(seconds)
     return finding._replace(state=STARTING) if is_early else finding
 
 
@@ -108,7 +123,7 @@ def _leaderless(facts: Facts, error: JoinError | None) -> Finding:
 
 def _client(facts: Facts) -> Finding:
     agent = facts.consul.agent
-    if lost := _without_quorum(facts):
+    if lost := _without_quorum(facts, CLIENT_SECONDS):
         return lost
     if agent.known_servers:
         return broken(

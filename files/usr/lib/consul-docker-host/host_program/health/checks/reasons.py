@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from host_program.health.finding import Finding, broken
+from host_program.health.finding import Finding, broken, starting, stopping
 from host_program.health.probes import Facts
 from host_program.health.probes.ports import Holder
+from host_program.system.systemd import Unit
 
 RESOLVED = "set DNSStubListenerExtra= in resolved.conf to the addresses that it serves, without {address}"
 # How a name server leaves our address to dnsmasq, by the program's name. It keeps the other addresses that it serves,
@@ -75,4 +76,11 @@ def stopped(facts: Facts, name: str) -> Finding:
             f"{name} keeps crashing" + (f": {complaint}" if complaint else ""),
             f"see journalctl -u {name}; it restarts automatically once fixed",
         )
-    return broken("no answer", f"systemctl restart {name}")
+    return _changing(unit) or broken("no answer", f"systemctl restart {name}")
+
+
+def _changing(unit: Unit) -> Finding | None:
+    name = unit.name
+    if unit.is_stopping:
+        return stopping(f"{name} is being stopped", f"if it does not start again by itself: systemctl start {name}")
+    return starting(f"{name} is starting") if unit.is_starting or unit.active == "activating" else None

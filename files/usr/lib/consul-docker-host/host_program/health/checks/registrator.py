@@ -21,11 +21,21 @@ POLICY = "/usr/share/consul-docker-host/policies/registrator.hcl"
 AGENT_POLICY = "/usr/share/consul-docker-host/policies/agent.hcl"
 # An agent that has started before its cluster had a leader tries its first sync again after up to 30 s.
 SYNC_SECONDS = 45
+# The registrar looks at everything more often than this.
+LOOK_SECONDS = 15
 OPEN_PORT = re.compile(r"(?:^| )(?:0\.0\.0\.0|\[::\]):")
 
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Check it and its services; if Docker does not answer, the link "docker" reports it."""
+    if facts.published and facts.published.dead and facts.docker_unit.active in {"inactive", "failed"}:
+        names = shorten(" ".join(facts.published.dead))
+        yield broken(f"Docker is stopped, but its containers are still in DNS: {names}", "consul-docker-host forget")
+    else:
+        yield from _registrar(facts)
+
+
+def _registrar(facts: Facts) -> Iterator[Finding]:
     is_native = facts.host.values["REGISTRATOR_ENGINE"] == "native"
     is_active = is_native and facts.unit(systemd.REGISTRATOR).is_running
     if not facts.host.built_in.registrator or not (facts.docker.is_answering or is_active):
@@ -93,6 +103,8 @@ def _compared(facts: Facts) -> Finding:
         return ok(f"waits: {published.fault}")
     if published.fault:
         return warn(f"the catalogue cannot be compared: {published.fault}", 'fix "consul" and "docker" first')
+    if published.wrong and facts.consul_unit.is_younger_than(LOOK_SECONDS):
+        return starting("Consul has just started, and the registrar has not compared the services yet")
     return _differing(facts, published) or _equal(facts, published)
 
 
@@ -125,6 +137,8 @@ def _equal(facts: Facts, published: Published) -> Finding:
     """Return the finding that all services are there, with what is not published or not known."""
     total = published.total
     parts = [f"{total} of {total} services are in Consul" if total else "no container has services"]
+    if published.hidden:
+        parts.append(f"{published.hidden} not in DNS, because of a critical check or a maintenance")
     if published.unverified:
         parts.append(f"{published.unverified} seen only at the agent, because the catalogue cannot be read")
     if published.left_out:

@@ -17,6 +17,7 @@ from host_program.health.probes import (
     journal,
     names,
     network,
+    node,
     ports,
     proxies,
     published,
@@ -28,6 +29,7 @@ from host_program.health.probes.consul import Consul
 from host_program.health.probes.docker import Docker
 from host_program.health.probes.names import Dnsmasq, Resolver, Upstreams
 from host_program.health.probes.network import Guard, Network
+from host_program.health.probes.node import Node
 from host_program.health.probes.ports import Holder
 from host_program.health.probes.published import Published
 from host_program.health.probes.servers import Servers
@@ -46,7 +48,8 @@ class Facts(NamedTuple):
     complaint in the journal of each failing unit. ``proxies`` are files that set a proxy without an exception for our
     address. ``firewall`` is asked only about what gets no answer. ``upstreams`` is None if dnsmasq does not answer.
     ``consul_name`` is the name under which Consul knows its own servers. ``last_backup`` is the time of the newest
-    one (0: there is none), or None if it is unknown or this host makes none.
+    one (0: there is none), or None if it is unknown or this host makes none. ``listening`` are the ports of Consul
+    and dnsmasq that are open at our address.
     """
 
     host: Host
@@ -71,6 +74,8 @@ class Facts(NamedTuple):
     certificates: tuple[Certificate, ...]
     has_backups: bool
     last_backup: int | None
+    node: Node = Node()
+    listening: frozenset[int] = frozenset()
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -86,6 +91,10 @@ class Facts(NamedTuple):
         """Docker's unit, which the snap names in its own way."""
         return choose_unit(self.units)
 
+    def is_late(self, port: int) -> bool:
+        """Return whether the right program listens at this port of our address, so that its silence is a timeout."""
+        return port in self.listening and port not in self.holders
+
     @property
     def has_dns(self) -> bool:
         """Whether dnsmasq answers at our address, or another program that knows Consul's names."""
@@ -99,7 +108,7 @@ def gather(host: Host) -> Facts:
     of_backups = (backup.TIMER, backup.SERVICE) if host.values["BACKUP_DIR"] else ()
     of_join = (join.SERVICE,) if host.awaits_join else ()
     units_future = Future(lambda: systemd.show(*unit_names, *of_backups, *of_join))
-    holders_future = Future(lambda: ports.look(host))
+    holders_future = Future(lambda: ports.survey(host))
     network_future = Future(lambda: network.look(host))
     guard_future = Future(lambda: network.look_at_guard(host) if is_root and host.built_in.guard else None)
     docker_future = Future(lambda: docker.look(host, choose_unit(units_future.get())))
@@ -117,7 +126,12 @@ def gather(host: Host) -> Facts:
     has_cache = bool(config.get("dns_config.use_cache") or agent.itself.pick("DebugConfig", "DNSUseCache"))
     query = names.name_to_ask(host, name, consul.dns_port(host, dns), has_cache=has_cache)
     unit = units_future.get().get(host.built_in.consul_unit) or Unit(host.built_in.consul_unit)
+    node_future = Future(lambda: node.look(host, agent, unit))
     reply = consul.ask_names(host, query, agent, unit, dns)
+    if reply and not reply.is_known and agent.advertised and node.are_servers_in_maintenance(host, agent):
+        # A node's own name resolves in any state.
+        name = query = name.replace("consul.service.", f"{agent.itself.text('Config', 'NodeName')}.node.", 1)
+        reply = consul.ask_names(host, query, agent, unit, dns)
     replies = reply, None if reply else consul.ask_names_elsewhere(query, agent, dns, ours=host.built_in.address)
     consul_future = Future(
         lambda: consul.look(host, agent=agent, replies=replies, unit=unit, is_root=is_root, effective_config=config)
@@ -128,7 +142,7 @@ def gather(host: Host) -> Facts:
     upstreams_future = Future(lambda: names.look_at_upstreams(host, dnsmasq))
     resolver_future = Future(lambda: names.look_at_resolver(host, name, *replies, dnsmasq.reply))
 
-    holders = holders_future.get()
+    holders, listening = holders_future.get()
     has_usual_port = consul.has_usual_port(host, http)
     if not has_usual_port:
         holders.pop(host.built_in.http_port, None)
@@ -161,6 +175,8 @@ def gather(host: Host) -> Facts:
         certificates=certificates_future.get(),
         has_backups=has_backups,
         last_backup=backup.newest(host) if has_backups else None,
+        node=node_future.get(),
+        listening=listening,
     )
 
 

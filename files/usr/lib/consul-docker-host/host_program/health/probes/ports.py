@@ -31,9 +31,15 @@ class Holder(NamedTuple):
 
 def look(host: Host) -> dict[int, Holder]:
     """Return the programs that hold a port of Consul or dnsmasq instead of them."""
+    return survey(host)[0]
+
+
+def survey(host: Host) -> tuple[dict[int, Holder], frozenset[int]]:
+    """Return the same, and the ports at which any program listens at our address."""
     programs = {host.built_in.http_port: "consul", host.built_in.dns_port: "consul", 53: "dnsmasq"}
     holders: dict[int, Holder] = {}
-    for each in sockets.holders(*programs, root=host.root):
+    found = list(sockets.holders(*programs, root=host.root))
+    for each in found:
         users = dict(each.processes)
         # dnsmasq leaves port 53 of 127.0.0.1 to another program.
         if each.address not in {host.built_in.address, *EVERYWHERE} or (each.address, each.port) == ("127.0.0.1", 53):
@@ -48,7 +54,8 @@ def look(host: Host) -> dict[int, Holder]:
         unit = "" if "/user@" in owner.groups else owner.unit
         program = program if PLAIN_NAME.fullmatch(program) else UNKNOWN_NAME
         holders[each.port] = Holder(each.address, program, process, unit)
-    return holders
+    ours = {host.built_in.address, *EVERYWHERE} - {"127.0.0.1"}
+    return holders, frozenset(each.port for each in found if each.address in ours)
 
 
 def on_port_53(host: Host) -> list[Holder]:

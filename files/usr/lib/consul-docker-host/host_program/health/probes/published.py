@@ -15,6 +15,7 @@ class Published(NamedTuple):
     Registrator's image has not registered in time; of that program nothing else is known. The agent has the
     services ``unsynced``, but the cluster's catalogue does not, and with ``stale`` ones it is the other way round. Of
     ``unverified`` services the catalogue cannot be read. ``options`` is what is wrong with REGISTRATOR_OPTIONS.
+    ``hidden`` services are kept out of DNS by a check or a maintenance. The ``dead`` ones have ended with Docker.
     """
 
     total: int = 0
@@ -27,6 +28,8 @@ class Published(NamedTuple):
     stale: tuple[str, ...] = ()
     unverified: int = 0
     options: tuple[str, ...] = ()
+    hidden: int = 0
+    dead: tuple[str, ...] = ()
 
 
 def look(host: Host) -> Published | None:
@@ -40,9 +43,18 @@ def _ask_for_missed(host: Host) -> Published | None:
     from host_program.containers.registrar import UnansweredError, engine, image  # noqa: PLC0415
 
     try:
-        return None if engine.is_stopped(host) else Published(missed=image.missed(host))
+        return _without_docker(host) if engine.is_stopped(host) else Published(missed=image.missed(host))
     except UnansweredError:
         return None
+
+
+def _without_docker(host: Host) -> Published:
+    from host_program.consul import api  # noqa: PLC0415
+    from host_program.containers.registrar import forget, stops  # noqa: PLC0415
+
+    is_kept = stops.has_live_restore(host, is_running=False) or forget.is_left_to_another(host)
+    dead = () if is_kept else forget.registered(host, forget.token_of(host), api.find(host))
+    return Published(fault="Docker is stopped", dead=tuple(sorted(dead)))
 
 
 def _compare(host: Host) -> Published:
@@ -51,7 +63,7 @@ def _compare(host: Host) -> Published:
     from host_program.containers.registrar.main import Registrar, left_out, wanted  # noqa: PLC0415
 
     if engine.is_stopped(host):
-        return Published(fault="Docker is stopped")
+        return _without_docker(host)
     if engine.lacks_socket(host):
         return Published(fault="Podman's socket is off; systemctl enable --now podman.socket registers its containers")
     registrar = Registrar(host)
@@ -81,4 +93,5 @@ def _compare(host: Host) -> Published:
         stale=tuple(sorted(stale)),
         unverified=list(states.values()).count(None),
         options=options.faults(host),
+        hidden=sum(catalogue.status(each) == "critical" for each in services.values()),
     )
