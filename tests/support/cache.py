@@ -27,6 +27,7 @@ from tests.clients.hosts import RECIPE as WITH_CLIENTS
 from tests.deploy.kit import SSHD
 from tests.repository.client import client_recipe
 from tests.smoke.conftest import WITH_DOCKER
+from tests.support.containers import application
 from tests.support.containers.settled import is_committed
 from tests.support.first_boot.guests import cloud_disk_name
 from tests.support.machines.disk import disk_name
@@ -47,6 +48,7 @@ DAY = 86400.0
 def recipes() -> Iterator[Recipe]:
     """Yield every recipe that mmdebstrap makes a base of."""
     yield WITH_DOCKER
+    yield from application.RECIPES.values()
     yield WITH_CLIENTS
     for distribution in read_distributions():
         if not distribution.suite:

@@ -1,0 +1,116 @@
+"""Hosts with a real container engine, an application on them, and the events of their lives."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import time
+from dataclasses import replace
+from pathlib import Path
+
+from consul_docker_host.prove.distributions import select
+from consul_docker_host.testbed.bed import is_booted
+from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.images import base_image, system_recipe
+from consul_docker_host.testbed.speed import scaled
+from consul_docker_host.testbed.with_docker import with_engine
+from tests.support.containers.publishing import LIMITS
+from tests.support.containers.settled import ready_image, settled_image
+from tests.support.machines.hosts import image_tar
+
+(DEBIAN,) = select("debian-13")
+RECIPES = {
+    engine: replace(system_recipe(DEBIAN, *packages), name=f"application-{engine}")
+    for engine, packages in {
+        "docker": ("docker.io", "docker-cli", "docker-compose", "haproxy"),
+        "podman": ("podman", "runc", "nftables"),
+    }.items()
+}
+# It answers with its name, and goes on for two seconds after SIGTERM.
+PROGRAM = b"""#!/bin/sh
+mkdir -p /www && echo "$SERVICE_NAME" >/www/index.html
+trap 'sleep 2; exit' TERM
+httpd -f -h /www &
+wait
+"""
+# What Podman needs inside a container.
+PODMAN_FILES = {
+    "/etc/containers/containers.conf": LIMITS.replace(
+        "stop_timeout = 0", 'runtime = "runc"\ncgroup_manager = "cgroupfs"'
+    ),
+    "/etc/containers/storage.conf": '[storage]\ndriver = "vfs"\nrunroot = "/run/c"\ngraphroot = "/var/lib/c"\n',
+    "/etc/systemd/system/sysctl-writable.service": "[Unit]\nBefore=podman-restart.service\n[Service]\nType=oneshot\n"
+    "ExecStart=mount -o remount,bind,rw /proc/sys\n[Install]\nWantedBy=multi-user.target\n",
+}
+CONSUMER = Path(__file__).parents[1] / "programs/consumer.py"
+SHUTDOWN_SECONDS = 120
+
+
+def engine_image(bed, engine):
+    """Return the image of a host with Consul and a container engine."""
+    return consul_image(bed.client, with_engine(bed.client, base_image(bed.client, RECIPES[engine])), DEBIAN)
+
+
+def settled_with(bed, engine, installer):
+    """Return the same with the package."""
+    name = RECIPES[engine].name
+    return settled_image(bed, ready_image(bed, engine_image(bed, engine), name, installer), name, installer)
+
+
+def set_up_podman(host):
+    for path, text in PODMAN_FILES.items():
+        host.put(path, text)
+    host.run("systemctl enable --now sysctl-writable podman.socket && systemctl enable --now podman-restart")
+
+
+def load_application(host, engine="docker", tag="app", version="1"):
+    """Give the engine the application's image."""
+    files = {
+        "bin/busybox": Path(str(shutil.which("busybox"))).read_bytes(),
+        "bin/app": PROGRAM,
+        "version": version.encode(),
+    }
+    links = {f"bin/{name}": "busybox" for name in ("httpd", "mkdir", "sh", "sleep", "wget")}
+    host.put("/var/tmp/app.tar", image_tar(files, links=links))
+    host.run([engine, "import", "--change", 'CMD ["/bin/sh", "/bin/app"]', "/var/tmp/app.tar", tag])
+
+
+def shut_down(host):
+    host.container.stop(timeout=int(scaled(SHUTDOWN_SECONDS)))
+
+
+def power_on(host):
+    host.container.start()
+    assert is_booted(host, SHUTDOWN_SECONDS), host.report()
+
+
+def reboot(host):
+    shut_down(host)
+    power_on(host)
+
+
+class Consumer:
+    """programs/consumer.py on a host. Its clock is that of this process."""
+
+    def __init__(self, host, *arguments):
+        self.host = host
+        host.put("/root/consumer.py", CONSUMER.read_bytes())
+        host.run("systemctl stop consumer; rm -f /run/consumer.log", check=False)
+        options = ("--collect", "--unit=consumer", "--property=StandardOutput=append:/run/consumer.log")
+        host.run(["systemd-run", *options, "python3", "-u", "/root/consumer.py", *arguments])
+        self._offset, self._lines = 0, []
+
+    def since(self, moment):
+        """Return what it has reported of the requests that began after a moment, in their order."""
+        text = self.host.run(f"tail -c +{self._offset + 1} /run/consumer.log").stdout
+        whole = text[: text.rfind("\n") + 1]
+        self._offset += len(whole)
+        self._lines += [json.loads(line) for line in whole.splitlines()]
+        return sorted((each for each in self._lines if each["at"] >= moment), key=lambda each: each["at"])
+
+    def wait_until(self, condition, seconds, what):
+        """Wait until the reports of the last two seconds meet a condition."""
+        time.sleep(2)
+        self.host.wait_until(
+            lambda: bool(seen := self.since(time.monotonic() - 2)) and condition(seen), seconds, what=what
+        )
