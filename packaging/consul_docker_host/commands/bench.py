@@ -87,15 +87,23 @@ def bench_check(*, rounds: str = "5") -> None:
 
 def bench_registrar(*, rounds: str = "3", registrator: str = "") -> None:
     """Benchmark how soon another host resolves a new container, against bare registrations by Consul's API."""
-    options: tuple[str, ...] = ()
-    if registrator:
-        program = Path(registrator).expanduser().absolute()
-        if not os.access(program, os.X_OK) or program.is_dir():
-            raise BuildError(
-                f"--registrator {registrator}: is not a program", hint="build Registrator, and name the file"
-            )
-        options = (f"--registrator={program}",)
+    options = _registrator_option(registrator)
     _figures("registrar", "install", "install/bench_registrar.py", rounds=rounds, options=options, needs=("unit",))
+
+
+def bench_traffic(*, rounds: str = "1", registrator: str = "") -> None:
+    """Benchmark an application's failed requests during reboots and restarts, against the article's set-up."""
+    options = ("--distro=debian-13", *_registrator_option(registrator))
+    _figures("traffic", "install", "install/bench_traffic.py", rounds=rounds, options=options, needs=("clients",))
+
+
+def _registrator_option(registrator: str) -> tuple[str, ...]:
+    if not registrator:
+        return ()
+    program = Path(registrator).expanduser().absolute()
+    if not os.access(program, os.X_OK) or program.is_dir():
+        raise BuildError(f"--registrator {registrator}: is not a program", hint="build Registrator, and name the file")
+    return (f"--registrator={program}",)
 
 
 def bench_guard(*, rounds: str = "15") -> None:
