@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
 import time
+from types import SimpleNamespace
 from typing import Any
 from urllib.parse import unquote
 
@@ -407,6 +409,17 @@ def test_a_container_that_takes_minutes_to_stop_stays_out(
     monkeypatch.setattr(time, "monotonic", lambda: clock() + stopping.SECONDS)
     look(host)
     assert len(agent.services) == 1
+
+
+def test_the_next_look_follows_a_new_name_and_address_of_the_host(host, agent, monkeypatch):
+    Engine(monkeypatch, "web")
+    registrar = Registrar(load_host(str(host.root)))
+    for name, address in (("before", "192.0.2.1"), ("after", "192.0.2.2")):
+        monkeypatch.setattr(os, "uname", lambda name=name: SimpleNamespace(nodename=name))
+        monkeypatch.setattr(registrar.catalogue, "address", lambda address=address: address)
+        registrar.look({}, is_everything=True)
+        registrar.correct()
+        assert {ident: each["Address"] for ident, each in agent.services.items()} == {f"{name}:web:80": address}
 
 
 def test_a_killed_container_leaves_before_the_engine_describes_it(host, agent, monkeypatch):

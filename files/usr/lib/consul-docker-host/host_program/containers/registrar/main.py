@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import threading
 import time
 from typing import Any, NamedTuple
@@ -15,6 +16,7 @@ from host_program.containers.registrar.options import read_options
 from host_program.containers.registrar.stopping import Stopping
 from host_program.settings import Host
 from host_program.system.output import say, shorten
+from host_program.system.sockets import is_local
 
 # Everything is looked at this often (s), because an event may be lost.
 INTERVAL = 10.0
@@ -133,6 +135,7 @@ class Registrar:
         if is_everything:
             self.catalogue.read()
             self._find_address(now)
+            self._follow_name()
         # Docker does not describe a container that was paused during its health check, and all others would wait for
         # that. Its list shows a pause later than the event, so the event is enough.
         paused = {ident for ident, event in hints.items() if event.action == "pause" and ident in self.seen}
@@ -189,8 +192,9 @@ class Registrar:
         self.seen[ident] = Seen(line if is_settled else "", name, started, published)
 
     def _find_address(self, now: float) -> None:
-        """Ask the agent now and then for the address that it advertises, unless the settings name one."""
-        if self._has_fixed_address or (self._publisher.address and now - self._asked_at < ADDRESS_SECONDS):
+        """Ask the agent for the address that it advertises: now and then, and when the host lacks the last one."""
+        known = self._publisher.address
+        if self._has_fixed_address or (known and now - self._asked_at < ADDRESS_SECONDS and is_local(known)):
             return
         self._asked_at = now
         try:
@@ -202,6 +206,13 @@ class Registrar:
             return
         if address != self._publisher.address:
             self._publisher = self._publisher._replace(address=address)
+            self.seen = {}
+
+    def _follow_name(self) -> None:
+        """Give the services the IDs that `services` and `check` expect on a host that was renamed."""
+        name = os.uname().nodename
+        if name != self._publisher.name:
+            self._publisher = self._publisher._replace(name=name)
             self.seen = {}
 
     def _report(self, refused: dict[str, str]) -> None:
