@@ -422,6 +422,18 @@ def test_the_next_look_follows_a_new_name_and_address_of_the_host(host, agent, m
         assert {ident: each["Address"] for ident, each in agent.services.items()} == {f"{name}:web:80": address}
 
 
+def test_a_kill_while_consul_is_silent_does_not_keep_the_registrar_from_looking(host, agent, monkeypatch):
+    docker = Engine(monkeypatch, "web")
+    registrar, hints = look(host), {"web": Event("web", "kill", "9", 2**62)}
+    docker.names = []
+    for fetch in (lambda *_, **__: (0, b""), agent.fetch):
+        monkeypatch.setattr(catalogue, "fetch", fetch)
+        registrar.withdraw_killed(hints)
+    registrar.look(hints, is_everything=True)
+    registrar.correct()
+    assert agent.services == {}
+
+
 def test_a_killed_container_leaves_before_the_engine_describes_it(host, agent, monkeypatch):
     docker = Engine(monkeypatch, "web")
     registrar = look(host)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import threading
 import time
@@ -114,7 +115,9 @@ class Registrar:
         }
         if killed:
             self.seen.update(killed)
-            self.correct()
+            # Only the look that follows finds a Consul again that was silent.
+            with contextlib.suppress(UnansweredError):
+                self.correct()
 
     def count(self) -> Metrics:
         """Return the counts after a look at everything."""
