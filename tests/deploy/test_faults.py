@@ -97,7 +97,7 @@ def test_the_deploy_stops_at_the_first_unhealthy_wave_and_says_where(faulty: Fle
     assert "/etc/dnsmasq.d/wrong.conf" in result.stdout
 
 
-def test_a_wrong_join_stops_the_deploy_at_the_first_client_that_leaves(faulty: Fleet) -> None:
+def test_a_wrong_join_stops_the_deploy_at_the_first_client(faulty: Fleet) -> None:
     good = faulty.clients[0]
     good.run("rm -f /etc/dnsmasq.d/wrong.conf")
     faulty.write({"cdh_patience": round(scaled(40))})

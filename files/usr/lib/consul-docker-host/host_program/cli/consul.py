@@ -53,7 +53,7 @@ def render(host: Host, arguments: list[str]) -> int:
             return REPORTED
         config = effective.read(host)
         if refusal := identity.settle(host, config):
-            warn(f"Consul is not started: {refusal}; {identity.remedy(host)}")
+            warn(f"Consul is not started: {refusal}; {identity.remedy()}")
             return REPORTED
         if host.built_in.registrator and not state.CONSUL_STARTED.exists(host):
             last_boot.discard(host, data.directory(host, config))

@@ -55,11 +55,11 @@ def recorded(host: Host) -> Identity | None:
         return None
 
 
-def remedy(host: Host) -> str:
+def remedy() -> str:
     """Return what to do with a copy that stays out."""
     return (
         f"give a client another host name, or: {SET} NODE_NAME=NAME; on a server: {PROGRAM} leave, then join again;"
-        f" if the original is gone for good: rm {host.path(state.CONSUL_IDENTITY)}"
+        f" if the original is gone for good: rm {state.CONSUL_IDENTITY}"
     )
 
 

@@ -145,7 +145,7 @@ def _silent(facts: Facts) -> Finding:
     if not consul.has_command:
         return broken("not installed: there is no consul command", f"{INSTALL}; it then starts by itself")
     if (copied := identity.recorded(host)) and copied.refusal:
-        return broken(f"is not started: {shorten(copied.refusal)}", identity.remedy(host))
+        return broken(f"is not started: {shorten(copied.refusal)}", identity.remedy())
     for port in (host.built_in.http_port, host.built_in.dns_port):
         if port in facts.holders:
             return reasons.held(facts.holders[port], port, "consul")

@@ -34,6 +34,11 @@ def check(facts: Facts) -> Iterator[Finding]:
         return
     if facts.node.twin:
         yield _same_id(facts, facts.node.twin)
+    elif facts.node.unreachable:
+        yield warn(
+            f"would not join again after a reboot: no answer from {' '.join(facts.node.unreachable)}",
+            f"start the servers, or correct {_place(facts.host, facts.consul.effective, 'retry_join', 'RETRY_JOIN')}",
+        )
     elif agent.leader:
         # A key divides a cluster whose other members have none, so this is not a fault of this host.
         yield ok(f"leader {agent.leader}" + (OPEN_GOSSIP if agent.is_gossip_open else ""))

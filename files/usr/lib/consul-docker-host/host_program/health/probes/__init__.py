@@ -126,7 +126,7 @@ def gather(host: Host) -> Facts:
     has_cache = bool(config.get("dns_config.use_cache") or agent.itself.pick("DebugConfig", "DNSUseCache"))
     query = names.name_to_ask(host, name, consul.dns_port(host, dns), has_cache=has_cache)
     unit = units_future.get().get(host.built_in.consul_unit) or Unit(host.built_in.consul_unit)
-    node_future = Future(lambda: node.look(host, agent, unit))
+    node_future = Future(lambda: node.look(host, agent, unit, config))
     reply = consul.ask_names(host, query, agent, unit, dns)
     if reply and not reply.is_known and agent.advertised and node.are_servers_in_maintenance(host, agent):
         # A node's own name resolves in any state.

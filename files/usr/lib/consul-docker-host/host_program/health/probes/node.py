@@ -1,20 +1,25 @@
-"""Find what keeps this node out of DNS although its agent works: a maintenance, or another agent with its ID."""
+"""Find what keeps a working agent's node out of DNS, now or after a boot: a maintenance, a shared ID, lost servers."""
 
 from __future__ import annotations
 
 import re
 from typing import NamedTuple
 
+from host_program import state
 from host_program.consul import api, maintenance
+from host_program.consul.advertise import join_addresses
+from host_program.consul.config.effective import Effective
 from host_program.consul.maintenance import Maintenance
 from host_program.health.probes.consul import Agent
 from host_program.settings import Host
+from host_program.system.http import with_port
 from host_program.system.output import shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
 
 # Members compare their lists every 30 s, and log a conflict each time.
 RECENT = "--since=-90s"
+HAS_PORT = re.compile(r"(?:[^:]+|\[.+\]):\d+")
 CONFLICT = re.compile(
     r"^(?:\S+ ){0,2}\[\w+\]\s+agent\.(?:client|server)\.memberlist\.lan: .*"
     r"Member '([^']*)' has conflicting node ID '[^']*' with this agent's ID",
@@ -23,17 +28,42 @@ CONFLICT = re.compile(
 
 
 class Node(NamedTuple):
-    """What is in maintenance here, and the other node that has this one's ID, if there is one."""
+    """What is in maintenance here, and the other node that has this one's ID, if there is one.
+
+    ``unreachable`` are all servers that a client is set to join, if it is in its cluster only because it remembers it.
+    """
 
     maintenance: tuple[Maintenance, ...] = ()
     twin: str = ""
+    unreachable: tuple[str, ...] = ()
 
 
-def look(host: Host, agent: Agent, unit: Unit) -> Node:
+def look(host: Host, agent: Agent, unit: Unit, config: Effective) -> Node:
     """Ask an agent that answers."""
     if not agent.itself.is_ok:
         return Node()
-    return Node(maintenance.read(host, agent.place), shorten(_twin(host, agent, unit)))
+    twin = shorten(_twin(host, agent, unit))
+    return Node(maintenance.read(host, agent.place), twin, _unreachable(host, agent, config))
+
+
+def _unreachable(host: Host, agent: Agent, config: Effective) -> tuple[str, ...]:
+    """Return the configured servers if none answers. A client that shuts down forgets the others, and needs these."""
+    is_own = host.values["RETRY_JOIN"] and not host.member and not state.EXISTING_CONSUL.exists(host)
+    if host.root or not (is_own and agent.leader and agent.is_server is False):
+        return ()
+    from host_program.consul import quorum  # noqa: PLC0415 - importing it takes time
+
+    servers = config.config.texts("retry_join") or join_addresses(host.values["RETRY_JOIN"])
+    # What a cloud or a template yields is not known here.
+    if any("provider=" in each or "{{" in each for each in servers):
+        return ()
+    port = config.config.number("ports.serf_lan", 8301)
+    places = [each if HAS_PORT.fullmatch(each) else with_port(each.strip("[]"), port) for each in servers]
+    # The cluster has a leader, so a server that gossip knows as alive needs no connection.
+    members = api.ask(host, "agent/members", at=agent.place).value
+    listed = (api.Answer(api.OK, each) for each in (members if isinstance(members, list) else ()))
+    alive = {with_port(each.text("Addr"), each.pick("Port")) for each in listed if each.pick("Status") == quorum.ALIVE}
+    return () if alive.intersection(places) or any(map(quorum.is_listening, places)) else tuple(servers)
 
 
 def _twin(host: Host, agent: Agent, unit: Unit) -> str:
