@@ -241,6 +241,8 @@ CLOUDS = {
     ),
 }
 SETTINGS = f"/etc/default/{NAME}"
+# After a restart, a client would join the members that it remembers.
+REJOIN = "systemctl stop consul && systemctl start consul"
 
 
 @pytest.fixture(scope="module")
@@ -258,6 +260,7 @@ def test_a_consul_that_joins_with_the_clouds_help_gets_no_credentials(client: Ho
     fetch = f"curl -s -m 2 {request}"
     client.put(SETTINGS, "RETRY_JOIN=192.0.2.1\n")
     client.run([NAME, "apply"])
+    client.run(REJOIN)
     server.wait_until("! consul members | grep '^client .* alive '", 20, what="the client has left")
     assert "token" in client.output(fetch)
     assert client.run(fetch, check=False, user="consul").stdout == "", "Consul needs no cloud for an address"
@@ -277,11 +280,12 @@ def test_a_consul_that_found_no_server_asks_the_cloud_itself(client: Host, serve
     client.put(SETTINGS, f'RETRY_JOIN="{words}"\n')
     client.run([NAME, "apply"])
     server.wait_until("consul members | grep '^client .* alive '", 20, what="the client has joined")
-    client.run("systemctl restart consul")
+    client.run("systemctl stop consul")
     server.wait_until("consul members | grep '^client .* left '", 20, what="the client has left")
+    client.run("systemctl start consul")
     server.wait_until("consul members | grep '^client .* alive '", 20, what="the client has joined again")
 
-    client.run("ip address delete 169.254.169.254/32 dev lo; systemctl restart consul")
+    client.run(f"ip address delete 169.254.169.254/32 dev lo; {REJOIN}")
     assert "provider=aws" in client.output("cat /run/consul-docker-host/consul.d/join.json")
     client.run("ip address add 169.254.169.254/32 dev lo")
     server.wait_until("consul members | grep '^client .* alive '", 60, what="the client has joined without root")

@@ -9,10 +9,13 @@ import pytest
 
 from consul_docker_host.core.workspace import ROOT
 from host_program.cli.check import as_prometheus
+from host_program.consul.api import Answer
 from host_program.health import metrics
 from host_program.health.checks import Line
 from host_program.health.finding import ok
 from host_program.health.probes.certificates import Certificate
+from host_program.health.probes.consul import Agent
+from host_program.health.probes.node import Node
 from host_program.health.probes.servers import Servers
 from host_program.system.certificates import Validity
 from tests.support.programs.promtool import path as promtool_path
@@ -56,7 +59,8 @@ def healthy():
     """Return the metrics of a healthy server."""
     facts = SimpleNamespace(
         servers=Servers(peers=3, voters=3, is_visible=True),
-        consul=SimpleNamespace(agent=SimpleNamespace(leader="10.0.0.1:8300")),
+        consul=SimpleNamespace(agent=Agent(Answer(200, {}), "10.0.0.1:8300", ())),
+        node=Node(),
         certificates=[Certificate("CERT_FILE", "", Validity(0, 365 * DAY))],
         last_backup=1,
     )

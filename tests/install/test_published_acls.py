@@ -198,7 +198,8 @@ def test_the_registrar_brings_them_back_with_their_health(cluster: Cluster) -> N
     cluster.network.wait_until(lambda: cluster.resolves("web") and cluster.resolves("plain"), "they are in DNS", 5)
     cluster.network.wait_until(lambda: cluster.api("catalog/service/sick"), "the last one is in the catalogue", 5)
     assert not cluster.resolves("sick")
-    assert cluster.finding()["text"].startswith("3 of 3 services are in Consul; 1 ports or settings left out")
+    hidden = "1 not in DNS, because of a critical check or a maintenance"
+    assert cluster.finding()["text"].startswith(f"3 of 3 services are in Consul; {hidden}; 1 ports or settings left")
 
 
 def test_a_new_token_changes_neither_dns_nor_health_nor_a_maintenance(cluster: Cluster) -> None:
