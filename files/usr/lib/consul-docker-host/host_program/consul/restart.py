@@ -200,8 +200,7 @@ def note(host: Host, text: str) -> None:
 
 def has_job(host: Host) -> bool:
     """Return whether systemd has yet to start or restart Consul; until then the former agent may answer."""
-    job = run("systemctl", "show", "--property=Job", "--value", host.built_in.consul_unit).out.strip()
-    return job not in {"", "0"}
+    return systemd.has_job(host.built_in.consul_unit)
 
 
 def wait_until_ready(host: Host, seconds: float) -> bool:

@@ -16,7 +16,6 @@ from host_program.dns import files, port53
 from host_program.settings import Host
 from host_program.system import dns_client, systemd
 from host_program.system.changes import execute
-from host_program.system.process import run
 from host_program.system.threads import for_each
 
 # glibc waits 5 s for an answer.
@@ -43,7 +42,7 @@ def keeping_queries(host: Host) -> Iterator[None]:
         yield
         if link:
             end = time.monotonic() + SECONDS
-            while _is_restarting() and time.monotonic() < end:
+            while systemd.has_job(systemd.DNSMASQ) and time.monotonic() < end:
                 time.sleep(PAUSE)
             answer_queued(link)
 
@@ -71,7 +70,3 @@ def _is_served(host: Host) -> bool:
         return False
     port = port53.observe(host, "")
     return port.is_open(host.built_in.address) and not port.holder(host.built_in.address)
-
-
-def _is_restarting() -> bool:
-    return run("systemctl", "show", "-p", "Job", systemd.DNSMASQ).out.partition("=")[2].strip() not in {"", "0"}

@@ -122,6 +122,11 @@ def is_enabled(name: str) -> bool:
     return run("systemctl", "--quiet", "is-enabled", name, seconds=30).is_ok
 
 
+def has_job(name: str) -> bool:
+    """Return whether systemd has yet to start, stop or restart a unit."""
+    return run("systemctl", "show", "--property=Job", "--value", name).out.strip() not in {"", "0"}
+
+
 def show(*names: str, seconds: float = 5.0) -> dict[str, Unit]:
     """Return the units by name, in systemd's order; empty if systemd does not answer."""
     output = run("systemctl", "show", *(f"--property={name}" for name in PROPERTIES), *names, seconds=seconds).out

@@ -6,14 +6,13 @@ import json
 from urllib.parse import quote
 
 from host_program.consul import api
+from host_program.containers import docker_dns
 from host_program.containers.registrar import forget
 from host_program.settings import Host
 from host_program.system import docker
 from host_program.system.files import read_text
 from host_program.system.output import say, warn
 from host_program.system.threads import for_each
-
-DAEMON_JSON = "/etc/docker/daemon.json"
 
 
 def withdraw(host: Host, arguments: list[str]) -> int:
@@ -37,7 +36,7 @@ def has_live_restore(host: Host, *, is_running: bool) -> bool:
     if isinstance(info, dict):
         return info.get("LiveRestoreEnabled") is True
     try:
-        return json.loads(read_text(host.path(DAEMON_JSON)))["live-restore"] is True
+        return json.loads(read_text(host.path(docker_dns.FILE)))["live-restore"] is True
     except (ValueError, KeyError, TypeError):
         return False
 
