@@ -65,11 +65,12 @@ STEPS = (
             "peering generate-token", "-name=peer-$LOCATION | base64 -d", shows=r'"ServerAddresses":\["[\d.]+:8503"'
         ),
     ),
+    # A proxy whose certificate comes very fast never logs that it is ready: it waits on a nil channel of ReadyWait().
     Step(
         name="connect proxy",
         daemon="consul connect proxy -service=app -upstream=db:9191",
-        command="cat daemon.log",
-        shows=r"Proxy loaded config and ready to serve",
+        command="curl -s http://$API/v1/agent/connect/ca/leaf/app | grep -o 'spiffe://[^\"]*'; cat daemon.log",
+        shows=r"(?s)^spiffe://\S+/svc/app$(?!.*\[ERROR\]).*Starting listener: listener=127.0.0.1:9191",
         wait=30,
         is_blocked=True,
     ),
