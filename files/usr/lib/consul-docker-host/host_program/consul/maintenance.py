@@ -40,6 +40,11 @@ def check_id(service: str) -> str:
     return f"{OF_SERVICE}{service}" if service else OF_NODE
 
 
+def token_key(service: str) -> str:
+    """Return the key of the token that may change the maintenance of a service, or with an empty ID of the node."""
+    return "REGISTRATOR_TOKEN_FILE" if service else "AGENT_TOKEN_FILE"
+
+
 def read(host: Host, place: Address | None) -> tuple[Maintenance, ...]:
     """Return what is in maintenance at the agent, as far as its token may see."""
     checks: Any = api.ask(host, "agent/checks", at=place).value
@@ -55,7 +60,7 @@ def switch(host: Host, place: Address | None, service: str, *, is_on: bool) -> N
     from urllib.parse import quote  # noqa: PLC0415 - `check` only reads, and importing it takes time
 
     path = f"agent/service/maintenance/{quote(service, safe='')}" if service else "agent/maintenance"
-    key = "REGISTRATOR_TOKEN_FILE" if service else "AGENT_TOKEN_FILE"
+    key = token_key(service)
     query = f"enable={str(is_on).lower()}&reason={quote(REASON)}"
     token = api.read_token(host, key)
     status, body = api.fetch(host, f"{path}?{query}", method="PUT", token=token, seconds=SECONDS, at=place)

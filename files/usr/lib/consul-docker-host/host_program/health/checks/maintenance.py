@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program.consul import maintenance
 from host_program.health.finding import Finding, warn
 from host_program.health.probes import Facts
 from host_program.system.output import PROGRAM, shorten
@@ -16,8 +17,10 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield warn(f"drained, so not in DNS: {shorten(' '.join(drained))}", f"when the work is done: {PROGRAM} undrain")
     if others := [each for each in found if not each.is_ours]:
         first = others[0]
+        token = facts.host.values[maintenance.token_key(first.service)]
+        options = [*(["-service=ID"] if first.service else []), *([f"-token-file={token}"] if token else [])]
         yield warn(
             f"in maintenance, so not in DNS: {shorten(' '.join(each.subject for each in others))}"
             f" ({shorten(first.reason)})",
-            f"ask who set it; to end it: consul maint -disable{' -service=ID' if first.service else ''}",
+            f"ask who set it; to end it: {' '.join(['consul maint -disable', *options])}",
         )
