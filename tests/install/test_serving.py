@@ -234,6 +234,30 @@ def test_the_maintenance_of_others_is_shown_and_left_alone(hosts, consumer):
     client.run("consul maint -disable -service client:plain:80")
 
 
+def test_the_remedy_for_a_maintenance_of_the_node_works_on_a_client(hosts, consumer):
+    client = hosts["client"]
+    client.run(f"{NAME} consul maint -enable -reason 'new disk'")
+    (finding,) = members.findings(client)
+    members.as_root(client, finding["remedy"].partition("to end it: ")[2])
+    assert members.findings(client) == []
+    wait_for(consumer, services_of("client"))
+
+
+def test_queries_wait_once_for_a_restart_and_are_not_left_waiting(hosts):
+    client, away, table = hosts["client"], f"{NAME}-away", "nft list table ip consul_docker_host_away"
+    has_ended = f"systemctl show --property=ActiveState {away} | grep -E '=(inactive|failed)'"
+    client.run("systemctl restart consul")
+    client.wait_until(f"sleep 1; {has_ended}", 30)
+    changes = client.output(f"timeout 3 stdbuf -oL nft monitor & sleep 1; systemctl start {NAME}.target; wait")
+    assert "consul_docker_host_away" not in changes
+    client.run("systemctl stop consul")
+    client.wait_until(table, 10)
+    client.run(f"systemctl kill --signal=KILL {away}")
+    client.wait_until(f"{has_ended} && ! {table}", 10)
+    client.run(f"systemctl reset-failed {away}; systemctl start consul")
+    client.wait_until(lambda: members.findings(client) == [], 90)
+
+
 def test_a_consul_that_hangs_delays_no_stop_of_docker_beyond_the_bound(hosts):
     client = hosts["client"]
     client.run("systemctl kill --signal=STOP consul")
