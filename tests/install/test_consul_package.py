@@ -39,6 +39,8 @@ def assert_serves(host):
     assert "encrypted = true" in host.output("consul info")
     host.wait_until(f'{NAME} check --json | jq -e \'.links[] | select(.name == "consul") | .state == "ok"\'', 30)
     assert host.failed_units() == ""
+    # It applies the package 5 s after Consul's program has changed, and would start Consul during the next removal.
+    host.wait_until(f"systemctl show --property=ActiveState --value {NAME}-late.service | grep -x inactive", 60)
 
 
 def assert_only_consul_is_missing(host):
