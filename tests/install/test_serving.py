@@ -26,6 +26,10 @@ REGISTRAR = f"{NAME}-registrator"
 STAY, LEAVE, DIE = "stay", "leave", "die"
 # How long gossip may take to notice a dead host, on a busy machine.
 NOTICE_SECONDS = 20
+# A server's first sync fails if it comes before the server has applied its log; Consul repeats it within this time.
+SYNC_SECONDS = 30
+# A Docker that starts closes the ports of running containers while it writes its rules again.
+RULES_SECONDS = 1
 
 
 def services_of(*names):
@@ -101,6 +105,7 @@ def lose_power(host, wait_until_gone):
     host.wait_until(f"{NAME} status | grep '^cluster  *leader'", 90)
     time.sleep(5)
     assert json.loads(host.output("curl -sS 169.254.1.1:8500/v1/agent/services")) == {}
+    wait_until_gone()
     host.run(f"cd /etc/systemd/system && rm {' '.join(files)}")
     reboot(host)
 
@@ -155,7 +160,12 @@ def test_dns_has_the_containers_that_serve(hosts, consumer, event, name):
     assert [each for each in seen if each["error"] or set(each["answers"]) - {each["target"], ""}] == []
     assert [each for each in seen if not each["answers"] and (fate == STAY or each["target"] not in own)] == []
     dead = [each for each in seen if "" in each["answers"]]
-    assert [each for each in dead if fate != DIE or each["at"] > scaled(NOTICE_SECONDS)] == []
+    if fate == STAY and "live-restore" in event:
+        dead = [
+            each for each in dead if each["target"] not in own or each["at"] > dead[0]["at"] + scaled(RULES_SECONDS)
+        ]
+    limit = scaled(NOTICE_SECONDS) + SYNC_SECONDS * ((event, name) == ("loss of power", "server"))
+    assert [each for each in dead if fate != DIE or each["at"] > limit] == []
 
 
 @pytest.mark.parametrize(
