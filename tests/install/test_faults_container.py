@@ -89,9 +89,11 @@ def test_the_image_of_registrator_is_missed_until_it_is_there(server: Host) -> N
     assert (line["state"], line["text"]) == ("broken", f"{NAME}-registrator.service is stopped")
     server.run(line["remedy"])
     server.wait_until(lambda: "its image is not on this host" in lines(server)["registrator"]["text"], 10)
-    assert lines(server)["registrator"]["remedy"].startswith("docker pull ")
+    remedy = lines(server)["registrator"]["remedy"]
+    assert remedy.startswith("docker pull ")
+    # From now on the unit's own next try may get the image first.
     server.run(f": >{FOLDER}/registry")
-    server.run(lines(server)["registrator"]["remedy"])
+    server.run(remedy)
     server.wait_until(lambda: lines(server)["registrator"]["state"] == "ok", 10)
 
 
