@@ -206,17 +206,21 @@ def test_root_on_a_client_controls_its_agent_and_not_the_cluster(cluster):
     client.wait_until(
         f"timeout 5 {NAME} consul monitor -log-level=debug | grep -m1 DEBUG & {DIG} a.consul; wait $!", 30
     )
+    refused = client.run(f"{NAME} consul keyring -list", check=False)
+    assert (refused.returncode, "Permission denied" in refused.stderr) == (1, True), refused.stderr
+    # The server may reset the connection before a client has read its refusal.
     refused = client.run(f"{NAME} consul snapshot save /root/a.snap", check=False)
-    assert (refused.returncode, "Permission denied" in refused.stderr) == (1, True)
+    assert (refused.returncode, client.file("/root/a.snap").exists) == (1, False)
 
 
 def test_a_second_agent_passes_an_own_list_of_blocked_endpoints_on_a_client(cluster):
     client = cluster.client
-    client.put("/etc/consul.d/list.json", '{"http_config": {"block_endpoints": ["/v1/snapshot"]}}')
+    client.put("/etc/consul.d/list.json", '{"http_config": {"block_endpoints": ["/v1/operator"]}}')
     client.run("systemctl restart consul")
-    client.wait_until(f"curl -s {API}/snapshot | grep -q blocked && curl -s {API}/status/leader | grep -q :8300", 30)
+    client.wait_until(f"curl -s {API}/operator/keyring | grep -q blocked", 30)
+    client.wait_until(f"curl -s {API}/status/leader | grep -q :8300", 30)
     environment = {"CONSUL_HTTP_TOKEN": cluster.secrets["management"]}
-    assert "Saved" in client.run(f"{NAME} consul snapshot save /root/a.snap", environment=environment).stdout
+    assert "(LAN)" in client.run(f"{NAME} consul keyring -list", environment=environment).stdout
 
 
 def test_root_on_a_client_lets_it_leave(cluster):
