@@ -85,7 +85,8 @@ CHOICES = {
 }
 LINKS = (
     "settings", "link", "address", "guard", "consul", "api", "joined", "servers", "certificates", "backup",
-    "dns", "dnsmasq", "upstreams", "resolver", "environment", "docker", "registrator", "maintenance", "container",
+    "dns", "dnsmasq", "upstreams", "resolver", "environment", "docker", "registrator", "maintenance", "exposure",
+    "container",
 )  # fmt: skip
 SWITCHES = (SECURE, OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from tests.host.faults import LOOPING, Fault
+from tests.host.faults import LOOPING, Fault, settings
 from tests.host.faults_cluster import described
 from tests.host.healthy import ADDRESS, units
 
@@ -16,7 +16,37 @@ def in_maintenance(ident: str, reason: str) -> tuple[tuple[str, str], ...]:
     return (("agent.checks", json.dumps({ident: {"Status": "critical", "Notes": reason}})),)
 
 
+PUBLIC = (
+    "addresses",
+    "2: eth0    inet 198.51.101.7/24 scope global eth0\n3: eth1    inet 10.0.0.5/24 scope global eth1\n",
+)
 FAULTS = {
+    "Consul listens at a public address": Fault(
+        link="exposure",
+        state="warn",
+        text="Consul listens for other hosts at the public address 198.51.101.7",
+        remedy="consul-docker-host set HOST_INTERFACE=NAME",
+        answers=(PUBLIC, described(DebugConfig={"BindAddr": "0.0.0.0"})),  # noqa: S104 - nothing is bound
+    ),
+    "Docker publishes at a former address": Fault(
+        link="exposure",
+        state="warn",
+        text="Docker publishes ports at 10.0.0.4, but this host advertises 10.0.0.5",
+        remedy="consul-docker-host docker-bind on",
+        files=(
+            ("etc/docker/daemon.json", '{"ip": "10.0.0.4"}'),
+            ("etc/sysctl.d/60-consul-docker-host-docker-bind.conf", ""),
+        ),
+    ),
+    "the private network is not up": Fault(
+        link="consul",
+        state="broken",
+        text="waits: this host has no IPv4 address on wg0 yet",
+        remedy="bring that interface up",
+        answers=(*LOOPING, PUBLIC),
+        files=settings("HOST_INTERFACE=wg0\n"),
+        also_not_ok="dns resolver",
+    ),
     "the host is drained": Fault(
         link="maintenance",
         state="warn",

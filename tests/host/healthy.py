@@ -46,6 +46,7 @@ FAKES = {
         "-4 -o address show dev dummy0"*) grep dummy0 "$D/address" ;;
         "-o link show type bridge") cat "$D/bridges" ;;
         "-d -o link show") sed 's|$| \\\\ link/ether \\\\ bridge|' "$D/bridges"; cat "$D/ports" ;;
+        "-o address show up" | "-4 -o address show up") cat "$D/addresses" ;;
         "-o link show") cat "$D/ports" ;;
         "-4 -o route get 172.17.0.2") cat "$D/route" ;;
         "-4 -o route show 169.254.169.254") cat "$D/route-of-metadata" ;;
@@ -97,6 +98,7 @@ DATA = {
     "address": f"3: dummy0    inet {ADDRESS}/32 scope link dummy0\n",
     # Without a kernel module for dummies our own interface is a bridge.
     "bridges": "4: docker0: <BROADCAST,UP> mtu 1500\n5: dummy0: <BROADCAST,UP> mtu 1500\n",
+    "addresses": "",
     "ports": "",
     "active": "",
     "route": "172.17.0.2 dev docker0 src 172.17.0.1 uid 0 \\    cache \n",

@@ -79,6 +79,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "-o -4 route show table all",
         "-o -6 route show",
         "-o -6 route show default",
+        "-o address show up",
         "-o address show up to 10.0.0.5",
         "-o address show up to 10.1.2.3",
         "-o link show",

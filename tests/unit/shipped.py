@@ -72,6 +72,7 @@ def built_in_json(settings: Settings) -> dict[str, Any]:
     for name, value in scalars(settings).items():
         typed: object = value == "yes" if name in truths else int(value) if name in numbers else value
         found[name.lower()] = typed
+    found["docker_dns_if_new"] = settings.docker.dns_if_new
     values = host_variables(settings)
     keys = tomllib.loads(HOST_KEYS.read_text(encoding="utf-8"))["keys"]
     found["keys"] = {

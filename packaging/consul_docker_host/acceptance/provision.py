@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import base64
+import ipaddress
 import json
 import os
 from collections.abc import Callable, Collection, Mapping
@@ -35,7 +36,9 @@ SWITCHED_OFF = {
 
 def host_address(settings: Mapping[str, Any]) -> str:
     """Return the address of the test host, which is the one that Consul binds to."""
-    return str(settings["consul"]["bind_addr"] or HOST_ADDRESS)
+    given = str(settings["consul"]["bind_addr"] or HOST_ADDRESS)
+    network = ipaddress.ip_network(given, strict=False)
+    return next(str(each) for each in network.hosts() if str(each) != GATEWAY) if "/" in given else given
 
 
 def token_files(settings: Mapping[str, Any]) -> dict[str, str]:
@@ -84,7 +87,7 @@ def write_host_keys(host: InstalledHost, *, without: Collection[str] = ()) -> No
 def prepare_host(host: InstalledHost) -> None:
     """Give a booted host its network and its own keys."""
     settings, consul = host.settings, host.subject.consul
-    run_script(host, "network.sh", host_address(settings), GATEWAY)
+    run_script(host, "network.sh", host_address(settings), GATEWAY, consul.get("bind_interface") or "eth0")
     host.put(TOKEN_HEADER, "Accept: */*\n", mode=0o600)
     host.run(["ln", "-s", "/usr/bin/consul", f"{WORK}/consul"])
     write_host_keys(host)

@@ -30,6 +30,7 @@ HONOURED = frozenset(
         *(f"dns.{key}" for key in ("ttl", "cache_size", "upstreams", "reverse_zones")),
         *(f"registrator.{key}" for key in ("enabled", "image", "resync", "ttl", "ttl_refresh", "deregister")),
         *(f"registrator.{key}" for key in ("internal", "tags", "options", "token_file")),
+        "docker.dns_if_new",
         *("consul.extra", "consul.version", "cloud_init.consul_mirror", "cloud_init.consul_key_fingerprint"),
     }
 )
@@ -44,9 +45,9 @@ IRRELEVANT = frozenset(
 # With another value than this one there is no snippet.
 ONLY = {
     "consul.run": "package",
-    "dns.listen": (),
+    **dict.fromkeys(("dns.listen", "registrator.tag_labels"), ()),
     **dict.fromkeys(("consul.join_token_file", "consul.join_token_command", "consul.management_token_file"), ""),
-    **dict.fromkeys(("backup.directory", "backup.command", "metrics.file"), ""),
+    **dict.fromkeys(("backup.directory", "backup.command", "metrics.file", "consul.bind_interface"), ""),
     "backup.keep": Backup().keep,
     "registrator.drain_seconds": Registrator.model_fields["drain_seconds"].default,
 }
@@ -61,6 +62,8 @@ def obstacles(settings: Settings) -> Iterator[str]:
     for key, only in ONLY.items():
         if (value := operator.attrgetter(key)(settings)) != only:
             yield f"{key} = {json.dumps(value)} needs the package"
+    if "/" in settings.consul.bind_addr:
+        yield f"consul.bind_addr = {json.dumps(settings.consul.bind_addr)} needs the package"
     if settings.guard.enabled and USES_CLOUD.search(json.dumps(settings.consul.extra, default=dict)):
         yield "consul.extra lets Consul use the cloud's metadata, which the static firewall keeps it from"
 

@@ -20,6 +20,7 @@ from pyinfra_deploy.sources import host_module
 TABLE = ROOT / "packaging" / "host-keys.toml"
 Kind = Literal[
     "address",
+    "interface",
     "servers",
     "listen",
     "join",
@@ -27,6 +28,7 @@ Kind = Literal[
     "node-name",
     "image",
     "bridges",
+    "prefixes",
     "count",
     "choice",
     "text",

@@ -151,6 +151,7 @@ class Consul(Table):
     bootstrap_expect: Literal[0, 1, 3, 5, 7]
     retry_join: tuple[v.JoinAddress, ...]
     bind_addr: v.OptionalAddress
+    bind_interface: v.OptionalInterface = ""
     domain: v.Domain
     alt_domain: v.OptionalDomain
     log_level: Literal["TRACE", "DEBUG", "INFO", "WARN", "ERROR"]
@@ -242,6 +243,7 @@ class Docker(Table):
     """How containers find the resolver."""
 
     dns: Literal["per-container", "daemon"]
+    dns_if_new: StrictBool = True
 
 
 class Registrator(Table):
@@ -258,6 +260,7 @@ class Registrator(Table):
     tags: tuple[v.Tag, ...]
     options: tuple[v.RegistratorOption, ...]
     token_file: v.HostFile
+    tag_labels: tuple[v.LabelPrefix, ...] = ()
     drain_seconds: Annotated[StrictInt, Field(ge=0, le=99)] = 5
 
     @property

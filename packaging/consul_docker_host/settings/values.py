@@ -78,6 +78,14 @@ def unicast_address(value: str) -> str:
     return value
 
 
+def bind_address(value: str) -> str:
+    """Accept the address of a host, or the network in which each host has one."""
+    if "/" not in value:
+        return unicast_address(value)
+    rules = host_module("settings.values")
+    return str(rules.normalise(rules.Key("address"), value))
+
+
 def link_address(value: str) -> str:
     """Accept the host link's address: unicast, and not the cloud's metadata service."""
     address = value.removesuffix("/32")
@@ -276,7 +284,8 @@ BridgePattern = Annotated[
 Domain = Annotated[StrictStr, AfterValidator(domain)]
 OptionalDomain = Annotated[StrictStr, AfterValidator(lambda value: value and domain(value))]
 HostFile = Annotated[StrictStr, AfterValidator(host_file)]
-OptionalAddress = Annotated[StrictStr, AfterValidator(optional(unicast_address))]
+OptionalAddress = Annotated[StrictStr, AfterValidator(optional(bind_address))]
+OptionalInterface = Annotated[StrictStr, matching("[A-Za-z0-9_.-]{0,15}", "an interface name of at most 15 characters")]
 LinkAddress = Annotated[StrictStr, AfterValidator(link_address)]
 Upstream = Annotated[StrictStr, AfterValidator(upstream_server)]
 Listen = Annotated[StrictStr, AfterValidator(listen_address)]
@@ -291,6 +300,9 @@ Tag = Annotated[
         r"[A-Za-z0-9][A-Za-z0-9._:/=+-]{0,127}",
         "a tag; it starts with a letter or digit, and has at most 128 of them and . _ : / = + -",
     ),
+]
+LabelPrefix = Annotated[
+    StrictStr, matching(r"[A-Za-z0-9][A-Za-z0-9_.:/-]*", "the beginning of a label, such as traefik.")
 ]
 RegistratorOption = Annotated[StrictStr, AfterValidator(registrator_option)]
 Maintainer = Annotated[StrictStr, AfterValidator(maintainer)]

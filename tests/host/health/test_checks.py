@@ -104,13 +104,14 @@ def test_nothing_is_wrong_with_a_healthy_host(healthy: HealthyHost, check: Check
     report = check("ok")
     names = [link["name"] for link in report["links"]]
     known = SCHEMA["properties"]["links"]["items"]["properties"]["name"]["enum"]
-    assert names == [name for name in known if name != "maintenance"]
+    assert names == [name for name in known if name not in {"maintenance", "exposure"}]
 
 
 def test_the_readme_shows_what_a_healthy_host_prints(
     healthy: HealthyHost, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     healthy.set_answer("ps", "consul-docker-host-registrator\thost\t\n")
+    healthy.host.write("etc/docker/daemon.json", json.dumps({"dns": [ADDRESS]}))
     make_first_server(healthy)
     printed = in_process(healthy, monkeypatch, capsys)("check")
     for own, in_page in (("10.0.0.5", "10.0.0.1"), ("10.0.0.2", "10.0.0.53")):

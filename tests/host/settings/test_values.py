@@ -16,7 +16,7 @@ from tests.unit.kit import DEFAULTS
 
 # For each kind: the values that both accept, that both refuse, and that only a host accepts.
 SAMPLES = {
-    "address": ("10.0.0.1", "10.0.0.256|a|10.0.0.1/24", "127.0.0.1|fd00::1"),
+    "address": ("10.0.0.1|10.0.0.0/16|10.0.0.1/24", "10.0.0.256|a|10.0.0.0/33|0.0.0.0/0|fd00::/8", "127.0.0.1|fd00::1"),
     "join": (
         "a.example:8301|10.0.0.1|[fd00::1]:8301|fd00::1|provider=aws tag_key=a",
         'http://a|10.0.0.256|"a"|a:b|a provider=aws',
@@ -33,6 +33,8 @@ SAMPLES = {
     ),
     "listen": ("all|ALL|10.0.0.1|fd00::1", "eth0|10.0.0.1#53", ""),
     "bridges": ("br-*|lxdbr0", "*|br**|a-name-of-sixteen", "0br"),
+    "prefixes": ("traefik.|urlprefix-", "traefik.*|.a", ""),
+    "interface": ("tailscale0|eth0.100", "a b|wg*|a-name-of-sixteen", ""),
     "image": ("r.example:5000/a/b:1.2", "--privileged|a b", "a/B:1"),
     "text": ("-explicit", "-\x1b", "-tags a"),
     "file": ("/etc/a.pem", "a|~/a", "/etc/a b"),

@@ -14,7 +14,7 @@ from tests.unit.kit import DEFAULTS, RICH
 
 # What the rich settings cannot have beside their own role and secrets.
 REST = """
-consul = { join_token_file = "/a", join_token_command = "b", management_token_file = "/c" }
+consul = { join_token_file = "/a", join_token_command = "b", management_token_file = "/c", bind_interface = "g" }
 backup = { directory = "/d", keep = 1, command = "e" }
 metrics = { file = "/f" }
 """

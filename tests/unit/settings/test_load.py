@@ -96,8 +96,9 @@ def test_the_rich_settings_differ_from_the_defaults_in_every_key() -> None:
         return found
 
     # A join token contradicts the rich settings' role and secrets, and a standalone host has none of these.
-    tokens = [f"consul.{name}" for name in ("management_token_file", "join_token_file", "join_token_command")]
-    assert equal(rich, defaults) == [*tokens, "backup.directory", "backup.keep", "backup.command", "metrics.file"]
+    consul = ("bind_interface", "management_token_file", "join_token_file", "join_token_command")
+    others = ("backup.directory", "backup.keep", "backup.command", "metrics.file")
+    assert equal(rich, defaults) == [*(f"consul.{name}" for name in consul), *others]
 
 
 def test_an_empty_file_changes_nothing(load: Load) -> None:

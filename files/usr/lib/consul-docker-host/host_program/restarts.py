@@ -41,8 +41,13 @@ def consul_ours(host: Host) -> Inputs:
     unit = host.built_in.consul_unit
     layers = (state.CONSUL_BELOW, state.CONSUL_ABOVE)
     patterns = tuple(f"{layer}/{name}" for layer in layers for name in ("[!t]*", "tls.json"))
-    image = "" if unit == "consul.service" else f"{host.values['CONSUL_IMAGE']}\n"
+    image = "" if unit == "consul.service" else f"{host.values['CONSUL_IMAGE']}\n{_selection(host)}"
     return Inputs("consul", unit, state.CONSUL_OURS_STARTED, patterns, image)
+
+
+def _selection(host: Host) -> str:
+    """Return what selects the address of an agent in a container, which no rendered file has."""
+    return "" if host.fixed_address else host.values["HOST_INTERFACE"] + host.values["HOST_IP"]
 
 
 def consul_reloaded(host: Host) -> Inputs:
@@ -61,10 +66,10 @@ DNSMASQ = Inputs(
 
 def registrar(host: Host) -> Inputs:
     """Return what the registrar reads at its start, with its own code, so that an upgrade restarts it."""
-    keys = ["REGISTRATOR_OPTIONS", "HOST_IP"]
+    keys = ["REGISTRATOR_OPTIONS", "HOST_IP", "HOST_INTERFACE"]
     if host.values["REGISTRATOR_ENGINE"] == "native":
         # It reads the tokens again by itself, but not the names of their files.
-        keys += ["REGISTRATOR_TOKEN_FILE", "AGENT_TOKEN_FILE"]
+        keys += ["REGISTRATOR_TOKEN_FILE", "AGENT_TOKEN_FILE", "TAG_LABELS"]
         read = f"{LIBRARY}/host_program/**/*.py"
     else:
         keys.append("REGISTRATOR_IMAGE")

@@ -90,10 +90,9 @@ def unknown_command(name: str) -> str:
 def print_help(host: Host) -> None:
     """Print the list of commands."""
     say(
-        f"Usage: {PROGRAM} COMMAND | {' | '.join(word.name for word in OPTIONS)}",
+        f"Usage: {PROGRAM} COMMAND [{OPTIONS[0].name}] | {OPTIONS[1].name}; see also its man page",
         f"Consul and DNS at {host.built_in.address} for this host and its containers. Commands:",
-        *(f"  {name:10}  {command.summary}" for name, command in COMMANDS.items()),
-        f"More: {PROGRAM} COMMAND --help, and man {PROGRAM}",
+        *(f"  {name:11}  {command.summary}" for name, command in COMMANDS.items()),
     )
 
 

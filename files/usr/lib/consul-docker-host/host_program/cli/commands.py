@@ -44,8 +44,9 @@ COMMANDS = {
         summary="Start a new cluster with encryption and ACLs on this host",
         details="""
 This host becomes the first server. The gossip key, the CA and the tokens are
-created in /etc/consul-docker-host/cluster. Set DATACENTER, NODE_NAME or HOST_IP
-before, if the defaults do not fit. Running it again replaces no secret.""",
+created in /etc/consul-docker-host/cluster. Set DATACENTER, NODE_NAME, HOST_IP
+or HOST_INTERFACE before, if the defaults do not fit. Running it again replaces
+no secret.""",
     ),
     "token": Command(
         target="cli.token:main",
@@ -185,11 +186,18 @@ A blocked monitor follows the journal. leave takes the agent out of its cluster
 and stops it, unless the cluster would lose its quorum.""",
     ),
     "services": Command(
-        target="containers.registrar.services:main",
-        summary="Show which containers are published as which services",
-        words=(Word("--json", "Print the services as JSON"),),
+        target="cli.services:main",
+        summary="Show this host's containers as services, or the whole cluster's",
+        words=(
+            Word("--all", "List the instances on all hosts, of every service or of NAME"),
+            Word("--json", "Print the services as JSON"),
+        ),
+        parses=True,
+        usage="[--json] [--all [NAME]]",
         details="""
-It also shows what is not published, and why.""",
+Without --all it also shows what is not published, and why. With --all it shows
+the output of each instance's worst failing check, and exits with 1 if NAME has
+no instance.""",
     ),
     "drain": Command(
         target="cli.drain:drain",
@@ -237,8 +245,22 @@ containers still run. At its next start it registers them again.""",
             Word("off", "Restore Docker's daemon.json"),
             Word("status", "Print on or off"),
         ),
-        hidden=("remove",),
+        hidden=("new", "remove"),
         is_word_needed=True,
+    ),
+    "docker-bind": Command(
+        target="containers.docker_bind:main",
+        summary="Make Docker publish ports only at this host's cluster address",
+        words=(
+            Word("on", "Make it the default in Docker's daemon.json, for all bridge networks"),
+            Word("off", "Remove those keys"),
+            Word("status", "Print off, or on with the address"),
+        ),
+        is_word_needed=True,
+        details="""
+Restart Docker afterwards, and recreate the networks that it names. It also sets
+net.ipv4.ip_nonlocal_bind, so that containers start before a VPN is up.
+Removing the package leaves it on.""",
     ),
     "podman-dns": Command(
         target="containers.podman_dns:main",
@@ -271,6 +293,7 @@ INTERNAL = {
     "registrator-token": Command("cli.consul:registrator_token"),
     "render-consul": Command("cli.consul:render", hidden=("--now", "--render")),
     "scheduled-backup": Command("cluster.backups:main"),
+    "selected-address": Command("cli.internal:print_selected_address"),
     "shell-settings": Command("cli.internal:print_settings"),
     "suspend-checks": Command("containers.registrar.stops:suspend_checks"),
     "upkeep": Command("cluster.upkeep:main"),

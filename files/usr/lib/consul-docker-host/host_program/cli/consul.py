@@ -6,7 +6,7 @@ import contextlib
 import os
 
 from host_program import restarts, state
-from host_program.consul import autojoin, credentials, data, identity, secret_files, storage
+from host_program.consul import advertise, autojoin, credentials, data, identity, private_network, secret_files, storage
 from host_program.consul.config import effective
 from host_program.consul.render import plan
 from host_program.containers.registrar import last_boot
@@ -52,8 +52,8 @@ def render(host: Host, arguments: list[str]) -> int:
             warn(f"Consul is not started until that is fixed; then: {APPLY}")
             return REPORTED
         config = effective.read(host)
-        if refusal := identity.settle(host, config):
-            warn(f"Consul is not started: {refusal}; {identity.remedy()}")
+        if refusal := _refusal(host, config):
+            warn(f"Consul is not started: {refusal}")
             return REPORTED
         if host.built_in.registrator and not state.CONSUL_STARTED.exists(host):
             last_boot.discard(host, data.directory(host, config))
@@ -66,6 +66,14 @@ def render(host: Host, arguments: list[str]) -> int:
     if not host.root:
         _reserve_ports(host)
     return 0
+
+
+def _refusal(host: Host, config: effective.Effective) -> str:
+    """Return why Consul must not start, with the remedy; systemd tries again every 2 s."""
+    if advertise.is_awaited(host, config.config.text("bind_addr")):
+        return "; ".join(private_network.absence(host))
+    copied = identity.settle(host, config)
+    return copied and f"{copied}; {identity.remedy()}"
 
 
 def _reserve_ports(host: Host) -> None:

@@ -20,6 +20,15 @@ def print_advertised_address(host: Host, arguments: list[str]) -> int:
     return 0
 
 
+def print_selected_address(host: Host, arguments: list[str]) -> int:
+    """Print the address that the settings choose, if they do; exit with 1 while the host does not have it."""
+    del arguments
+    from host_program.consul.advertise import required  # noqa: PLC0415 - importing it takes most of the time of a start
+
+    say(required(host))
+    return 0
+
+
 def print_settings(host: Host, arguments: list[str]) -> int:
     """Print the host's own settings for settings.sh."""
     del arguments

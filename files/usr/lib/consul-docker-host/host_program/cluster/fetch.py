@@ -61,11 +61,11 @@ def _reachable(host: Host, token: JoinToken) -> tuple[list[str], str]:
     probes = reach.probe_all(token, list(dict.fromkeys((*token.servers, *plain))))
     good = [each for each in probes if each.source]
     if good:
-        return [each.server for each in good], host.values["HOST_IP"] or good[0].source
+        return [each.server for each in good], advertise.required(host) or good[0].source
     others = [each for each in entries if each not in plain]
     if not others or any(each.code for each in probes):
         raise reach.failure(token, probes)
-    return others, host.values["HOST_IP"] or advertise.Network(host).default_address
+    return others, advertise.required(host) or advertise.Network(host).default_address
 
 
 def _configuration(token: JoinToken, directory: str, servers: list[str], source: str) -> dict[str, Any]:

@@ -6,7 +6,7 @@ import re
 
 from host_program import state
 from host_program.cluster import manage
-from host_program.consul import admin_agent, data, releases, version
+from host_program.consul import admin_agent, advertise, data, releases, version
 from host_program.consul.config import effective
 from host_program.consul.config.effective import Effective
 from host_program.consul.credentials import TOKEN_KEYS
@@ -28,6 +28,7 @@ def require_free(host: Host, member: Member) -> None:
     """Raise Failure unless the host can become this member."""
     require_running(host)
     _require_supported(version.of_agent(host))
+    advertise.required(host)
     config = effective.read(host)
     if not config.has_ours or state.OTHER_AGENT.exists(host):
         raise Failure(f"this host's Consul does not read {FILE}; see {PROGRAM} check")

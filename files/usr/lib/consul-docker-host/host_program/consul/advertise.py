@@ -8,19 +8,17 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import api
+from host_program.consul import api, private_network
 from host_program.consul.config.unit import PACKAGED_UNIT
+from host_program.consul.private_network import INNER, PRIVATE
 from host_program.settings import Host, is_address
 from host_program.system.files import read_text
+from host_program.system.output import Failure
 from host_program.system.process import run
 
 # A Consul that is bound to every IPv4 address still looks for the one at which other hosts reach it.
 ANY_IPV4 = "0.0.0.0"  # noqa: S104 - nothing is bound
 DEFAULT_ROUTE = '{{ GetDefaultInterfaces | include "type" "IPv4" | limit 1 | attr "address" }}'
-# Consul counts 10/8, 172.16/12, 192.168/16, 100.64/10 and 169.254/16 as private, so with ours it finds two and exits.
-PRIVATE = re.compile(r"(?:10|172\.(?:1[6-9]|2\d|3[01])|192\.168|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7])|169\.254)\.")
-# Interfaces of container engines and virtual machines: no other host reaches their addresses.
-INNER = re.compile(r"(?:docker|br-[0-9a-f]{12}|veth|podman|cni|flannel|cali|virbr|lxc|lxd|incus|nomad|dummy|lo$)")
 
 
 class Address(NamedTuple):
@@ -84,6 +82,11 @@ def observe(host: Host, given: Mapping[str, Any], *, is_cautious: bool, mode: st
     bound = str(given.get("bind_addr") or "").strip()
     is_theirs = given.get("advertise_addr") or bound not in {"", ANY_IPV4}
     network, address = Network(host), ""
+    if private_network.is_used(host) and (is_by_line(host) or not (is_theirs or is_cautious)):
+        address = selected(host, network)
+        if address and mode == "start" and not host.root:
+            notes[state.CONSUL_ADDRESS] = address
+        return Address({"bind_addr": address or private_network.NOWHERE}, notes)
     if not is_theirs and not ("HOST_IP" in host.lines and host.values["HOST_IP"]):
         last = "" if host.root else notes.get(state.CONSUL_ADDRESS) or state.CONSUL_ADDRESS.read(host).strip()
         if is_cautious:
@@ -98,6 +101,31 @@ def observe(host: Host, given: Mapping[str, Any], *, is_cautious: bool, mode: st
     # With advertise_addr, Consul goes on listening where it did.
     key = "advertise_addr" if bound or is_cautious else "bind_addr"
     return Address({key: address} if address else {}, notes)
+
+
+def is_by_line(host: Host) -> bool:
+    """Return whether a line of the settings file chooses the address, which overrides the administrator's files."""
+    is_set = any(key in host.lines and host.values[key] for key in private_network.KEYS)
+    return is_set or private_network.is_mistaken(host)
+
+
+def is_awaited(host: Host, bound: str) -> bool:
+    """Return whether the agent, whose files have this bind_addr, lacks the address that the settings select."""
+    applies = is_by_line(host) or bound == private_network.NOWHERE or host.built_in.consul_unit != PACKAGED_UNIT
+    return applies and private_network.is_used(host) and not selected(host)
+
+
+def selected(host: Host, network: Network | None = None) -> str:
+    """Return the address at the interface or in the network that the settings name; empty while there is none."""
+    return private_network.choose(host, (network or Network(host)).ipv4, state.CONSUL_ADDRESS.read(host).strip())
+
+
+def required(host: Host) -> str:
+    """Return the address that the settings choose, if they choose one; raise Failure while it is missing."""
+    address = selected(host) if private_network.is_used(host) else host.fixed_address
+    if not address and private_network.is_used(host):
+        raise Failure("; ".join(private_network.absence(host)))
+    return address
 
 
 def _of_running_agent(host: Host) -> dict[str, str]:

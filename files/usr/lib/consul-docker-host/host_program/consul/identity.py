@@ -68,7 +68,7 @@ def _observe(host: Host, config: Effective, network: advertise.Network) -> Ident
     return Identity(
         machine=f"{read_text(host.path('/etc/machine-id')).strip()} {card}",
         name=config.config.text("node_name") or os.uname().nodename,
-        address=state.CONSUL_ADDRESS.read(host).strip() or host.values["HOST_IP"] or network.default_address,
+        address=state.CONSUL_ADDRESS.read(host).strip() or host.fixed_address or network.default_address,
     )
 
 

@@ -78,7 +78,7 @@ def decide(host: Host, theirs: AgentConfig) -> Layers:
 def documents(host: Host, facts: Facts) -> Layers:
     """Return the documents without secrets of both layers; this reads nothing."""
     given, level = facts.theirs.given, access.level_for(host, is_closed=facts.is_closed)
-    below, above = {**facts.shipped, "address": facts.address.document}, _above(host, given)
+    below, above = {**facts.shipped, "address": facts.address.document}, _above(host, given, facts.address)
     if "CONSUL_ACCESS" in host.lines or not facts.is_existing:
         layer = above if "CONSUL_ACCESS" in host.lines else below
         layer["access"] = access.document(host, facts.theirs, facts.merged, level)
@@ -140,7 +140,7 @@ def _host_below(host: Host, given: Mapping[str, Any]) -> Document:
     return document
 
 
-def _above(host: Host, given: Mapping[str, Any]) -> dict[str, Document]:
+def _above(host: Host, given: Mapping[str, Any], chosen: advertise.Address) -> dict[str, Document]:
     document: Document = {
         key: without_ours(host, str(given[key]))
         for key in agent_config.OWN_ADDRESSES
@@ -150,11 +150,12 @@ def _above(host: Host, given: Mapping[str, Any]) -> dict[str, Document]:
         document["datacenter"] = host.values["DATACENTER"]
     if "NODE_NAME" in host.lines and host.values["NODE_NAME"]:
         document["node_name"] = host.values["NODE_NAME"]
-    if "HOST_IP" in host.lines and host.values["HOST_IP"]:
-        document["bind_addr"] = host.values["HOST_IP"]
+    # An agent in a container gets a selected address from its script.
+    if advertise.is_by_line(host) and (address := host.fixed_address or chosen.document.get("bind_addr")):
+        document["bind_addr"] = address
         # Theirs would contradict the line: it is the address at which other hosts reach this one.
         if "advertise_addr" in given:
-            document["advertise_addr"] = host.values["HOST_IP"]
+            document["advertise_addr"] = address
     document.update(_role(host, given))
     above = {"host": document} if document else {}
     servers = join_addresses(host.values["RETRY_JOIN"]) if "RETRY_JOIN" in host.lines else []

@@ -15,11 +15,12 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program import state
+from host_program.firewall.trace.result import Blocked
 from host_program.settings import Host
-from host_program.system import docker, json_files
+from host_program.system import docker, json_files, systemd
 from host_program.system.changes import Change
 from host_program.system.files import read_bytes, read_text, replace_file
-from host_program.system.output import Failure, clean, say, warn
+from host_program.system.output import PROGRAM, Failure, clean, say, warn
 from host_program.system.process import have, run
 
 FILE = "/etc/docker/daemon.json"
@@ -38,8 +39,10 @@ COMMAND_LINES = (
 
 
 def main(host: Host, arguments: list[str]) -> int:
-    """Run on, off or status; "remove" turns it off when the package, and with it the address, is removed."""
+    """Run on, off or status; "new" is for installers, and "remove" turns it off when the package is removed."""
     action = arguments[0]
+    if action == "new":
+        return 0 if _serve_new_docker(host) else 1
     if action == "on":
         say(f"docker-dns: {turn_on(host)}")
     elif action == "status":
@@ -59,6 +62,27 @@ def main(host: Host, arguments: list[str]) -> int:
         if names := users(host):
             warn(f"these containers {consequence}: {' '.join(names)}")
     return 0
+
+
+def _serve_new_docker(host: Host) -> bool:
+    """Turn the key on for a Docker that an installer has just installed; return whether it is on."""
+    if status(host) or not host.built_in.docker_dns_if_new:
+        return status(host)
+    file, later = find_file(host), f"{PROGRAM} docker-dns on && {RESTARTS[find_file(host)]}"
+    if os.path.lexists(host.path(file)):
+        say(f"{file} is yours, so containers need --dns {host.built_in.address}; to make it their default: {later}")
+    # While an image is made, the rules are those of another machine.
+    elif systemd.is_booted(host) and (stopped := _blocked(host)).is_blocked:
+        say(f"containers do not get Consul's names, because {stopped.reason}; run: {stopped.remedy}; then: {later}")
+    else:
+        turn_on(host)
+    return status(host)
+
+
+def _blocked(host: Host) -> Blocked:
+    from host_program.firewall.trace import drops  # noqa: PLC0415 - reading all rules takes longer than the other commands
+
+    return drops.look(host, is_host_answered=True, are_containers_answered=False, container="").containers
 
 
 def changes(host: Host) -> Iterator[Change]:
@@ -118,18 +142,16 @@ def turn_on(host: Host) -> str:
         raise Failure(
             f"{file}:dns: the administrator has set it to {value}; put {address} first there, or remove it and repeat"
         )
-    if _has_option(host):
+    if has_option(host, OPTION):
         raise Failure(
             "dockerd gets --dns on its command line and would not start with the key as well; remove the option first"
         )
-    from host_program.firewall.trace import drops  # noqa: PLC0415 - reading all rules takes longer than the other commands
-
-    stopped = drops.look(host, is_host_answered=True, are_containers_answered=False, container="").containers
+    stopped = _blocked(host)
     if stopped.reason:
         warn(f"containers would get no answer: {stopped.reason}; before Docker restarts: {stopped.remedy}")
     os.makedirs(host.path(state.STATE), exist_ok=True)
     try:
-        _write(host, file, _dump({**settings, "dns": [address]}), content)
+        _write(host, file, dump({**settings, "dns": [address]}), content)
     except BaseException:
         # After a failure none of the files may look as if we had written Docker's file.
         _forget(host)
@@ -156,7 +178,7 @@ def turn_off(host: Host) -> str:
     elif settings and isinstance(settings.get("dns"), list) and host.built_in.address in settings["dns"]:
         # Somebody has changed the file since, so only our address is removed.
         settings["dns"] = [server for server in settings["dns"] if server != host.built_in.address]
-        replace_file(host.path(file), _dump({k: v for k, v in settings.items() if k != "dns" or v}), name=file)
+        replace_file(host.path(file), dump({k: v for k, v in settings.items() if k != "dns" or v}), name=file)
     _forget(host)
     return file
 
@@ -183,9 +205,10 @@ def _asks(host: Host, container: dict[str, Any]) -> bool:
     return path != "" and word.search(read_text(host.path(path))) is not None
 
 
-def _has_option(host: Host) -> bool:
+def has_option(host: Host, option: re.Pattern[str]) -> bool:
+    """Return whether dockerd gets an option on its command line, which its file must then not have."""
     paths = [path for each in COMMAND_LINES for path in glob.glob(glob.escape(host.root) + each)]
-    return any(OPTION.search(read_text(path)) for path in paths)
+    return any(option.search(read_text(path)) for path in paths)
 
 
 def _write(host: Host, file: str, content: bytes, before: bytes | None) -> None:
@@ -193,16 +216,16 @@ def _write(host: Host, file: str, content: bytes, before: bytes | None) -> None:
     if not os.path.isdir(folder):
         os.mkdir(folder)
         replace_file(host.path(DIRECTORY_MADE), b"", name=DIRECTORY_MADE)
-    replace_file(host.path(state.DAEMON_JSON_NEW), content, mode=0o600, name=state.STATE)
-    _validate(host)
+    validate(host, content)
     BEFORE.remove(host)
     if before is not None:
         replace_file(host.path(BEFORE), before, mode=0o600, name=BEFORE)
+    replace_file(host.path(state.DAEMON_JSON_NEW), content, mode=0o600, name=state.STATE)
     replace_file(host.path(file), content, name=file)
     os.replace(host.path(state.DAEMON_JSON_NEW), host.path(WRITTEN))
 
 
-def _validate(host: Host) -> None:
+def validate(host: Host, content: bytes) -> None:
     """Raise Failure if dockerd refuses the new file, but would start with an empty one.
 
     What the unit gives dockerd on its command line is missing here. Without the path of its userland proxy, for
@@ -210,20 +233,20 @@ def _validate(host: Host) -> None:
     """
     if not have("dockerd") or "--validate" not in run("dockerd", "--help").out:
         return
-    fault = _fault(host.path(state.DAEMON_JSON_NEW))
-    if not fault:
-        return
-    empty = host.path(state.DAEMON_JSON_EMPTY)
-    replace_file(empty, b"{}\n", mode=0o600, name=state.STATE)
-    can_judge = not _fault(empty)
-    os.unlink(empty)
-    if can_judge:
+    fault = _fault(host, content)
+    if fault and not _fault(host, b"{}\n"):
         raise Failure(f"dockerd refuses the file: {fault}")
 
 
-def _fault(path: str) -> str:
-    """Return why dockerd refuses a file; empty if it does not."""
-    validation = run("dockerd", "--validate", "--config-file", path, seconds=20)
+def _fault(host: Host, content: bytes) -> str:
+    """Return why dockerd refuses a file with this content; empty if it does not."""
+    path = host.path(state.DAEMON_JSON_NEW)
+    os.makedirs(host.path(state.STATE), exist_ok=True)
+    replace_file(path, content, mode=0o600, name=state.STATE)
+    try:
+        validation = run("dockerd", "--validate", "--config-file", path, seconds=20)
+    finally:
+        os.unlink(path)
     return "" if validation.is_ok else clean(validation.out + validation.err) or "it does not say why"
 
 
@@ -231,7 +254,7 @@ def _forget(host: Host) -> None:
     if DIRECTORY_MADE.exists(host):
         with contextlib.suppress(OSError):
             os.rmdir(host.path(os.path.dirname(FILE)))
-    for file in (BEFORE, WRITTEN, state.DAEMON_JSON_NEW, state.DAEMON_JSON_EMPTY, DIRECTORY_MADE):
+    for file in (BEFORE, WRITTEN, state.DAEMON_JSON_NEW, DIRECTORY_MADE):
         file.remove(host)
     with contextlib.suppress(OSError):
         os.rmdir(host.path(state.STATE))
@@ -251,7 +274,8 @@ def _servers(settings: dict[str, Any] | None) -> Any:
     return None if value is False else value
 
 
-def _dump(settings: dict[str, Any]) -> bytes:
+def dump(settings: dict[str, Any]) -> bytes:
+    """Return the content of Docker's file with these settings."""
     text = json.dumps(settings, indent=2, ensure_ascii=False)
     # Half of a surrogate pair is written as its escape sequence again.
     return f"{text}\n".encode("utf-8", "backslashreplace")

@@ -59,6 +59,7 @@ class BuiltIn(NamedTuple):
     registrator: bool
     registrator_flags: str
     keys: dict[str, Key]
+    docker_dns_if_new: bool = True
 
     @property
     def secrets(self) -> tuple[str, ...]:
@@ -96,6 +97,11 @@ class Host(NamedTuple):
     def awaits_join(self) -> bool:
         """Whether the settings name a join token, and the host is no member yet."""
         return self.member is None and bool(self.values["JOIN_TOKEN_FILE"] or self.values["JOIN_TOKEN_COMMAND"])
+
+    @property
+    def fixed_address(self) -> str:
+        """The address in HOST_IP; empty if that has a network, or nothing."""
+        return "" if "/" in self.values["HOST_IP"] else self.values["HOST_IP"]
 
     def path(self, place: str) -> str:
         """Return the path with the host's prefix."""

@@ -1,6 +1,6 @@
 """Recognise a wrong line of the settings file that was meant to protect Consul.
 
-Ignoring such a line would start Consul without its gossip key, TLS, ACLs or access level.
+Ignoring such a line would start Consul without its gossip key, TLS, ACLs or access level, or at a public address.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-KEYS = ("GOSSIP_KEY_FILE", "CA_FILE", "CERT_FILE", "KEY_FILE", "ACL", "CONSUL_ACCESS")
+KEYS = ("GOSSIP_KEY_FILE", "CA_FILE", "CERT_FILE", "KEY_FILE", "ACL", "CONSUL_ACCESS", "HOST_INTERFACE")
 WORD = "[A-Z][A-Z_]*"
 # Other names that people give these keys.
 SYNONYMS = {

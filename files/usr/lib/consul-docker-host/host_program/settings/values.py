@@ -13,6 +13,7 @@ IPV4 = r"(?:(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])\.){3}(?:25[0-5]|2[0-
 IPV6_PARTS = 8
 PORT_LIMIT = 65535
 SHOWN_LIMIT = 80
+NOT_A_NETWORK = "is not an IPv4 network such as 10.0.0.0/16"
 UNPRINTABLE = "contains a character that cannot be printed"
 # For the kinds that a pattern describes: the pattern, and the reason if a value does not match it.
 PATTERNS = {
@@ -21,6 +22,8 @@ PATTERNS = {
     "count": ("[0-9]{1,2}", "must be a number from 0 to 99"),
     "image": ("[A-Za-z0-9._:/@][A-Za-z0-9._:/@-]*", "is not the name of an image"),
     "bridges": (r"[A-Za-z0-9_.-]{1,15}\*?", "is not the name of an interface"),
+    "interface": ("[A-Za-z0-9_.-]{1,15}", "is not the name of an interface"),
+    "prefixes": (r"[A-Za-z0-9][A-Za-z0-9_.:/-]*", "is not the beginning of a label, such as traefik."),
 }
 
 
@@ -62,7 +65,7 @@ def normalise(key: Key, value: str, dnsmasq: Collection[str] = ()) -> str:
         return _join(value)
     if key.kind == "servers":
         return " ".join(_server(item, dnsmasq) for item in _items(value))
-    if key.kind in {"listen", "bridges"}:
+    if key.kind in {"listen", "bridges", "prefixes"}:
         return " ".join(_word(key, item) for item in _items(value))
     return value if key.kind == "text" else _word(key, value)
 
@@ -93,6 +96,8 @@ def _word(key: Key, text: str) -> str:
     if key.kind == "choice":
         *others, last = key.choices
         is_valid, reason = text.lower() in key.choices, f"must be {', '.join(others)} or {last}"
+    elif key.kind == "address" and "/" in text:
+        is_valid, reason = re.fullmatch(rf"{IPV4}/(?:3[0-2]|[12][0-9]|[1-9])", text) is not None, NOT_A_NETWORK
     elif key.kind == "address":
         is_valid, reason = is_address(text), "is not an IP address"
     elif key.kind == "listen":

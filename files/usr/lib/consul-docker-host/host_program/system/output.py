@@ -10,6 +10,7 @@ import io
 import json
 import os
 import sys
+from collections.abc import Sequence
 from typing import Any, TextIO
 
 PROGRAM = "consul-docker-host"
@@ -27,6 +28,8 @@ class Failure(Exception):  # noqa: N818 - the failure of a command, not a bug of
 
 def printable(text: str) -> str:
     """Return the text as one line, each control character replaced by a blank."""
+    if text.isprintable():
+        return text
     return "".join(character if character.isprintable() else " " for character in text)
 
 
@@ -43,6 +46,12 @@ def shorten(text: str) -> str:
 def say(*lines: str, to: TextIO | None = None) -> None:
     """Print each line to standard output or another stream, without unprintable characters."""
     _write("".join(printable(line).rstrip() + "\n" for line in lines), to or sys.stdout)
+
+
+def say_table(rows: Sequence[tuple[str, ...]]) -> None:
+    """Print rows with aligned columns."""
+    line = "  ".join(f"%-{max(map(len, column))}s" for column in zip(*rows))
+    say(*(line % row for row in rows))
 
 
 def say_json(value: Any) -> None:

@@ -154,6 +154,8 @@ def is_local(address: str) -> bool:
     with socket.socket(family, socket.SOCK_DGRAM) as probe:
         try:
             probe.bind((address, 0))
+            # With ip_nonlocal_bind only this fails. It sends nothing.
+            probe.connect(probe.getsockname())
         except OSError:
             return False
     return True

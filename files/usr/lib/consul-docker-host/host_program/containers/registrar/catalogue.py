@@ -23,6 +23,8 @@ BURST_SECONDS = 120.0
 SILENT = "Consul does not answer"
 # It is in a service's metadata and its checks' notes for a moment, so that the agent sees a change.
 RENEWAL = "docker-renewal"
+# The output of a HEALTHCHECK itself may have secrets.
+OUTPUTS = {"warning": "starting", "critical": "unhealthy, or still starting; see docker inspect on its host"}
 SEVERITY = ("", "passing", "warning", "critical")
 # What the agent lists of a service: its name, address, port, tags and metadata.
 Entry = tuple[object, ...]
@@ -206,7 +208,8 @@ class Catalogue:
                 self.health.setdefault(service.own_check, "")
         if service.health:
             # A registration keeps the status of a check that exists.
-            reason = self._put(f"agent/check/update/{quote(service.health_check, safe='')}", {"Status": service.health})
+            update = {"Status": service.health, "Output": OUTPUTS.get(service.health, "")}
+            reason = self._put(f"agent/check/update/{quote(service.health_check, safe='')}", update)
             if reason:
                 return reason
             self.health[service.health_check] = service.health

@@ -19,7 +19,7 @@ KINDS = ("check_http", "check_https", "check_ttl", "check_tcp", "check_grpc")
 SWITCHES = ("check_tcp", "check_grpc", "check_grpc_use_tls", "check_tls_skip_verify")
 TIMINGS = ("check_interval", "check_timeout", "check_deregister_after")
 KEYS = {
-    *("check", "check_http_method", "check_https_method", "check_initial_status"),
+    *("check", "check_http_method", "check_https_method", "check_initial_status", "check_starting"),
     *(*SCRIPTS, *KINDS, *SWITCHES, *TIMINGS),
 }
 

@@ -11,7 +11,7 @@ import zlib
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from host_program.containers.registrar.checks import OFF, read_checks
+from host_program.containers.registrar.checks import OFF, STATUSES, read_checks
 from host_program.containers.registrar.keys import (
     for_port,
     full_name,
@@ -20,6 +20,7 @@ from host_program.containers.registrar.keys import (
     withhold,
     without_port,
 )
+from host_program.containers.registrar.labels import Tags, translate
 from host_program.containers.registrar.options import Publisher
 from host_program.containers.registrar.ports import Port, explain, find_ports, own_address
 from host_program.containers.registrar.ports import split_ports as split_ports  # noqa: PLC0414 - a released name
@@ -54,10 +55,15 @@ IMAGE_ID = re.compile("[0-9a-f]{12,64}")
 # Consul registers other names, but its DNS does not find them: it takes what comes before a dot for a tag.
 DNS_LABEL = re.compile("[A-Za-z0-9_-]{1,63}")
 TAG_SEPARATOR = re.compile(r"(?<!\\),|\n")
+# A port to publish, with its settings and the suffixes of its names.
+Chosen = tuple[Port, dict[str, str], dict[str, str]]
 
 
 class Service(NamedTuple):
-    """A service as the agent registers it; ``health`` is the status that Docker gives, or empty."""
+    """A service as the agent registers it; ``health`` is the status that Docker gives, or empty.
+
+    ``is_named``: the container has chosen the name.
+    """
 
     ident: str
     name: str
@@ -67,6 +73,7 @@ class Service(NamedTuple):
     meta: dict[str, str]
     checks: tuple[dict[str, Any], ...]
     health: str
+    is_named: bool = False
 
     @property
     def health_check(self) -> str:
@@ -148,21 +155,24 @@ def describe(container: dict[str, Any], publisher: Publisher) -> Published:
     settings, withheld = (settings, []) if publisher.has_all_variables else withhold(container, settings)
     source = Source(container, publisher, labels, Templates(container, has_all_variables=publisher.has_all_variables))
     ports = find_ports(container, settings, publisher)
-    services, reasons = _publish(source, ports, settings)
+    reasons: list[str] = []
+    chosen = list(_choose(publisher, ports, settings, reasons))
+    is_ignored = not chosen and bool(settings.get("ignore") or (publisher.is_explicit and not settings))
+    tags = Tags() if is_ignored else translate(labels, publisher.tag_labels, [port for port, _, _ in chosen])
+    services = _publish(source, chosen, tags, reasons)
+    reasons += tags.reasons
     if services:
         unused = without_port(settings, (port[:2] for port in ports[:PORTS_LIMIT]))
         reasons += [f"{name} has no effect: the container publishes no such port of its own" for name in unused]
-    if services or not (settings.get("ignore") or (publisher.is_explicit and not settings)):
+    if services or not (settings.get("ignore") or is_ignored):
         reasons += explain(container, settings, has_ports=bool(ports))
     return Published(tuple(services), (*_limited(reasons), *(withheld if services else ())))
 
 
-def _publish(source: Source, ports: list[Port], settings: dict[str, str]) -> tuple[list[Service], list[str]]:
-    """Return the services of all ports, and what is wrong with their settings."""
+def _publish(source: Source, chosen: list[Chosen], tags: Tags, reasons: list[str]) -> list[Service]:
+    """Return the services of the ports, and add what is wrong with their settings."""
     services: list[Service] = []
-    reasons: list[str] = []
     size = 0
-    chosen = list(_choose(source.publisher, ports, settings, reasons))
     # Consul has one service for each ID.
     owners = {fold(own["id"]): port for port, own, _ in chosen if own.get("id")}
     for position, (port, own, suffixes) in enumerate(chosen):
@@ -170,19 +180,20 @@ def _publish(source: Source, ports: list[Port], settings: dict[str, str]) -> tup
             own["id"] += _port_part(port)
             reasons.append(f"SERVICE_ID is the same for several ports, so port {port.number} has the ID {own['id']}")
         named, faults = _services(source, port, own, suffixes)
+        # Traefik drops a router that two services define.
+        added = [(*tags.common, *(tags.traefik if port == tags.port and not at else ())) for at in range(len(named))]
+        named = [each._replace(tags=(*each.tags, *more)) for each, more in zip(named, added)]
         size += sum(len(json.dumps(service.definition)) for service in named)
         if position >= PORTS_LIMIT or size > SIZE_LIMIT:
             reasons.insert(0, f"port {port.number} and those after it are not published: they are too many or too long")
             break
         reasons += faults
         services += named
-    return services, reasons
+    return services
 
 
-def _choose(
-    publisher: Publisher, ports: list[Port], settings: dict[str, str], reasons: list[str]
-) -> Iterator[tuple[Port, dict[str, str], dict[str, str]]]:
-    """Yield the ports to publish, each with its settings and the suffixes of its names; at most one too many."""
+def _choose(publisher: Publisher, ports: list[Port], settings: dict[str, str], reasons: list[str]) -> Iterator[Chosen]:
+    """Yield the ports to publish; at most one too many."""
     count = 0
     for position, port in enumerate(ports):
         if position * len(settings) > PORTS_LIMIT * SETTINGS_LIMIT:
@@ -226,7 +237,7 @@ def _services(
     source: Source, port: Port, own: dict[str, str], suffixes: dict[str, str]
 ) -> tuple[list[Service], list[str]]:
     """Return the services of a port, one for each of its names, and what is wrong with its settings."""
-    name = (own.get("name") or _default_name(source.container)) + suffixes["name"]
+    name = (own.get("name") or _compose_name(source) or _default_name(source.container)) + suffixes["name"]
     first, reasons = _service(source, port, own, name)
     if first is None:
         return [], reasons
@@ -234,7 +245,9 @@ def _services(
     faults = {name: _name_fault(name, "SERVICE_ALSO") for name in names if name != first.name}
     # No container's name has a colon, so no other service has these IDs.
     others = [
-        first._replace(ident=f"{first.ident}:name:{name}", name=name) for name, fault in faults.items() if not fault
+        first._replace(ident=f"{first.ident}:name:{name}", name=name, is_named=True)
+        for name, fault in faults.items()
+        if not fault
     ]
     reasons += [
         f'DNS cannot find "{each.name}": set a SERVICE_NAME of at most 63 letters, digits, - and _'
@@ -261,10 +274,22 @@ def _service(source: Source, port: Port, own: dict[str, str], name: str) -> tupl
     reasons += faults
     meta = _meta(source, own, reasons)
     status = str((((container.get("State") or {}).get("Health")) or {}).get("Status") or "")
-    health = publisher.health.get(status, "") if own.get("check") != "none" else ""
+    health = _health(publisher, status, own, reasons)
     if checks or health:
         meta[CHECKS] = f"{zlib.crc32(json.dumps([checks, bool(health)], sort_keys=True).encode()):08x}"
-    return Service(ident, name, address, port.outside, tuple(tags), meta, tuple(checks), health), reasons
+    is_named = bool(own.get("name"))
+    return Service(ident, name, address, port.outside, tuple(tags), meta, tuple(checks), health, is_named), reasons
+
+
+def _health(publisher: Publisher, status: str, own: dict[str, str], reasons: list[str]) -> str:
+    """Return the status of the check that follows the container's HEALTHCHECK; empty if there is none."""
+    health = publisher.health.get(status, "") if own.get("check") != "none" else ""
+    starting = own.get("check_starting", "")
+    if starting and starting not in STATUSES:
+        reasons.append("SERVICE_CHECK_STARTING must be passing, warning or critical")
+    elif starting and not health:
+        reasons.append("SERVICE_CHECK_STARTING has no effect without a HEALTHCHECK that counts; add one")
+    return starting if health and status == "starting" and starting in STATUSES else health
 
 
 def _address(source: Source, port: Port, own: dict[str, str], reasons: list[str]) -> str:
@@ -325,6 +350,14 @@ def _name_fault(text: str, key: str) -> str:
 def fold(ident: str) -> str:
     """Return an ID as Consul's catalogue compares it: letter by letter, without their case; an agent regards it."""
     return "".join(character.lower()[0] for character in ident)
+
+
+def _compose_name(source: Source) -> str:
+    """Return the name of a container of Compose by -name-from; empty if that of its image applies."""
+    keys = source.publisher.name_from.split("-")
+    parts = [source.labels.get(f"com.docker.compose.{key}", "") for key in keys if key != "image"]
+    # Compose allows a dot, before which Consul's DNS expects a tag.
+    return "-".join(parts).replace(".", "-") if all(parts) else ""
 
 
 def _default_name(container: dict[str, Any]) -> str:

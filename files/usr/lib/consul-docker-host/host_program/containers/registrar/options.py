@@ -15,7 +15,12 @@ HEALTH = {"starting": "warning", "healthy": "passing", "unhealthy": "critical"}
 # What Go accepts as the value of a boolean flag; the empty text stands for a flag without a value.
 ON, OFF = {"", "1", "t", "T", "true", "True", "TRUE"}, {"0", "f", "F", "false", "False", "FALSE"}
 SWITCHES = {"cleanup", "explicit", "healthcheck", "internal", "ip-from-container"}
-CHOICES = {"deregister": {"always", "on-success"}, "env-meta": {"all", "safe"}, "starting": STATUSES}
+CHOICES = {
+    "deregister": {"always", "on-success"},
+    "env-meta": {"all", "safe"},
+    "name-from": {"image", "service", "project-service"},
+    "starting": STATUSES,
+}
 NUMBERS = {"resync", "retry-attempts", "retry-interval", "ttl", "ttl-refresh"}
 VALUED = {"ip", "label", "tags", "useIpFromLabel", *CHOICES, *NUMBERS}
 # A template may contain spaces.
@@ -29,6 +34,7 @@ class Publisher(NamedTuple):
     labels of ``labels`` are published; a label without a value may have any. With ``may_redirect`` a container may lead
     Consul's checks to other programs. ``health`` has the states of checks for Docker's; without them a container's
     HEALTHCHECK does not count. With ``has_all_variables`` each variable SERVICE_* is metadata, also a secret.
+    Labels that begin with one of ``tag_labels`` become tags.
     """
 
     name: str
@@ -42,6 +48,8 @@ class Publisher(NamedTuple):
     health: Mapping[str, str] = HEALTH
     is_at_container: bool = False
     has_all_variables: bool = False
+    tag_labels: tuple[str, ...] = ()
+    name_from: str = "image"
 
 
 def read_options(host: Host) -> Publisher:
@@ -50,7 +58,7 @@ def read_options(host: Host) -> Publisher:
     starting = options.get("starting", HEALTH["starting"])
     return Publisher(
         name=os.uname().nodename,
-        address=options.get("ip") or host.values["HOST_IP"],
+        address=options.get("ip") or host.fixed_address,
         tags=(options["tags"],) if options.get("tags") else (),
         is_internal=options.get("internal") in ON,
         is_explicit=options.get("explicit") in ON,
@@ -61,6 +69,8 @@ def read_options(host: Host) -> Publisher:
         health={} if options.get("healthcheck") in OFF else {**HEALTH, "starting": starting},
         is_at_container=options.get("ip-from-container") in ON,
         has_all_variables=options.get("env-meta") == "all" or host.values["REGISTRATOR_ENGINE"] == "image",
+        tag_labels=tuple(host.values["TAG_LABELS"].split()),
+        name_from=options.get("name-from", "image"),
     )
 
 

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from host_program.consul import api
-from host_program.containers.registrar import UnansweredError, engine, forget, options
+from host_program.containers.registrar import UnansweredError, engine, forget, options, sharing
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.checks import join_port
 from host_program.containers.registrar.contract import Service
 from host_program.containers.registrar.main import Registrar, left_out, wanted
 from host_program.containers.registrar.synced import Synced
 from host_program.settings import Host
-from host_program.system.output import Failure, say, say_json, shorten
+from host_program.system.output import Failure, say, say_json, say_table, shorten
 
-HEADINGS = ("CONTAINER", "SERVICE", "ADDRESS", "HEALTH", "CONSUL")
+HEADINGS = ("CONTAINER", "SERVICE", "ADDRESS", "HEALTH", "CONSUL", "ID")
 REGISTERED, MISSING, UNSYNCED, HIDDEN, UNVERIFIED = "registered", "missing", "agent only", "not in DNS", "unverified"
 NOTES = {
     MISSING: "the agent does not have the service; see consul-docker-host check",
@@ -22,8 +22,8 @@ NOTES = {
 }
 STOPPED = "Docker is stopped, so no container is published"
 IMAGE = (
-    "with REGISTRATOR_ENGINE=image, Registrator publishes every variable SERVICE_* as metadata, also a secret; "
-    "the lines above compare Consul with what the engine native would register"
+    "with REGISTRATOR_ENGINE=image, Registrator publishes every variable SERVICE_* as metadata, also a secret, and "
+    "ignores TAG_LABELS; the lines above compare Consul with what the engine native would register"
 )
 
 
@@ -68,6 +68,7 @@ def main(host: Host, arguments: list[str]) -> int:
     notes = [f"{state}: {note}" for state, note in NOTES.items() if any(row["state"] == state for row in rows)]
     is_native = host.values["REGISTRATOR_ENGINE"] == "native"
     notes += [*options.faults(host), *options.differences(host)] if is_native else [IMAGE]
+    notes += sharing.notes(host, services.values())
     if arguments:
         say_json(
             {"version": 1, "services": rows, "not_published": reasons, "without_container": ghosts, "notes": notes}
@@ -76,9 +77,8 @@ def main(host: Host, arguments: list[str]) -> int:
     lines: list[tuple[str, ...]] = [HEADINGS]
     for row in rows:
         cells = row["container"], row["service"], row["address"], row["status"] or row["health"] or "-", row["state"]
-        lines.append(tuple(map(str, cells)))
-    widths = [max(map(len, column)) for column in zip(*lines)]
-    say(*("  ".join(cell.ljust(width) for cell, width in zip(line, widths)) for line in lines))
+        lines.append(tuple(map(str, (*cells, row["id"]))))
+    say_table(lines)
     say(*(shorten(f"{each['container']}: {each['reason']}") for each in reasons))
     say(*(f"{ident} is in Consul, but has no container" for ident in ghosts), *notes)
     return 0

@@ -30,6 +30,8 @@ SAVED = {
 # Rules that send a reply, and none.
 REPLYING, NEVER = re.compile("-j REJECT|^reject$"), re.compile("(?!)")
 COMMENT = re.compile(r'-m comment --comment ("(\\.|[^"\\])*"|\S+) ?')
+# The bridges of networks that people or Compose create.
+NUMBERED_BRIDGE = re.compile("^br-[0-9a-f]{12}$")
 ELSEWHERE = "the firewall's own configuration"
 
 
@@ -66,6 +68,12 @@ def look_for_silence(host: Host, *, has_containers: bool, is_any_asked: bool) ->
         if blocked.is_blocked:
             return blocked
     return Blocked()
+
+
+def look_at_service(host: Host, container: str, address: str, port: int) -> Blocked:
+    """Return what drops a container's connection to a port of this host, which Docker leaves to its userland proxy."""
+    packets = [each._replace(destination=address) for each in _of_container(host, container, ("tcp", port))]
+    return _blocked(host, _read(host), packets)
 
 
 def _read(host: Host) -> Rules:
@@ -111,7 +119,7 @@ def _blocked(host: Host, rules: Rules, packets: list[Packet], *, left_out: re.Pa
     if not certain:
         return Blocked(interface)
     reasons = dict.fromkeys(_reason(drop) for drop in certain)
-    remedies = [_remedy(host, rules, drop, interface) for drop in certain]
+    remedies = [_remedy(host, rules, drop, packets[0]) for drop in certain]
     commands = " && ".join(dict.fromkeys(command for command, _ in remedies))
     saved = " and ".join(dict.fromkeys(place for _, place in remedies if place))
     also = f"; and the same in {saved}" if saved else ""
@@ -138,22 +146,27 @@ def _reason(drop: Drop) -> str:
     return f"packets are dropped by {chain} ({shorten(COMMENT.sub('', drop.rule))})"
 
 
-def _remedy(host: Host, rules: Rules, drop: Drop, interface: str) -> tuple[str, str]:
+def _remedy(host: Host, rules: Rules, drop: Drop, packet: Packet) -> tuple[str, str]:
     """Return the command that lets the packets in, and the file that needs the same rule for the next boot."""
-    address = host.built_in.address
+    address, interface = packet.destination, packet.interface
+    # The guard keeps other machines from our address. Any other is opened to Docker's bridges alone.
+    bridge = "" if address == host.built_in.address else NUMBERED_BRIDGE.sub("br-+", interface)
     is_from_network = drop.hook != OUTPUT and interface != "lo"
     saved = next((place for place in SAVED.get(drop.tool, ()) if _has_table(host, place, drop)), ELSEWHERE)
     if drop.tool == nft_rules.TOOL:
         if drop.place[1] == "firewalld" and is_from_network:
             return _firewalld_remedy(address, interface), ""
-        return f"nft insert rule {' '.join(drop.place)} ip daddr {address} accept", saved
+        source = f""" iifname '"{bridge.replace("+", "*")}"'""" if bridge else ""
+        return f"nft insert rule {' '.join(drop.place)}{source} ip daddr {address} accept", saved
     chains = rules.iptables[drop.tool].get("filter", iptables_rules.Table({}, {})).rules
     if "INPUT_ZONES" in chains and is_from_network:
         return _firewalld_remedy(address, interface), ""
     if "ufw-user-input" in chains and drop.place[0] != "-t":
-        return f"ufw allow {'out ' if drop.hook == OUTPUT else ''}to {address}", ""
+        direction = f"in on {bridge} " if bridge else "out " if drop.hook == OUTPUT else ""
+        return f"ufw allow {direction}to {address}", ""
     *table, chain = drop.place
-    return " ".join((drop.tool, *table, "-I", chain, "-d", address, "-j", "ACCEPT")), saved
+    only = ("-i", bridge) if bridge else ()
+    return " ".join((drop.tool, *table, "-I", chain, *only, "-d", address, "-j", "ACCEPT")), saved
 
 
 def _has_table(host: Host, place: str, drop: Drop) -> bool:

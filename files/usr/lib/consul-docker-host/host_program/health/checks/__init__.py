@@ -16,6 +16,7 @@ from host_program.health.checks import (
     dnsmasq,
     docker,
     environment,
+    exposure,
     guard,
     joined,
     link,
@@ -49,6 +50,7 @@ LINKS: dict[str, Callable[[Facts], Iterable[Finding]]] = {
     "docker": docker.check,
     "registrator": registrator.check,
     "maintenance": maintenance.check,
+    "exposure": exposure.check,
     "container": container.check,
 }
 

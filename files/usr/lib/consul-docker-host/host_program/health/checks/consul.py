@@ -5,7 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from host_program.consul import access, blocked_units, identity, private_api, releases, subcommands, version
+from host_program.consul import (
+    access,
+    advertise,
+    blocked_units,
+    identity,
+    private_api,
+    private_network,
+    releases,
+    subcommands,
+    version,
+)
 from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.health.checks import reasons
@@ -32,6 +42,11 @@ def check(facts: Facts) -> Iterator[Finding]:
     name = facts.host.built_in.consul_unit
     if facts.consul.agent.is_leaving or facts.consul_unit.is_stopping:
         yield stopping("is leaving its cluster", f"if it does not start again by itself: systemctl start {name}")
+    elif _is_address_missing(facts):
+        reason, remedy = private_network.absence(facts.host)
+        yield broken(
+            f"reaches no other host: {reason}" if facts.consul.agent.advertised else f"waits: {reason}", remedy
+        )
     elif facts.consul.agent.advertised:
         yield _moved(facts) or _running(facts)
         yield from _blocked_commands(facts)
@@ -42,6 +57,11 @@ def check(facts: Facts) -> Iterator[Finding]:
             )
     else:
         yield _moved(facts) or _silent(facts)
+
+
+def _is_address_missing(facts: Facts) -> bool:
+    is_cut_off = bool(facts.consul.lost_address) or not facts.consul.agent.advertised
+    return is_cut_off and advertise.is_awaited(facts.host, facts.consul.effective.config.text("bind_addr"))
 
 
 def _blocked_commands(facts: Facts) -> Iterator[Finding]:

@@ -1,4 +1,4 @@
-"""Check the item "container": DNS from inside containers."""
+"""Check the item "container": DNS, and a connection to a service, from inside containers."""
 
 from __future__ import annotations
 
@@ -8,7 +8,10 @@ from host_program.health.checks.guard import allow
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.docker import Asked
+from host_program.health.probes.reach import Reach
 from host_program.settings import APPLY
+from host_program.system.http import with_port
+from host_program.system.output import shorten
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -29,11 +32,25 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield ok("there is no container on a bridge network to test from")
     elif not docker.are_answered:
         yield _cut_off(facts, docker.asked[-1])
+    elif facts.reach and facts.reach.cut_off:
+        yield _unreached(facts.reach)
     else:
+        reached = f"; they reach the service {shorten(facts.reach.target.name)}" if facts.reach else ""
         names = " ".join(container.name for container in docker.asked)
         foreign = [] if docker.is_leading else [each.name for each in docker.asked if not each.is_led]
         without = f"; started without --dns {address}: {' '.join(foreign)}" if foreign else ""
-        yield ok(f"tested from inside: {names}{without}")
+        yield ok(f"tested from inside: {names}{reached}{without}")
+
+
+def _unreached(reach: Reach) -> Finding:
+    name, address, port = reach.target
+    text = f"{reach.cut_off} cannot connect to this host's service {shorten(name)} at {with_port(address, port)}"
+    if reach.blocked.is_blocked:
+        return warn(f"{text}: {reach.blocked.reason}", reach.blocked.remedy)
+    return warn(
+        f"{text}, although the host can, and no rule for incoming packets is known to drop it",
+        "see the chain FORWARD in nft list ruleset; with userland-proxy off, a network with icc=false drops it",
+    )
 
 
 def _cut_off(facts: Facts, asked: Asked) -> Finding:

@@ -170,6 +170,6 @@ def _missing(facts: Facts) -> Finding:
 
 
 def _lost_remedy(facts: Facts) -> str:
-    if (facts.host.values["HOST_IP"] or facts.consul.agent.advertised).startswith("127."):
+    if (facts.host.fixed_address or facts.consul.agent.advertised).startswith("127."):
         return f"{SET} HOST_IP=ADDRESS (this host's own)"
     return f"stop the other Registrator, which registered it, then: systemctl restart {systemd.REGISTRATOR}"

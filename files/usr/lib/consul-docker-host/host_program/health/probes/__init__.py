@@ -21,6 +21,7 @@ from host_program.health.probes import (
     ports,
     proxies,
     published,
+    reach,
     servers,
     settings,
 )
@@ -32,6 +33,7 @@ from host_program.health.probes.network import Guard, Network
 from host_program.health.probes.node import Node
 from host_program.health.probes.ports import Holder
 from host_program.health.probes.published import Published
+from host_program.health.probes.reach import Reach
 from host_program.health.probes.servers import Servers
 from host_program.health.probes.settings import SettingsFile
 from host_program.settings import Host
@@ -76,6 +78,7 @@ class Facts(NamedTuple):
     last_backup: int | None
     node: Node = Node()
     listening: frozenset[int] = frozenset()
+    reach: Reach | None = None
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -152,6 +155,7 @@ def gather(host: Host) -> Facts:
         has_api = agent.is_at_ours and access.level(host) != access.NAMES_ONLY
         engine = docker.ask_inside(host, engine, answered, has_api=has_api)
     is_host_answered = has_dns and (consul_future.get().is_served or not has_usual_port)
+    services = published_future.get()
     return Facts(
         host=host,
         is_root=is_root,
@@ -168,7 +172,7 @@ def gather(host: Host) -> Facts:
         has_variable=names.has_variable(host),
         proxies=proxies.look(host),
         docker=engine,
-        published=published_future.get(),
+        published=services,
         firewall=_look_at_firewall(host, engine, is_host_answered=is_host_answered) if is_root else Firewall(),
         consul_name=name,
         servers=servers_future.get(),
@@ -177,6 +181,7 @@ def gather(host: Host) -> Facts:
         last_backup=backup.newest(host) if has_backups else None,
         node=node_future.get(),
         listening=listening,
+        reach=reach.look(host, engine.asked or (), services.targets) if services and engine.are_answered else None,
     )
 
 

@@ -44,6 +44,7 @@ class Asked(NamedTuple):
     is_led: bool
     address: str = ""
     lacks_api: bool = False
+    process: int = 0
 
 
 class Engine(NamedTuple):
@@ -151,7 +152,9 @@ def ask_inside(host: Host, engine: Docker, name: str, *, has_api: bool) -> Docke
         ) or (False, False)
         is_answered = has_dns and not lacks_api
         container_name = str(container.get("Name", "")).lstrip("/")
-        asked.append(Asked(container_name, is_answered, _is_led(host, container), _address(container), lacks_api))
+        asked.append(
+            Asked(container_name, is_answered, _is_led(host, container), _address(container), lacks_api, process)
+        )
         if not is_answered:
             break
     return engine._replace(asked=tuple(asked))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
+from host_program.consul.private_network import INNER
 from host_program.firewall import plan
 from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
 from host_program.system.process import have, run
@@ -13,13 +14,14 @@ from host_program.system.process import have, run
 class Network(NamedTuple):
     """Whether the interface exists and is up, and the interfaces that have the address.
 
-    ``user`` is how another program uses the address, empty if none does.
+    ``user`` is how another program uses the address, empty if none does. ``addresses`` are those of all interfaces.
     """
 
     is_there: bool
     is_up: bool
     holders: tuple[str, ...]
     user: str = ""
+    addresses: tuple[str, ...] = ()
 
 
 class Guard(NamedTuple):
@@ -57,7 +59,12 @@ def look(host: Host) -> Network:
         theirs = read_built_in(host.root).interface
         holders = tuple(name for name in holders if name != theirs)
     user = run(f"{host.path(LIBRARY)}/link", "user").out.strip()
-    return Network(is_there=bool(link.strip()), is_up="UP" in flags, holders=holders, user=user)
+    # Docker's own networks may have any addresses.
+    rows = (line.split() for line in run("ip", "-o", "address", "show", "up").out.splitlines())
+    every = tuple(
+        row[3].partition("/")[0] for row in rows if row[2:3] in (["inet"], ["inet6"]) and not INNER.match(row[1])
+    )
+    return Network(is_there=bool(link.strip()), is_up="UP" in flags, holders=holders, user=user, addresses=every)
 
 
 def look_at_guard(host: Host) -> Guard:

@@ -3,9 +3,25 @@
 from __future__ import annotations
 
 import time
-from typing import NamedTuple
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, NamedTuple
 
 from host_program.settings import Host
+
+if TYPE_CHECKING:
+    from host_program.containers.registrar.contract import Service
+
+# By the container's port at the end of a service's ID: a web server does not mind a connection without a request, while
+# MySQL blocks an address after a hundred.
+WEB, MYSQL = (":80", ":443", ":3000", ":8000", ":8080"), ":3306"
+
+
+class Target(NamedTuple):
+    """A service in DNS to which `check` may connect."""
+
+    name: str
+    address: str
+    port: int
 
 
 class Published(NamedTuple):
@@ -16,6 +32,7 @@ class Published(NamedTuple):
     services ``unsynced``, but the cluster's catalogue does not, and with ``stale`` ones it is the other way round. Of
     ``unverified`` services the catalogue cannot be read. ``options`` is what is wrong with REGISTRATOR_OPTIONS.
     ``hidden`` services are kept out of DNS by a check or a maintenance. The ``dead`` ones have ended with Docker.
+    ``ports`` are the ports of all services, and ``targets`` those to connect to, the most suitable first.
     """
 
     total: int = 0
@@ -30,6 +47,8 @@ class Published(NamedTuple):
     options: tuple[str, ...] = ()
     hidden: int = 0
     dead: tuple[str, ...] = ()
+    ports: frozenset[int] = frozenset()
+    targets: tuple[Target, ...] = ()
 
 
 def look(host: Host) -> Published | None:
@@ -94,4 +113,12 @@ def _compare(host: Host) -> Published:
         unverified=list(states.values()).count(None),
         options=options.faults(host),
         hidden=sum(catalogue.status(each) == "critical" for each in services.values()),
+        ports=frozenset(each.port for each in services.values()),
+        targets=_targets(each for each in services.values() if catalogue.status(each) in {"", "passing"}),
     )
+
+
+def _targets(services: Iterable[Service]) -> tuple[Target, ...]:
+    usable = [each for each in services if "udp" not in each.tags and MYSQL not in f"{each.ident}:{each.port}"]
+    usable.sort(key=lambda each: (not each.ident.endswith(WEB), each.ident))
+    return tuple(Target(each.name, each.address, each.port) for each in usable)

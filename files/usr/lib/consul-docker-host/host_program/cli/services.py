@@ -1,0 +1,70 @@
+"""The command "services": this host's containers, or with --all every instance in the cluster."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from host_program.cli import USAGE
+from host_program.consul.instances import Instance, Reader
+from host_program.settings import Host
+from host_program.system.http import with_port
+from host_program.system.output import PROGRAM, Failure, say_json, say_table, shorten
+
+ALL, JSON = "--all", "--json"
+HEADINGS = ("SERVICE", "HOST", "ADDRESS", "HEALTH", "ID", "FAILING CHECK")
+
+
+def main(host: Host, arguments: list[str]) -> int:
+    """Print the services; change nothing."""
+    names = [each for each in arguments if each not in {ALL, JSON}]
+    wrong = [each for each in names if each.startswith("-") or not each] or names[int(ALL in arguments) :]
+    if wrong:
+        takes = f"{JSON}, and {ALL} with at most one name"
+        raise Failure(f'services takes {takes}, not "{wrong[0]}"; see {PROGRAM} services --help', USAGE)
+    if ALL not in arguments:
+        from host_program.containers.registrar import services  # noqa: PLC0415 - importing it takes time
+
+        return services.main(host, arguments)
+    instances = _read(
+        host, names[0].removesuffix(".").removesuffix(f".service.{host.built_in.domain}") if names else ""
+    )
+    if JSON in arguments:
+        say_json({"version": 1, "instances": [_as_json(each) for each in instances]})
+    else:
+        say_table([HEADINGS, *map(_row, instances)])
+    if names and not instances:
+        raise Failure(f'there is no service "{shorten(names[0])}"; {PROGRAM} services {ALL} lists all')
+    return 0
+
+
+def _read(host: Host, name: str) -> list[Instance]:
+    try:
+        return Reader(host).named(name) if name else Reader(host).everything()
+    except (KeyError, TypeError, AttributeError):
+        raise Failure(f"the answer is not that of Consul's catalogue; see {PROGRAM} check") from None
+
+
+def _output(check: dict[str, Any]) -> str:
+    """Return what a check has reported; a maintenance has its reason in the notes."""
+    return str(check.get("Output") or check.get("Notes") or "")
+
+
+def _row(instance: Instance) -> tuple[str, ...]:
+    worst = instance.failing[:1]
+    failing = "".join(shorten(f"{each.get('Name')}: {_output(each)}".removesuffix(": ")) for each in worst)
+    address = with_port(instance.address, instance.port)
+    return instance.service, instance.node, address, instance.health, instance.ident, failing
+
+
+def _as_json(instance: Instance) -> dict[str, Any]:
+    return {
+        "service": instance.service,
+        "host": instance.node,
+        "address": instance.address,
+        "port": instance.port,
+        "health": instance.health,
+        "id": instance.ident,
+        "failing_checks": [
+            {"name": each.get("Name"), "status": each["Status"], "output": _output(each)} for each in instance.failing
+        ],
+    }

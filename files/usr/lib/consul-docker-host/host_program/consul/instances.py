@@ -1,0 +1,109 @@
+"""Read the instances of the cluster's services, with their health, from any server."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+from urllib.parse import quote
+
+from host_program.consul import api
+from host_program.settings import Host
+from host_program.system.output import PROGRAM, Failure
+from host_program.system.threads import Future, for_each
+
+# The first of these that the host has may read most. Only root reads their files; others get the default token's view.
+TOKENS = ("MANAGEMENT_TOKEN_FILE", "DNS_TOKEN_FILE", "AGENT_TOKEN_FILE")
+SECONDS = 15.0
+AT_ONCE = 8
+SEVERITY = {"passing": 0, "warning": 1, "critical": 2}
+
+
+class Instance(NamedTuple):
+    """A service on a node; ``failing`` are the checks of either that do not pass, the worst first."""
+
+    service: str
+    node: str
+    ident: str
+    address: str
+    port: int
+    meta: dict[str, str]
+    failing: list[dict[str, Any]]
+
+    @property
+    def health(self) -> str:
+        """The worst status of its checks."""
+        return str(self.failing[0]["Status"]) if self.failing else "passing"
+
+
+class Reader:
+    """The catalogue as this host may read it. Its methods raise Failure if Consul does not answer."""
+
+    def __init__(self, host: Host, seconds: float = SECONDS) -> None:
+        self._host, self._seconds = host, seconds
+        self._token = next(filter(None, (api.read_token(host, key) for key in TOKENS)), "")
+
+    def named(self, name: str) -> list[Instance]:
+        """Return the instances of one service."""
+        entries = self._ask(f"health/service/{quote(name, safe='', errors='replace')}")
+        return sorted(
+            (_instance(each["Node"], each["Service"], _failing(each["Checks"] or ())) for each in entries or ()),
+            key=_order,
+        )
+
+    def everything(self) -> list[Instance]:
+        """Return the instances of all services. Consul has no stable endpoint for that, so each node is asked for."""
+        checks = [Future(lambda: self._ask("health/state/critical")), Future(lambda: self._ask("health/state/warning"))]
+        nodes = list(self._nodes())
+        failing: dict[tuple[str, str], list[dict[str, Any]]] = {}
+        for check in (check for each in checks for check in each.get() or ()):
+            failing.setdefault((check["Node"], check["ServiceID"]), []).append(check)
+        instances: list[Instance] = []
+        for each in nodes:
+            node, of_node = each["Node"], failing.get((each["Node"]["Node"], ""), [])
+            for ident, service in (each["Services"] or {}).items():
+                instances.append(
+                    _instance(node, service, _failing((*of_node, *failing.get((node["Node"], ident), ()))))
+                )
+        return sorted(instances, key=_order)
+
+    def _nodes(self) -> Iterator[dict[str, Any]]:
+        names = [str(each["Node"]) for each in self._ask("catalog/nodes") or ()]
+        answers: dict[str, Any] = {}
+
+        def read(name: str) -> None:
+            try:
+                answers[name] = self._ask(f"catalog/node/{quote(name, safe='')}")
+            except Failure as failure:
+                answers[name] = failure
+
+        for_each(read, names, at_once=AT_ONCE, seconds=4 * self._seconds)
+        for name in names:
+            answer = answers.get(name, Failure(f"reading the catalogue has timed out; see {PROGRAM} check"))
+            if isinstance(answer, Failure):
+                raise answer
+            # A node may have left meanwhile.
+            if answer:
+                yield answer
+
+    def _ask(self, path: str) -> Any:
+        answer = api.ask(self._host, f"{path}?stale", token=self._token, seconds=self._seconds)
+        if answer.is_refused:
+            raise Failure(f"Consul refuses to list services; as root, {TOKENS[1]} needs a token that may read them")
+        if not answer.is_ok:
+            raise Failure(f"Consul does not answer, or reaches no server; see {PROGRAM} check")
+        return answer.value
+
+
+def _failing(checks: Any) -> list[dict[str, Any]]:
+    return sorted((each for each in checks if SEVERITY.get(each["Status"])), key=lambda each: -SEVERITY[each["Status"]])
+
+
+def _instance(node: dict[str, Any], service: dict[str, Any], failing: list[dict[str, Any]]) -> Instance:
+    address = service.get("Address") or node["Address"]
+    return Instance(
+        service["Service"], node["Node"], service["ID"], address, service["Port"], service["Meta"] or {}, failing
+    )
+
+
+def _order(instance: Instance) -> tuple[str, str, str]:
+    return instance[:3]
