@@ -9,6 +9,8 @@ export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
 chmod 0755 /usr/sbin/policy-rc.d
 trap 'rm -f /usr/sbin/policy-rc.d' EXIT
+# Without an argument the root is ours, and so is its Docker.
+is_new=yes
 if [ "${1:-}" = online ]; then
     apt-get --quiet=2 update
     set -- apparmor iptables
@@ -16,6 +18,8 @@ if [ "${1:-}" = online ]; then
         set -- "$@" docker.io
         # Since Debian 13 the engine's package no longer contains the docker command.
         [ -z "$(apt-cache search --names-only '^docker-cli$')" ] || set -- "$@" docker-cli
+    else
+        is_new=
     fi
     apt-get --quiet=2 --yes --no-install-recommends -o Dpkg::Options::=--force-confold \
         install ./*.deb "$@"
@@ -23,6 +27,7 @@ else
     # dpkg sorts the packages by their dependencies itself.
     dpkg --install ./*.deb
 fi
+[ -z "$is_new" ] || consul-docker-host docker-dns new || :
 systemctl --quiet enable image-first-boot.service image-first-boot-done.service
 if [ -n "$(ls preload)" ]; then
     mkdir -p /var/lib/consul-docker-host/preload

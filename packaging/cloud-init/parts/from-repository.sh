@@ -20,3 +20,4 @@ fi
 . ./programs.sh
 add $PACKAGES
 consul-docker-host apply
+. ./docker-dns.sh

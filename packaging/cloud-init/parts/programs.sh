@@ -2,6 +2,9 @@
 # Installs Docker and Consul where they are missing, on a host of either family.
 . ./key.sh
 keys=$CONSUL_KEYS
+# A file, so that a run which is repeated after a failure still knows it.
+new=/run/consul-docker-host.new-docker
+has docker || : >$new
 if [ "$format" = deb ]; then
     url=$CONSUL_DEB_URL
     . ./programs-deb.sh

@@ -8,3 +8,4 @@ found=$(sha256sum <"$package" | cut -c 1-64)
 chmod 755 "$tmp"
 add "$package"
 consul-docker-host apply
+. ./docker-dns.sh

@@ -99,7 +99,7 @@ def package_snippet(plan: Plan, scripts: Path, downloads: Mapping[Format, Downlo
         values |= programs.consul_values(plan.consul_mirror, plan.consul_key_fingerprint, plan.consul_version)
         without += programs.unused_parts(plan.consul_version)
     else:
-        without += ["programs", "pinning"]
+        without += ["programs", "pinning", "docker-dns"]
     config["runcmd"] = commands(programs.parts(scripts, "package", without=without), values)
     note = ("" if plan.package_url else NO_URL_NOTE) + ("" if plan.install_programs else NO_PROGRAMS_NOTE)
     return dump(config, "package.yaml", plan, title="installed from a web server or bucket", note=note)

@@ -27,7 +27,9 @@ def programs_script(plan: Plan, scripts: Path, family: Format) -> str:
     values = {"url": given[f"CONSUL_{family.upper()}_URL"], "keys": given["CONSUL_KEYS"]}
     values |= version_values(plan.consul_version)
     pinning = (f"pin-{family}", "version") if plan.consul_version else ()
-    names = ("common", "key", family, *pinning, f"programs-{family}")
+    dns = {"dns": plan.settings.link.address} if plan.settings and plan.settings.docker.dns_if_new else {}
+    values |= dns
+    names = ("common", "key", family, *pinning, *(["standalone-dns"] if dns else []), f"programs-{family}")
     return assignments(values) + parts(scripts, *names, without=unused_parts(plan.consul_version))
 
 

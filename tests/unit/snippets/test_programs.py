@@ -87,7 +87,7 @@ class Machine:
 def machine(tmp_path, plan, keys) -> Machine:
     for folder in ("bin", "etc/apt/sources.list.d", "etc/yum.repos.d", "mirror", "docker/linux/rhel"):
         (tmp_path / folder).mkdir(parents=True)
-    for name in USUAL:
+    for name in (*USUAL, "mkdir"):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
     fakes = {"apt-get": MANAGER, "dnf": MANAGER, "apt-cache": MADISON, "sleep": 'rm "$ROOT/locked"'}
     fakes["uname"] = f'[ "$1" = -m ] && echo x86_64 || echo {KERNEL}'
@@ -245,3 +245,17 @@ def test_without_the_pinned_key_nothing_is_trusted(machine, keys, served):
     assert machine.log[-1] == "docker-cli"
     assert not (machine.root / KEYS["deb"]).exists()
     assert not list((machine.root / "etc/apt/sources.list.d").iterdir())
+
+
+@pytest.mark.parametrize(("own", "wanted"), [(None, '{"dns": ["169.254.1.1"]}\n'), ("{}", "{}")])
+def test_a_new_docker_gets_our_dns_unless_the_user_has_a_file(machine, own, wanted):
+    file = machine.root / "etc/docker/daemon.json"
+    if own:
+        file.parent.mkdir()
+        file.write_text(own)
+    assert (machine.install("deb").returncode, file.read_text()) == (0, wanted)
+
+
+def test_a_docker_that_was_there_is_not_changed(machine):
+    fake_program(machine.root / "bin", "docker", "")
+    assert (machine.install("deb").returncode, (machine.root / "etc/docker").exists()) == (0, False)

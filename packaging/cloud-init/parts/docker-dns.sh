@@ -1,0 +1,12 @@
+# shellcheck shell=sh disable=SC2154
+# Gives the containers of a Docker that programs.sh has installed our DNS, if the settings agree.
+if [ -e "$new" ]; then
+    if consul-docker-host docker-dns new; then
+        if [ "$(docker ps -q)" ]; then
+            echo "containers get Consul's names after: systemctl restart docker"
+        else
+            systemctl try-restart docker
+        fi
+    fi
+    rm "$new"
+fi
