@@ -1,19 +1,17 @@
 """How many requests of an application fail when its hosts reboot or restart something, beside the article's set-up.
 
 `inv bench.traffic` runs this file. A Compose project runs on a client and on one of three servers. Another client sends
-requests by name, through Traefik and through HAProxy, with the files of docs/guides/proxies.md.
+requests by name, through Traefik and through HAProxy, with the files of docs/guides/application.md.
 """
 
 from __future__ import annotations
 
-import re
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from datetime import datetime
-from pathlib import Path
 
 import pytest
 
@@ -25,6 +23,7 @@ from tests.support import members
 from tests.support.containers import application
 from tests.support.containers.application import Consumer, load_application, power_on, reboot
 from tests.support.containers.settled import ready_image
+from tests.support.documented import written_file
 from tests.support.figures import OWN, compare, counted, tabulate, tell
 from tests.support.packages import ADDRESS, DIG, NAME
 from tests.support.programs import conda
@@ -34,9 +33,15 @@ PEER = "the article's set-up"
 RATE = 50
 # By name a request needs a fixed port. "other" has a random one, which "web" may have had before a reboot.
 TARGETS = {"by name": "shop@shop.service.consul:8080", "Traefik": "web@127.0.0.1:8000", "HAProxy": "web@127.0.0.1:8001"}
-MORE_SERVICES = """
-  shop: {image: app, restart: always, ports: ["8080:80"], environment: {SERVICE_NAME: shop}}
-  other: {image: app, restart: always, ports: ["80"], environment: {SERVICE_NAME: other}}
+# Registrator passes no labels on.
+TAGS = (
+    "traefik.enable=true,traefik.http.routers.web.rule=Host(`web.example`),"
+    "traefik.http.routers.web.middlewares=web,traefik.http.middlewares.web.retry.attempts=3"
+)
+COMPOSE = f"""services:
+  web: {{image: app, restart: always, ports: ["80"], environment: {{SERVICE_NAME: web, SERVICE_TAGS: "{TAGS}"}}}}
+  shop: {{image: app, restart: always, ports: ["8080:80"], environment: {{SERVICE_NAME: shop}}}}
+  other: {{image: app, restart: always, ports: ["80"], environment: {{SERVICE_NAME: other}}}}
 """
 NAMES = ("client", "server", "consumer", "second", "third")
 UP = "docker compose --file /root/compose.yaml up --detach"
@@ -44,11 +49,6 @@ UP = "docker compose --file /root/compose.yaml up --detach"
 QUIET_SECONDS = 4
 LONGEST = 60
 KILLED, POWER = "a container is killed", "a host loses power"
-
-
-def documented(name):
-    page = (Path(__file__).parents[2] / "docs/guides/proxies.md").read_text(encoding="utf-8")
-    return re.search(rf"^# {re.escape(name)}\n(.*?)^```", page, re.DOTALL | re.MULTILINE)[1]
 
 
 @dataclass
@@ -73,11 +73,13 @@ class Site:
         """Start the application and the proxies."""
         for host in (self.client, self.server):
             load_application(host)
-            host.put("/root/compose.yaml", documented("compose.yaml") + MORE_SERVICES)
+            host.put("/root/compose.yaml", COMPOSE)
             host.run(UP, seconds=120)
         put_file(self.consumer.container, "/root/traefik", conda.TRAEFIK.path())
-        self.consumer.put("/root/traefik.yml", documented("traefik.yml") + "global: {checkNewVersion: false}\n")
-        self.consumer.put("/etc/haproxy/haproxy.cfg", documented("haproxy.cfg"))
+        self.consumer.put(
+            "/root/traefik.yml", written_file(application.GUIDE, "traefik.yml") + "global: {checkNewVersion: false}\n"
+        )
+        self.consumer.put("/etc/haproxy/haproxy.cfg", written_file(application.GUIDE, "haproxy.cfg"))
         self.consumer.run("chmod +x /root/traefik && systemd-run /root/traefik --configFile=/root/traefik.yml")
         self.consumer.run("systemctl restart haproxy")
         self.settle()

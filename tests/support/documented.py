@@ -56,6 +56,13 @@ def block_with(page: Path, text: str) -> str:
     return block
 
 
+def written_file(page: Path, name: str) -> str:
+    """Return what a block of a page writes into a file of this name."""
+    text = page.read_text(encoding="utf-8")
+    (content,) = re.findall(rf"cat >\S*{re.escape(name)} <<'END'\n(.*?)^END$", text, re.MULTILINE | re.DOTALL)
+    return content
+
+
 def pipeline_commands(example: Path) -> list[str]:
     """Return the calls of cdh in an example of a pipeline."""
     return re.findall(r"(?:- |run: |\.venv/bin/)(cdh [^'\n]*)", example.read_text(encoding="utf-8"))

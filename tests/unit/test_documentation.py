@@ -116,7 +116,7 @@ def test_every_command_of_a_host_has_these_options(path: Path) -> None:
         assert command, shown
         accepted = {"--help", *(word.name for word in command.words), *command.hidden}
         takes_value = any(word.value for word in command.words)
-        takes_value |= any(word in command.usage for word in ("KEY", "FILE", "CONTAINER"))
+        takes_value |= any(word in command.usage for word in ("KEY", "FILE", "CONTAINER", "NAME"))
         given = [word for word in words[1:] if not command.usage.startswith("COMMAND")]
         given = [word for word in given if re.match("-.", word) or not takes_value]
         assert not [word for word in given if word not in accepted], shown

@@ -1,0 +1,180 @@
+"""A reader follows "Deploy an application" while another machine sends requests; then brings other Compose files.
+
+No registry can be asked: `nginx` is busybox, which ends at once at a signal, and `traefik` has only the real program.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.support import members
+from tests.support.containers import application
+from tests.support.containers.application import GUIDE, Consumer, reboot
+from tests.support.documented import is_shown, replaced, steps
+from tests.support.machines.hosts import image_tar
+from tests.support.packages import NAME
+from tests.support.programs import conda
+
+pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
+# At each of $PORTS it answers with $APP and that port.
+SERVER = b"""#!/bin/sh
+trap exit TERM
+for port in ${PORTS:-80}; do
+    mkdir -p /www/$port && echo "${APP:-web}:$port" >/www/$port/index.html && httpd -p $port -h /www/$port
+done
+sleep 3600 &
+wait
+"""
+PROJECTS = Path(__file__).with_name("labelled.yaml")
+RANDOM_PORT = re.compile(r":3\d{4}\b")
+
+
+@pytest.fixture(scope="module")
+def hosts(bed, settled, upstream, installer):
+    image = application.settled_with(bed, "docker", installer)
+    with (
+        members.fresh_hosts(bed, image, upstream, "host-1", "host-2") as (first, second),
+        bed.host(settled, name="visitor", resolv_conf=upstream.resolv_conf) as visitor,
+    ):
+        members.form([first], [second])
+        busybox = Path(str(shutil.which("busybox"))).read_bytes()
+        links = {f"bin/{name}": "busybox" for name in ("httpd", "mkdir", "sh", "sleep", "test")}
+        for host in (first, second):
+            for version in ("1.28", "1.29"):
+                files = {"bin/busybox": busybox, "bin/app": SERVER, "version": version.encode()}
+                load(host, f"nginx:{version}", image_tar(files, links=links), '["/bin/sh", "/bin/app"]')
+        # This build needs no library, but the system's loader.
+        program = conda.TRAEFIK.path().read_bytes()
+        loader = re.search(rb"/lib[\w/]*/ld-linux[\w.-]+", program)[0].decode()
+        files = {"traefik": program, loader[1:]: Path(loader).read_bytes()}
+        load(first, "traefik:v3.7", image_tar(files), '["/traefik"]')
+        yield {host.name: host for host in (first, second, visitor)}
+
+
+def load(host, tag, content, command):
+    host.put("/var/tmp/image.tar", content)
+    host.run(["docker", "import", "--change", f"CMD {command}", "/var/tmp/image.tar", tag], seconds=120)
+
+
+def follow(hosts, step):
+    addresses = {"10.0.0.1": hosts["host-1"].address(), "10.0.0.2": hosts["host-2"].address()}
+    host, block = hosts[step.host], replaced(step.block, addresses)
+    shown = RANDOM_PORT.sub(":PORT", replaced(step.output, addresses))
+    if block == "systemctl reboot\n":
+        reboot(host)
+    elif shown:
+        host.wait_until(
+            lambda: is_shown(RANDOM_PORT.sub(":PORT", host.run(block, check=False).stdout), shown), 60, what=shown
+        )
+    else:
+        host.run(["bash", "-lec", f"cd /root\n{block}"], seconds=180)
+
+
+def instances(host, name):
+    return json.loads(host.run(f"{NAME} services --all {name} --json", check=False).stdout)["instances"]
+
+
+def test_the_guide_leads_to_a_url_and_no_request_is_lost(hosts):
+    every = steps(GUIDE)
+    changes = [step for step in every if "drain" in step.block or "reboot" in step.block]
+    assert [step.host for step in changes] == ["host-1", "host-2", "host-2"]
+    for step in every:
+        if step not in changes:
+            follow(hosts, step)
+    proxy = hosts["host-1"].address()
+    visitor = Consumer(hosts["visitor"], "20", "600", f"Traefik=web@{proxy}:80", f"HAProxy=web@{proxy}:8001")
+    time.sleep(3)
+    begin = time.monotonic()
+    for step in changes:
+        follow(hosts, step)
+        # A reader needs a moment to get to the next host.
+        hosts["host-1"].wait_until(
+            lambda: [each["health"] for each in instances(hosts["host-1"], "web")] == ["passing"] * 2, 90
+        )
+    time.sleep(4)
+    seen = visitor.since(begin)
+    hosts["visitor"].run("systemctl stop consumer")
+    assert len(seen) > 400
+    assert [each for each in seen if each["answers"] != ["web:80"]] == []
+    for name in ("host-1", "host-2"):
+        assert hosts[name].output("docker inspect --format {{.Config.Image}} shop-web-1") == "nginx:1.29"
+
+
+def test_check_reaches_the_service_from_a_container(hosts):
+    hosts["host-2"].wait_until(f"{NAME} check | grep '^ok .*container .*they reach the service web'", 60)
+
+
+@pytest.fixture(scope="module")
+def projects(hosts):
+    """Give a function that asks Traefik, after labelled.yaml has started on the other host."""
+    first, second = hosts["host-1"], hosts["host-2"]
+    first.run("""sed -i 's/^entryPoints:/&\\n  ssh: {address: ":2222"}/' /root/traefik.yml && docker restart traefik""")
+    second.put("/root/many/compose.yaml", PROJECTS.read_bytes())
+    second.run("docker compose --project-directory /root/many up --detach", seconds=180)
+
+    def ask(site, options=""):
+        line = f"curl -s -H 'Host: {site}.example' -w ' %{{http_code}}' {options} http://{first.address()}/"
+        return " ".join(hosts["visitor"].run(line, check=False).stdout.split())
+
+    first.wait_until(lambda: all(ask(site).endswith(" 200") for site in ("one", "two", "git", "s3", "cloud")), 60)
+    return ask
+
+
+@pytest.mark.parametrize(
+    ("site", "answer"),
+    [
+        ("one", "one:80 200"),
+        ("two", "two:80 200"),
+        ("git", "git:3000 200"),
+        ("s3", "store:9000 200"),
+        ("console", "store:9001 200"),
+        ("cloud", "cloud:80 200"),
+        ("admin", "404 page not found 404"),
+        ("inner", "404 page not found 404"),
+    ],
+)
+def test_files_for_a_local_traefik_work_with_one_on_another_host(projects, site, answer):
+    assert {projects(site) for _ in range(4)} == {answer}
+
+
+def test_middlewares_and_tcp_routers_arrive_whole(hosts, projects):
+    assert "X-Robots-Tag: noindex, nofollow" in projects("cloud", "--head")
+    address = hosts["host-1"].output("docker inspect --format {{.NetworkSettings.IPAddress}} traefik")
+    assert hosts["host-1"].output(f"curl -s http://{address}:2222/") == "git:22"
+
+
+@pytest.mark.usefixtures("projects")
+def test_services_says_what_is_withheld_unreachable_or_shared(hosts):
+    printed = hosts["host-2"].output([NAME, "services"])
+    assert "many-admin-1: the middleware gate is withheld" in printed
+    assert 'many-inner-1: Traefik cannot reach port 8080, which is not published; add ports: ["8080"]' in printed
+    assert "host-2:many-git-1:3000" in printed
+    assert "apr1" not in hosts["host-1"].output("curl -s 169.254.1.1:8500/v1/catalog/services")
+    assert "several projects" not in printed
+    first = hosts["host-1"]
+    first.put("/root/blog/compose.yaml", 'services: {front: {image: "nginx:1.28", ports: ["80"]}}\n')
+    first.run("docker compose --project-directory /root/blog up --detach")
+    first.wait_until(f"{NAME} services | grep '^nginx is the name of containers of several projects (blog, many)'", 20)
+    first.run(f"{NAME} set REGISTRATOR_OPTIONS='-name-from project-service'")
+    first.wait_until(lambda: [each["host"] for each in instances(first, "blog-front")] == ["host-1"], 30)
+    assert "several projects" not in first.output([NAME, "services"])
+
+
+@pytest.mark.parametrize("level", ["dns", "open"])
+@pytest.mark.usefixtures("projects")
+def test_every_host_lists_a_container_that_is_kept_out_until_it_is_healthy(hosts, level):
+    hosts["host-2"].run([NAME, "set", f"CONSUL_ACCESS={level}"], seconds=120)
+    for host in (hosts["host-1"], hosts["host-2"]):
+        host.wait_until(f"{NAME} services --all | grep -E '^slow +host-2 .* critical .*HEALTHCHECK.*starting'", 30)
+        assert host.run("getent hosts slow.service.consul", check=False).returncode == 2
+
+
+def test_the_slow_container_is_in_dns_once_it_is_healthy(hosts):
+    hosts["host-2"].run("docker exec many-slow-1 mkdir /ready")
+    hosts["host-1"].wait_until("getent hosts slow.service.consul", 30)
