@@ -85,6 +85,11 @@ def bench_check(*, rounds: str = "5") -> None:
     _figures("check", "install", "install/bench_check.py", rounds=rounds, options=("--distro=debian-13",))
 
 
+def bench_services(*, rounds: str = "15") -> None:
+    """Benchmark services --all with 5,000 instances, against the bare calls of Consul's API."""
+    _figures("services", "install", "install/bench_services.py", rounds=rounds, options=("--distro=debian-13",))
+
+
 def bench_registrar(*, rounds: str = "3", registrator: str = "") -> None:
     """Benchmark how soon another host resolves a new container, against bare registrations by Consul's API."""
     options = _registrator_option(registrator)

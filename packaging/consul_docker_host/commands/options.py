@@ -123,6 +123,7 @@ GROUPS = {
     "bench.install": "test",
     "bench.own": "test",
     "bench.registrar": "test",
+    "bench.services": "test",
     "bench.traffic": "test",
     "bench.repo": "repo",
     "bench.scale": "test",

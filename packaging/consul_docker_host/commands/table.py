@@ -56,6 +56,7 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "bench.own": bench.bench_own,
     "bench.record": bench.record_figures,
     "bench.registrar": bench.bench_registrar,
+    "bench.services": bench.bench_services,
     "bench.traffic": bench.bench_traffic,
     "bench.repo": bench.bench_repository,
     "bench.scale": bench.bench_scale,

@@ -29,6 +29,7 @@ def test_a_number_of_rounds_is_taken(rounds: str, number: int) -> None:
         (bench.bench_dns, "unit", "host/bench_dns.py"),
         (bench.bench_guard, "unit", "host/bench_guard.py"),
         (bench.bench_registrar, "install", "install/bench_registrar.py"),
+        (bench.bench_services, "install", "install/bench_services.py"),
         (bench.bench_traffic, "install", "install/bench_traffic.py"),
         (bench.bench_host, "vm", "vm/bench_host.py"),
         (bench.bench_install, "install", "install/bench_install.py"),
