@@ -43,7 +43,7 @@ FAULTS = {
         state="broken",
         text="waits: this host has no IPv4 address on wg0 yet",
         remedy="bring that interface up",
-        answers=(*LOOPING, PUBLIC),
+        answers=(*LOOPING[:2], ("units", units(consul="loaded deactivating stop-post")), PUBLIC),
         files=settings("HOST_INTERFACE=wg0\n"),
         also_not_ok="dns resolver",
     ),

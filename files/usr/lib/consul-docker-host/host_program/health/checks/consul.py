@@ -40,13 +40,14 @@ AWAY = (
 def check(facts: Facts) -> Iterator[Finding]:
     """Check that the agent answers, and report the first reason if it does not."""
     name = facts.host.built_in.consul_unit
-    if facts.consul.agent.is_leaving or facts.consul_unit.is_stopping:
-        yield stopping("is leaving its cluster", f"if it does not start again by itself: systemctl start {name}")
-    elif _is_address_missing(facts):
+    # After each try to start without its address, the unit is stopping for a moment.
+    if _is_address_missing(facts):
         reason, remedy = private_network.absence(facts.host)
         yield broken(
             f"reaches no other host: {reason}" if facts.consul.agent.advertised else f"waits: {reason}", remedy
         )
+    elif facts.consul.agent.is_leaving or facts.consul_unit.is_stopping:
+        yield stopping("is leaving its cluster", f"if it does not start again by itself: systemctl start {name}")
     elif facts.consul.agent.advertised:
         yield _moved(facts) or _running(facts)
         yield from _blocked_commands(facts)
