@@ -20,10 +20,10 @@ from tests.support.packages import ADDRESS
 from tests.vm.conftest import boot
 
 pytestmark = [pytest.mark.timeout(1800), pytest.mark.long, pytest.mark.sequence]
-TUNNEL = ("10.77.0.1", "10.77.0.2")
+TUNNEL = ("10.99.0.1", "10.99.0.2")
 SETTINGS = (
     {"HOST_INTERFACE": "wg0", "ROLE": "server", "BOOTSTRAP_EXPECT": "1"},
-    {"HOST_IP": "10.77.0.0/16", "RETRY_JOIN": TUNNEL[0]},
+    {"HOST_IP": "10.99.0.0/16", "RETRY_JOIN": TUNNEL[0]},
 )
 # It exists only in the guests' own network.
 PUBLIC = "198.51.101.7"
@@ -62,7 +62,7 @@ def resolves(guest, name, address):
 
 
 def test_consul_waits_for_the_link_and_takes_no_other_address(guests):
-    for guest, place in zip(guests, ("on wg0", "in 10.77.0.0/16"), strict=True):
+    for guest, place in zip(guests, ("on wg0", "in 10.99.0.0/16"), strict=True):
         guest.wait_until("journalctl -u consul | grep 'Consul is not started: this host has no IPv4'", 120)
         assert [each["text"] for each in found(guest, "consul")] == [
             f"waits: this host has no IPv4 address {place} yet"

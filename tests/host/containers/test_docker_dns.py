@@ -130,6 +130,24 @@ def test_apply_turns_it_on_once_and_only_warns(host: FakeHost, capsys: pytest.Ca
     assert list(docker_dns.changes(daemon)) == []
 
 
+def test_a_new_docker_gets_the_key_also_when_its_installer_is_repeated(host):
+    for _ in range(2):
+        host.call(COMMAND, "docker-dns", "new")
+        assert json.loads(host.read(FILE)) == {"dns": ["169.254.1.1"]}
+
+
+def test_a_new_docker_keeps_a_file_that_was_put_there_for_it(host):
+    host.write(FILE, '{"mtu": 1400}')
+    assert "consul-docker-host docker-dns on" in host.call(COMMAND, "docker-dns", "new", code=1).stdout
+    assert host.read(FILE) == '{"mtu": 1400}'
+
+
+def test_the_setting_keeps_the_key_from_a_new_docker(host):
+    plain = load_host(str(host.root))
+    assert docker_dns.main(plain._replace(built_in=plain.built_in._replace(docker_dns_if_new=False)), ["new"]) == 1
+    assert not (host.root / FILE).exists()
+
+
 def test_dockerd_judges_the_file_before_it_is_put_in_place(host: FakeHost) -> None:
     host.write(FILE, '{"mtu": "x"}')
     host.fake(
