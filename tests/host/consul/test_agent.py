@@ -65,11 +65,12 @@ def test_the_agent_has_no_right_that_it_does_not_need(host: FakeHost) -> None:
     assert (run / "base.d/host.json").exists()
 
 
-def test_the_host_s_own_address_comes_first(host: FakeHost) -> None:
+@pytest.mark.parametrize("address", ["10.9.9.9", "fd00::9"])
+def test_the_host_s_own_address_comes_first(host, address):
     calls = host.fake("docker")
-    host.configure("HOST_IP=10.9.9.9\n")
+    host.configure(f"HOST_IP={address}\n")
     host.script("agent", "run")
-    assert " -bind=10.9.9.9 " in docker_runs(calls)[0]
+    assert f" -bind={address} " in docker_runs(calls)[0]
 
 
 @pytest.mark.parametrize(("listed", "wanted"), [("2: eth0 inet 10.1.2.3/24", "10.1.2.3"), ("", "10.4.4.4")])
