@@ -6,6 +6,7 @@ import ipaddress
 import json
 import re
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Annotated, Any
 
 from pydantic import AfterValidator, Field, PlainSerializer, StrictInt, StrictStr
@@ -80,10 +81,14 @@ def unicast_address(value: str) -> str:
 
 def bind_address(value: str) -> str:
     """Accept the address of a host, or the network in which each host has one."""
-    if "/" not in value:
-        return unicast_address(value)
+    return as_on_host("address", value) if "/" in value else unicast_address(value)
+
+
+def as_on_host(kind: str, value: str) -> str:
+    """Accept one word that a host accepts for a key of this kind."""
     rules = host_module("settings.values")
-    return str(rules.normalise(rules.Key("address"), value))
+    rules.normalise(rules.Key(kind), value)
+    return matched(value, r"[^\s,]+", "one word")
 
 
 def link_address(value: str) -> str:
@@ -285,7 +290,7 @@ Domain = Annotated[StrictStr, AfterValidator(domain)]
 OptionalDomain = Annotated[StrictStr, AfterValidator(lambda value: value and domain(value))]
 HostFile = Annotated[StrictStr, AfterValidator(host_file)]
 OptionalAddress = Annotated[StrictStr, AfterValidator(optional(bind_address))]
-OptionalInterface = Annotated[StrictStr, matching("[A-Za-z0-9_.-]{0,15}", "an interface name of at most 15 characters")]
+OptionalInterface = Annotated[StrictStr, AfterValidator(optional(partial(as_on_host, "interface")))]
 LinkAddress = Annotated[StrictStr, AfterValidator(link_address)]
 Upstream = Annotated[StrictStr, AfterValidator(upstream_server)]
 Listen = Annotated[StrictStr, AfterValidator(listen_address)]
@@ -301,9 +306,7 @@ Tag = Annotated[
         "a tag; it starts with a letter or digit, and has at most 128 of them and . _ : / = + -",
     ),
 ]
-LabelPrefix = Annotated[
-    StrictStr, matching(r"[A-Za-z0-9][A-Za-z0-9_.:/-]*", "the beginning of a label, such as traefik.")
-]
+LabelPrefix = Annotated[StrictStr, AfterValidator(partial(as_on_host, "prefixes"))]
 RegistratorOption = Annotated[StrictStr, AfterValidator(registrator_option)]
 Maintainer = Annotated[StrictStr, AfterValidator(maintainer)]
 Version = Annotated[StrictStr, AfterValidator(metadata.version)]

@@ -37,7 +37,7 @@ class Network:
     @cached_property
     def ipv4(self) -> list[tuple[str, str]]:
         """The interfaces that are up, with their IPv4 addresses."""
-        return _listed("-4")
+        return listed("-4")
 
     @cached_property
     def default_interface(self) -> str:
@@ -54,7 +54,7 @@ class Network:
 
     def has(self, address: str) -> bool:
         """Return whether an interface that is up has the address; a bind would also succeed with ip_nonlocal_bind."""
-        return bool(address) and any(address == each for _, each in (_listed("-6") if ":" in address else self.ipv4))
+        return bool(address) and any(address == each for _, each in (listed("-6") if ":" in address else self.ipv4))
 
     def foreign(self, *, has_inner: bool) -> list[str]:
         """Return the IPv4 addresses without ours and those of the loopback interface."""
@@ -63,9 +63,10 @@ class Network:
         return [each for name, each in others if each != built_in.address and (has_inner or not INNER.match(name))]
 
 
-def _listed(family: str) -> list[tuple[str, str]]:
+def listed(*family: str) -> list[tuple[str, str]]:
+    """Return the interfaces that are up with their addresses: of the family "-4" or "-6", else of both."""
     # Not by an ioctl: the sandbox of our units allows no IPv4 socket.
-    rows = (line.split() for line in run("ip", family, "-o", "address", "show", "up").out.splitlines())
+    rows = (line.split() for line in run("ip", *family, "-o", "address", "show", "up").out.splitlines())
     return [(fields[1], fields[3].partition("/")[0]) for fields in rows if len(fields) > 3]
 
 
@@ -122,10 +123,11 @@ def selected(host: Host, network: Network | None = None) -> str:
 
 def required(host: Host) -> str:
     """Return the address that the settings choose, if they choose one; raise Failure while it is missing."""
-    address = selected(host) if private_network.is_used(host) else host.fixed_address
-    if not address and private_network.is_used(host):
-        raise Failure("; ".join(private_network.absence(host)))
-    return address
+    if not private_network.is_used(host):
+        return host.fixed_address
+    if address := selected(host):
+        return address
+    raise Failure("; ".join(private_network.absence(host)))
 
 
 def _of_running_agent(host: Host) -> dict[str, str]:

@@ -164,7 +164,7 @@ def describe(container: dict[str, Any], publisher: Publisher) -> Published:
     if services:
         unused = without_port(settings, (port[:2] for port in ports[:PORTS_LIMIT]))
         reasons += [f"{name} has no effect: the container publishes no such port of its own" for name in unused]
-    if services or not (settings.get("ignore") or is_ignored):
+    if services or not is_ignored:
         reasons += explain(container, settings, has_ports=bool(ports))
     return Published(tuple(services), (*_limited(reasons), *(withheld if services else ())))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
+from host_program.consul import advertise
 from host_program.consul.private_network import INNER
 from host_program.firewall import plan
 from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
@@ -60,10 +61,7 @@ def look(host: Host) -> Network:
         holders = tuple(name for name in holders if name != theirs)
     user = run(f"{host.path(LIBRARY)}/link", "user").out.strip()
     # Docker's own networks may have any addresses.
-    rows = (line.split() for line in run("ip", "-o", "address", "show", "up").out.splitlines())
-    every = tuple(
-        row[3].partition("/")[0] for row in rows if row[2:3] in (["inet"], ["inet6"]) and not INNER.match(row[1])
-    )
+    every = tuple(address for name, address in advertise.listed() if not INNER.match(name))
     return Network(is_there=bool(link.strip()), is_up="UP" in flags, holders=holders, user=user, addresses=every)
 
 
