@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import statistics
+import uuid
 
 import pytest
 
@@ -15,6 +16,7 @@ from tests.support.packages import ADDRESS, NAME, wait_for_consul
 pytestmark = [pytest.mark.family("deb"), pytest.mark.timeout(1200)]
 NODES, EACH = 50, 100
 API = f"http://{ADDRESS}:8500/v1"
+TOKEN_FILE = f"/etc/{NAME}/dns.token"
 # Each has a check, of which one in a hundred fails. A transaction has at most 128 steps.
 FILL = f"""
 import json, urllib.request
@@ -42,6 +44,7 @@ print(time.perf_counter() - begin)
 PATHS = ("catalog/nodes", "health/state/critical", "health/state/warning", f"catalog/node/node-[0-{NODES - 1}]")
 COMMANDS = {
     "curl": ["curl", "--fail", "--silent", *(f"{API}/{path}?stale" for path in PATHS)],
+    "start": [NAME, "--version"],
     "the table": [NAME, "services", "--all"],
     "JSON": [NAME, "services", "--all", "--json"],
 }
@@ -52,6 +55,9 @@ def test_all_services(rounds, bed, settled, upstream):
         host.run([NAME, "set", "CONSUL_ACCESS=full"], seconds=120)
         wait_for_consul(host)
         host.run(["python3", "-c", FILL], seconds=300)
+        # As on a host of `init`, where each request checks who receives the token. This Consul ignores it.
+        host.put(TOKEN_FILE, f"{uuid.uuid4()}\n", mode=0o600)
+        host.run(f"echo DNS_TOKEN_FILE={TOKEN_FILE} >>/etc/default/{NAME}")
         assert len(host.output(COMMANDS["the table"]).splitlines()) == NODES * EACH + 2
         times = {name: [] for name in COMMANDS}
         for _ in counted(rounds, "commands"):
@@ -59,5 +65,6 @@ def test_all_services(rounds, bed, settled, upstream):
                 times[name].append(float(host.output(["python3", "-c", TIMED, *command])))
     bare = statistics.median(times.pop("curl"))
     tell("curl, one call after the other", f"{bare * 1000:.0f} ms")
+    tell("the start of any command, to curl", f"{statistics.median(times.pop('start')) / bare:.2f}")
     for name, seconds in times.items():
         tell(f"`services --all`, {name}, to curl", f"{statistics.median(seconds) / bare:.2f}", "<= 2")

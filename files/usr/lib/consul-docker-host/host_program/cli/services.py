@@ -8,7 +8,7 @@ from host_program.cli import USAGE
 from host_program.consul.instances import Instance, Reader
 from host_program.settings import Host
 from host_program.system.http import with_port
-from host_program.system.output import PROGRAM, Failure, say_json, say_table, shorten
+from host_program.system.output import PROGRAM, Failure, clean, say_large_json, say_table, shorten
 
 ALL, JSON = "--all", "--json"
 HEADINGS = ("SERVICE", "HOST", "ADDRESS", "HEALTH", "ID", "FAILING CHECK")
@@ -29,7 +29,7 @@ def main(host: Host, arguments: list[str]) -> int:
         host, names[0].removesuffix(".").removesuffix(f".service.{host.built_in.domain}") if names else ""
     )
     if JSON in arguments:
-        say_json({"version": 1, "instances": [_as_json(each) for each in instances]})
+        say_large_json({"version": 1, "instances": [_as_json(each) for each in instances]})
     else:
         say_table([HEADINGS, *map(_row, instances)])
     if names and not instances:
@@ -46,12 +46,14 @@ def _read(host: Host, name: str) -> list[Instance]:
 
 def _output(check: dict[str, Any]) -> str:
     """Return what a check has reported; a maintenance has its reason in the notes."""
-    return str(check.get("Output") or check.get("Notes") or "")
+    return clean(str(check.get("Output") or check.get("Notes") or ""))
 
 
 def _row(instance: Instance) -> tuple[str, ...]:
-    worst = instance.failing[:1]
-    failing = "".join(shorten(f"{each.get('Name')}: {_output(each)}".removesuffix(": ")) for each in worst)
+    failing = ""
+    if instance.failing:
+        worst = instance.failing[0]
+        failing = shorten(f"{worst.get('Name')}: {_output(worst)}".removesuffix(": "))
     address = with_port(instance.address, instance.port)
     return instance.service, instance.node, address, instance.health, instance.ident, failing
 

@@ -69,16 +69,17 @@ def ask(
     token: str | None = None,
     seconds: float = SECONDS,
     at: Address | None = None,
+    trusted: frozenset[int] = frozenset(),
 ) -> Answer:
     """Ask the local agent for /v1/PATH, with its own token unless another one is given; never raise."""
-    status, body = fetch(host, path, method=method, token=token, seconds=seconds, at=at)
+    status, body = fetch(host, path, method=method, token=token, seconds=seconds, at=at, trusted=trusted)
     try:
         return Answer(status, json.loads(body))
     except (ValueError, RecursionError):
         return Answer(status, None)
 
 
-def fetch(
+def fetch(  # noqa: PLR0913 - the options of one request
     host: Host,
     path: str,
     *,
@@ -88,12 +89,14 @@ def fetch(
     seconds: float = SECONDS,
     at: Address | None = None,
     is_own: bool = True,
+    trusted: frozenset[int] = frozenset(),
 ) -> tuple[int, bytes]:
     """Send ``content`` to /v1/PATH of the local agent and return the HTTP status and the unparsed body.
 
     The agent's own token is sent unless another one is given. The status is 0 if the agent does not answer. Without
     ``at``, the request goes to wherever the agent serves its API. In a container the address is not the container's own
-    (``is_own``). A token goes only to Consul itself, and so does a Secret.
+    (``is_own``). A token goes only to Consul itself, and so does a Secret; a caller with many requests finds
+    the ``trusted`` users once.
     """
     secret = read_token(host, "AGENT_TOKEN_FILE") if token is None else token
 
@@ -102,7 +105,7 @@ def fetch(
         # A local user may listen at our address while Consul is down, and would receive the secret.
         is_checked = bool(secret or isinstance(content, Secret)) and is_own and not host.root
         is_unverified = isinstance(address, Secure) and not (address.ca_file or address.ca_path) and not host.root
-        users = {"users": account.trusted(host)} if is_checked or is_unverified else {}
+        users = {"users": trusted or account.trusted(host)} if is_checked or is_unverified else {}
         try:
             request = http.request(method, f"/v1/{path}", _headers(host, address, secret, content), content)
             status, body = http.parse(exchange(address, request, seconds, is_own=is_own, **users))
@@ -114,12 +117,17 @@ def fetch(
 
     if at or not is_own:
         return send(at or discovery.usual(host)) or (0, b"")
-    address = _found.get(host.root) or (None if state.API_MOVED.exists(host) else discovery.usual(host))
+    address = expected(host)
     answer = send(address) if address else None
     if answer is None:
         other = _search(host, address, seconds)
         answer = send(other) if other else None
     return answer or (0, b"")
+
+
+def expected(host: Host) -> Address | None:
+    """Return the endpoint that a request tries first. Finding it takes milliseconds, so many requests share one."""
+    return _found.get(host.root) or (None if state.API_MOVED.exists(host) else discovery.usual(host))
 
 
 def _headers(host: Host, at: Address, token: str, content: bytes) -> dict[str, object]:

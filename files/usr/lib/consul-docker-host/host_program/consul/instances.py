@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from host_program.consul import api
+from host_program.consul import account, api
 from host_program.settings import Host
+from host_program.system.http import Address
 from host_program.system.output import PROGRAM, Failure
 from host_program.system.threads import Future, for_each
 
@@ -41,6 +43,7 @@ class Reader:
     def __init__(self, host: Host, seconds: float = SECONDS) -> None:
         self._host, self._seconds = host, seconds
         self._token = next(filter(None, (api.read_token(host, key) for key in TOKENS)), "")
+        self._trusted = account.trusted(host) if self._token else frozenset()
 
     def named(self, name: str) -> list[Instance]:
         """Return the instances of one service."""
@@ -52,8 +55,10 @@ class Reader:
 
     def everything(self) -> list[Instance]:
         """Return the instances of all services. Consul has no stable endpoint for that, so each node is asked for."""
-        checks = [Future(lambda: self._ask("health/state/critical")), Future(lambda: self._ask("health/state/warning"))]
-        nodes = list(self._nodes())
+        names = [str(each["Node"]) for each in self._ask("catalog/nodes") or ()]
+        at = api.expected(self._host)
+        checks = [Future(partial(self._ask, f"health/state/{status}", at)) for status in ("critical", "warning")]
+        nodes = list(self._nodes(names, at))
         failing: dict[tuple[str, str], list[dict[str, Any]]] = {}
         for check in (check for each in checks for check in each.get() or ()):
             failing.setdefault((check["Node"], check["ServiceID"]), []).append(check)
@@ -61,18 +66,16 @@ class Reader:
         for each in nodes:
             node, of_node = each["Node"], failing.get((each["Node"]["Node"], ""), [])
             for ident, service in (each["Services"] or {}).items():
-                instances.append(
-                    _instance(node, service, _failing((*of_node, *failing.get((node["Node"], ident), ()))))
-                )
+                own = of_node + failing.get((node["Node"], ident), [])
+                instances.append(_instance(node, service, own and _failing(own)))
         return sorted(instances, key=_order)
 
-    def _nodes(self) -> Iterator[dict[str, Any]]:
-        names = [str(each["Node"]) for each in self._ask("catalog/nodes") or ()]
+    def _nodes(self, names: list[str], at: Address | None) -> Iterator[dict[str, Any]]:
         answers: dict[str, Any] = {}
 
         def read(name: str) -> None:
             try:
-                answers[name] = self._ask(f"catalog/node/{quote(name, safe='')}")
+                answers[name] = self._ask(f"catalog/node/{quote(name, safe='')}", at)
             except Failure as failure:
                 answers[name] = failure
 
@@ -85,8 +88,10 @@ class Reader:
             if answer:
                 yield answer
 
-    def _ask(self, path: str) -> Any:
-        answer = api.ask(self._host, f"{path}?stale", token=self._token, seconds=self._seconds)
+    def _ask(self, path: str, at: Address | None = None) -> Any:
+        answer = api.ask(
+            self._host, f"{path}?stale", token=self._token, seconds=self._seconds, at=at, trusted=self._trusted
+        )
         if answer.is_refused:
             raise Failure(f"Consul refuses to list services; as root, {TOKENS[1]} needs a token that may read them")
         if not answer.is_ok:

@@ -59,6 +59,14 @@ def say_json(value: Any) -> None:
     _write(json.dumps(_cleaned(value), ensure_ascii=False, indent=2) + "\n", sys.stdout)
 
 
+def say_large_json(value: Any) -> None:
+    """Print a value as one line of JSON, without unprintable characters; indenting takes ten times as long."""
+    text = json.dumps(value, ensure_ascii=False)
+    if not text.isprintable() or any(f"\\{letter}" in text for letter in "bfnrtu"):
+        text = json.dumps(_cleaned(value), ensure_ascii=False)
+    _write(text + "\n", sys.stdout)
+
+
 def report(line: str) -> None:
     """Print one line that begins with the position of a mistake to standard error."""
     say(line, to=sys.stderr)

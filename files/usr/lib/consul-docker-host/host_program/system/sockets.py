@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from host_program.system import socket_diag
 from host_program.system.files import Prefixed, open_regular, read_text
 from host_program.system.process import run
 
@@ -102,20 +103,27 @@ def acceptor(link: socket.socket, place: tuple[Any, ...], seconds: float) -> int
     The one that listens there by now may have begun after the other one had taken the connection and closed its port.
     """
     ends = [(str(end[0]), int(end[1])) for end in (link.getpeername(), link.getsockname())]
-    ports = [f":{port:04X}" for _, port in ends]
     end = time.monotonic() + seconds
     while True:
-        same_ports = (each for each in _rows() if each[1].endswith(ports[0]) and each[2].endswith(ports[1]))
-        taken = next((each for each in same_ports if [_place(each[1]), _place(each[2])] == ends), None)
+        taken = socket_diag.look_up(*ends) or _in_tables(ends)
         if taken is None:
             # A rule of the firewall has led it into a container, for which a program of its engine listens here.
             return owner(place)
         # Until its program takes it, a connection belongs to nobody, and has no inode.
-        if taken[9] != "0":
-            return int(taken[7])
+        user, inode = taken
+        if inode:
+            return user
         if time.monotonic() >= end:
             return None
         time.sleep(PAUSE)
+
+
+def _in_tables(ends: list[tuple[str, int]]) -> tuple[int, int] | None:
+    """Return the user and the inode of the socket with these ends, its own first."""
+    ports = [f":{port:04X}" for _, port in ends]
+    same_ports = (each for each in _rows() if each[1].endswith(ports[0]) and each[2].endswith(ports[1]))
+    found = (each for each in same_ports if [_place(each[1]), _place(each[2])] == ends)
+    return next(((int(each[7]), int(each[9])) for each in found), None)
 
 
 def holders(*ports: int, seconds: float = 5.0, root: str = "") -> list[Holder]:
