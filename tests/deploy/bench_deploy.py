@@ -34,9 +34,8 @@ from consul_docker_host.prove.distributions import read_distributions
 from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.engine import LABEL
 from consul_docker_host.testbed.host import Host
-from consul_docker_host.testbed.images import DEPENDENCIES, base_image, derived_image, prepare, system_recipe
+from consul_docker_host.testbed.images import DEPENDENCIES, SSHD, base_image, derived_image, prepare, system_recipe
 from pyinfra_deploy.data import LINKS
-from tests.deploy.kit import SSHD
 from tests.support.figures import OWN, compare, counted, tell
 from tests.support.packages import NAME
 from tests.support.tested import DIST

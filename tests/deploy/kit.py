@@ -19,7 +19,7 @@ from consul_docker_host.prove.distributions import Family, read_distributions
 from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.host import Host
-from consul_docker_host.testbed.images import base_image, put_file, system_recipe
+from consul_docker_host.testbed.images import SSHD, base_image, put_file, system_recipe
 from consul_docker_host.testbed.rpm import rpm_image
 from consul_docker_host.testbed.speed import scaled
 from tests.support.containers.settled import ready_image
@@ -28,7 +28,6 @@ from tests.support.packages import Installer, built_package
 from tests.support.tested import DIST
 from tests.support.variants import build_variant
 
-SSHD = ("openssh-server", "sudo")
 USER = "ops"  # has no rights of its own, and may use sudo
 DEPLOY_SECONDS = 400.0
 INVOKE, CDH = ("-m", "invoke"), ("-c", "from consul_docker_host.commands.cdh import main; main()")

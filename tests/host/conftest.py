@@ -52,10 +52,10 @@ def render(target: Path, own: str = "") -> Path:
 
 
 def copy_tree(source: Path, target: Path) -> None:
-    """Copy a host's tree; what is compiled is linked, because nobody writes into it and it is a third of the files."""
+    """Copy a host's tree. Python's modules are most of the files, and are linked: replace one, never write into it."""
 
     def copy(file: str, copied: str) -> None:
-        (os.link if file.endswith(".pyc") else shutil.copy2)(file, copied)
+        (os.link if file.endswith((".py", ".pyc")) else shutil.copy2)(file, copied)
 
     shutil.copytree(source, target, symlinks=True, copy_function=copy)
 
@@ -128,6 +128,8 @@ class FakeHost(Machine):
         """Write a file below the root, byte for byte."""
         target = self.root / path
         target.parent.mkdir(parents=True, exist_ok=True)
+        if target.suffix == ".py":
+            target.unlink(missing_ok=True)
         target.write_bytes(content.encode() if isinstance(content, str) else content)
         return target
 

@@ -1,21 +1,17 @@
 """The two images of the smoke tests."""
 
-from dataclasses import replace
-
 import pytest
 
-from consul_docker_host.prove.distributions import Family, select
+from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.consul import consul_image
-from consul_docker_host.testbed.images import base_image, system_recipe
+from consul_docker_host.testbed.images import base_image
+from consul_docker_host.testbed.smoke import DEB, RPM, WITH_DOCKER
 from consul_docker_host.testbed.with_docker import with_engine
-from tests.deploy.kit import SSHD, ssh_image
+from tests.deploy.kit import ssh_image
 from tests.support.fixtures import bed, engine
 from tests.support.schedule import pytest_xdist_make_scheduler
 
 __all__ = ["bed", "engine", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
-
-(DEB,), (RPM,) = select("debian-13"), select("rpm-12")
-WITH_DOCKER = replace(system_recipe(DEB, *SSHD, "docker.io", "docker-cli", "busybox-static"), name="smoke")
 
 
 def image_of(bed, distribution):

@@ -20,13 +20,21 @@ from consul_docker_host.core.architectures import ARCHITECTURES
 from consul_docker_host.core.workspace import ROOT, content_key
 from consul_docker_host.prove.distributions import Family, read_distributions
 from consul_docker_host.testbed.engine import answering, own_engine, running_engine
-from consul_docker_host.testbed.images import KEPT, REPOSITORY, Recipe, bare_recipe, last_use, name_of, system_recipe
+from consul_docker_host.testbed.images import (
+    KEPT,
+    REPOSITORY,
+    SSHD,
+    Recipe,
+    bare_recipe,
+    last_use,
+    name_of,
+    system_recipe,
+)
 from consul_docker_host.testbed.rpm import rpm_recipe
+from consul_docker_host.testbed.smoke import WITH_DOCKER
 from consul_docker_host.testbed.with_docker import docker_recipe
 from tests.clients.hosts import RECIPE as WITH_CLIENTS
-from tests.deploy.kit import SSHD
 from tests.repository.client import client_recipe
-from tests.smoke.conftest import WITH_DOCKER
 from tests.support.containers import application
 from tests.support.containers.settled import is_committed
 from tests.support.first_boot.guests import cloud_disk_name

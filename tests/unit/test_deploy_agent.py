@@ -381,7 +381,9 @@ def test_a_key_is_sent_again_to_a_cluster_in_which_a_member_did_not_answer(host:
 def test_a_blocked_keyring_is_changed_by_the_agent_for_root(host: Host) -> None:
     """Its modules are replaced, because it would start a real agent."""
     host.agent.answers["POST operator/keyring"] = (403, "Endpoint is blocked by agent configuration")
-    (host.root / LIBRARY / "host_program/consul/admin_agent.py").write_text(
+    module = host.root / LIBRARY / "host_program/consul/admin_agent.py"
+    module.unlink()
+    module.write_text(
         "from host_program.output import Failure\ndef running(host):\n    raise Failure('no server \\x1b[2J answers')\n"
     )
     assert host.ask("gossip-change", stdin=f"\n{NEW_KEY}\n") == "refused no server [2J answers 403\n"
@@ -409,7 +411,9 @@ def break_import(host: Host, _: Path) -> str:
 
 def cut_off(host: Host, _: Path) -> str:
     path = host.root / LIBRARY / "host_program/settings/__init__.py"
-    path.write_bytes(path.read_bytes()[:-40] + b"(")
+    content = path.read_bytes()
+    path.unlink()
+    path.write_bytes(content[:-40] + b"(")
     return "unusable internal error at "
 
 

@@ -4,7 +4,8 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from consul_docker_host.commands.build import ALL, build_into, read_settings
@@ -192,7 +193,8 @@ def _test(
         say(f"== shard {chosen.shard}: {', '.join(needed) or 'nothing'}")
     if chosen.is_flavour and (unaffected := [name for name in needed if name in OF_SOURCES]):
         say(f"== {chosen.settings}: has no effect on {', '.join(unaffected)}")
-    for error in suites.install_tools(needed, with_slow=not chosen.is_default).errors:
+    meanwhile = partial(_make_base_images, needed)
+    for error in suites.install_tools(needed, with_slow=not chosen.is_default, meanwhile=meanwhile).errors:
         say(f"warning: {error}")
     if any(suites.SUITES[name].takes_packages for name in needed if name in suites.SUITES):
         build_into(suites.tested(work), *ALL, settings=settings)
@@ -201,6 +203,17 @@ def _test(
         "verify": lambda: _verify_step(settings),
     }
     return suites.run_suites(names, steps=steps, choice=chosen, args=args)
+
+
+def _make_base_images(names: Collection[str]) -> None:
+    """Make the images of the smoke tests if they are to run, and the cache is empty."""
+    from consul_docker_host.prove import suites
+    from consul_docker_host.prove.consul_binary import consul_folder
+
+    if "smoke" in names and not (consul_folder() / "consul").exists() and set(suites.lacking("smoke")) <= {"consul"}:
+        from consul_docker_host.testbed.smoke import make_tars
+
+        make_tars()
 
 
 def _verify_step(settings: Given) -> dict[str, str]:

@@ -107,12 +107,14 @@ def needs_of(name: str, *, with_slow: bool = True) -> list[str]:
     return [*root, "consul", *(each.name for each in wanted)]
 
 
-def install_tools(names: Collection[str], *, with_slow: bool = True) -> Mistakes:
+def install_tools(
+    names: Collection[str], *, with_slow: bool = True, meanwhile: Callable[[], None] = lambda: None
+) -> Mistakes:
     """Install what these suites need as far as possible, and return what went wrong."""
     needs = [need for name in names for need in needs_of(name, with_slow=with_slow)]
     if BUILDING & set(names):
         needs += ["fpm", *(each.name for each in tools.packages().values() if each.is_needed(["fpm"]))]
-    return tools.install(needs)
+    return tools.install(needs, meanwhile)
 
 
 def prepare(work: Workspace, needs: Collection[str]) -> None:
@@ -155,6 +157,9 @@ def pytest_command(suite: Suite, *, choice: Choice, args: str, root: Path) -> li
     if suite.workers:
         workers = min(suite.workers, os.cpu_count() or 1) + suite.beside
         argv += ["-n", str(workers), "--dist", "worksteal" if suite.independent else "loadgroup"]
+    if suite.independent:
+        # Otherwise a run leaves a million files, and a later one waits minutes for their removal.
+        argv += ["-o", "tmp_path_retention_policy=failed"]
     if choice.is_long:
         argv.append("--long")
     if choice.is_kept:

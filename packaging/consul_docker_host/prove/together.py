@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import end_running
@@ -74,8 +75,13 @@ def run_together(runs: Sequence[Run], *, at_once: int) -> Iterator[SuiteResult]:
                     say(running.pop(future).log.read_text(encoding="utf-8", errors="replace").rstrip("\n"))
                     yield future.result()
         except BaseException:
-            # A thread may be about to start a program: repeat until all have ended.
-            while wait(running, timeout=0.05).not_done:
-                end_running(signal.SIGINT)
+            interrupt(running)
             say(f"== ended; what these suites have printed: {', '.join(str(run.log) for run in running.values())}")
             raise
+
+
+def interrupt(futures: Collection[Future[Any]]) -> None:
+    """End the programs that these threads wait for, and wait for the threads."""
+    # A thread may be about to start a program: repeat until all have ended.
+    while wait(futures, timeout=0.05).not_done:
+        end_running(signal.SIGINT)

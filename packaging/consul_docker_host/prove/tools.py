@@ -8,6 +8,7 @@ from __future__ import annotations
 import functools
 import os
 from collections.abc import Callable, Collection, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 from consul_docker_host.core import programs
 from consul_docker_host.core.errors import Mistakes
@@ -17,6 +18,7 @@ from consul_docker_host.core.workspace import ROOT, cache_folder, cache_path
 from consul_docker_host.prove import system_packages
 from consul_docker_host.prove.consul_binary import consul_binary
 from consul_docker_host.prove.golang import actionlint_name, actionlint_program
+from consul_docker_host.prove.together import interrupt
 
 REMEDIES = {
     "root": "run the same command with sudo; a container must be privileged",
@@ -53,8 +55,11 @@ def remedies(needs: Collection[str]) -> Iterator[str]:
         yield "system packages: sudo " + " ".join(system_packages.install_command(missing))
 
 
-def install(needs: Sequence[str]) -> Mistakes:
-    """Install as much as possible, and return what went wrong."""
+def install(needs: Sequence[str], meanwhile: Callable[[], None] = lambda: None) -> Mistakes:
+    """Install as much as possible, and return what went wrong.
+
+    ``meanwhile`` starts once the system packages are there: downloads and linkers leave a processor idle.
+    """
     mistakes = Mistakes()
     with mistakes.collected():
         system_packages.ensure_packages(tuple(package for name, package in packages().items() if name in needs))
@@ -63,11 +68,19 @@ def install(needs: Sequence[str]) -> Mistakes:
         "consul": ("downloading or building Consul", link_consul),
         "actionlint": ("building actionlint", actionlint_program),
     }
-    for need, (title, installer) in installers.items():
-        # Containers get the pinned Consul, also where the machine has one of its own.
-        if need in needs and (need == "consul" or not is_present(need)):
-            with mistakes.collected(), stage(title):
-                installer()
+    with ThreadPoolExecutor(max_workers=1) as pool:
+        other = pool.submit(meanwhile)
+        try:
+            for need, (title, installer) in installers.items():
+                # Containers get the pinned Consul, also where the machine has one of its own.
+                if need in needs and (need == "consul" or not is_present(need)):
+                    with mistakes.collected(), stage(title):
+                        installer()
+            with stage("making the tests' base images"):
+                other.result()
+        except BaseException:
+            interrupt([other])
+            raise
     return mistakes
 
 

@@ -52,6 +52,7 @@ UNCONFINED = (f"seccomp={WITHOUT_SYNC}", "apparmor=unconfined")
 
 SYSTEM = ("systemd-sysv", "dbus", "iproute2", "ca-certificates", "procps")
 TOOLS = ("bind9-dnsutils", "curl", "jq")  # dig and others that only the tests need
+SSHD = ("openssh-server", "sudo")
 # What the packages may depend on; the closure is apt's business.
 DEPENDENCIES = ("dnsmasq", "nftables", "python3", "iproute2")
 
@@ -134,14 +135,23 @@ def base_image(client: docker.DockerClient, recipe: Recipe) -> str:
     """Return the name of the recipe's image, making tar and image if they are not there."""
     if has_image(client, recipe.tag):
         return recipe.tag
-    folder = cache_folder("images")
-    with Lock(folder / f"{recipe.name}.lock"):
+    with recipe_lock(recipe):
         if not has_image(client, recipe.tag):
-            tar = folder / f"{recipe.name}-{recipe.key}.tar"
-            if not tar.exists():
-                make_tar(recipe, tar)
-            import_tar(client, recipe.tag, tar)
+            import_tar(client, recipe.tag, cached_tar(recipe))
     return recipe.tag
+
+
+def recipe_lock(recipe: Recipe) -> Lock:
+    """Return the lock under which a recipe's tar and image are made."""
+    return Lock(cache_folder("images") / f"{recipe.name}.lock")
+
+
+def cached_tar(recipe: Recipe) -> Path:
+    """Return the recipe's tar, making it if it is not there; the caller holds the recipe's lock."""
+    tar = cache_folder("images") / f"{recipe.name}-{recipe.key}.tar"
+    if not tar.exists():
+        make_tar(recipe, tar)
+    return tar
 
 
 def has_image(client: docker.DockerClient, tag: str) -> bool:

@@ -1,5 +1,7 @@
 """A run installs only what it needs, and goes on without what cannot be had."""
 
+import threading
+
 import pytest
 
 from consul_docker_host.core import programs
@@ -44,3 +46,16 @@ def test_one_failed_download_does_not_stop_the_others(installed, monkeypatch):
     assert installed[-1] == "consul"
     with pytest.raises(BuildError, match="download failed"):
         suites.prepare(Workspace(), ["package"])
+
+
+def test_other_work_starts_after_the_system_packages_and_runs_beside_the_build_of_consul(installed, monkeypatch):
+    both = threading.Barrier(2, timeout=60)
+    monkeypatch.setattr(tools, "link_consul", both.wait)
+    seen = []
+
+    def meanwhile():
+        seen.extend(installed)
+        both.wait()
+
+    assert not suites.install_tools(["smoke"], meanwhile=meanwhile).errors
+    assert "mmdebstrap" in seen
