@@ -81,14 +81,16 @@ def unicast_address(value: str) -> str:
 
 def bind_address(value: str) -> str:
     """Accept the address of a host, or the network in which each host has one."""
-    return as_on_host("address", value) if "/" in value else unicast_address(value)
+    if "/" not in value:
+        return unicast_address(value)
+    rules = host_module("settings.values")
+    return str(rules.normalise(rules.Key("address"), value))
 
 
 def as_on_host(kind: str, value: str) -> str:
-    """Accept one word that a host accepts for a key of this kind."""
-    rules = host_module("settings.values")
-    rules.normalise(rules.Key(kind), value)
-    return matched(value, r"[^\s,]+", "one word")
+    """Accept a word that matches the host's pattern for a key of this kind."""
+    pattern, reason = host_module("settings.values").PATTERNS[kind]
+    return matched(value, pattern, reason.removeprefix("is not "))
 
 
 def link_address(value: str) -> str:

@@ -67,7 +67,7 @@ def listed(*family: str) -> list[tuple[str, str]]:
     """Return the interfaces that are up with their addresses: of the family "-4" or "-6", else of both."""
     # Not by an ioctl: the sandbox of our units allows no IPv4 socket.
     rows = (line.split() for line in run("ip", *family, "-o", "address", "show", "up").out.splitlines())
-    return [(fields[1], fields[3].partition("/")[0]) for fields in rows if len(fields) > 3]
+    return [(fields[1], fields[3].partition("/")[0]) for fields in rows if len(fields) > 3 and "inet" in fields[2]]
 
 
 def observe(host: Host, given: Mapping[str, Any], *, is_cautious: bool, mode: str) -> Address:
