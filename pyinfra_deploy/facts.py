@@ -21,6 +21,7 @@ class Installed:
     """The host's package family, and the version of our package; empty if it is missing or only partly installed.
 
     If it is missing, ``other`` is the package of another name that provides consul-docker-host on the host.
+    ``kept`` are the overlay's files of which the host has its own version, or none.
     """
 
     family: str
@@ -28,6 +29,7 @@ class Installed:
     is_zypper: bool = False
     other: str = ""
     other_version: str = ""
+    kept: tuple[str, ...] = ()
 
 
 class InstalledPackage(FactBase[Installed]):
@@ -44,7 +46,8 @@ class InstalledPackage(FactBase[Installed]):
         match version.split():
             case ["other", other, its_version]:
                 return Installed(family=family, version="", is_zypper=is_zypper, other=other, other_version=its_version)
-        return Installed(family=family, version=version, is_zypper=is_zypper)
+        kept = tuple(line.removeprefix("kept ") for line in output[2:] if line.startswith("kept "))
+        return Installed(family=family, version=version, is_zypper=is_zypper, kept=kept)
 
 
 class Content(FactBase[dict[str, str]]):

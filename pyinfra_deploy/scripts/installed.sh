@@ -1,12 +1,14 @@
 #!/bin/sh
 # installed.sh MANAGER PACKAGE: prints the host's package family, and the package's version if it is
 # installed. "zypper" follows the family if the host has it in place of dnf.
+# A line "kept PATH" follows for each file of the overlay that has another content on the host.
 # If it is not installed and another package has our command, "other NAME VERSION" is printed.
 #   MANAGER   deb, rpm, or empty: rpm if rpm installed the host's shell, else deb, because dnf and
 #             rpm may be installed on Debian as well
 . ./managers.sh
 
 COMMAND=/usr/bin/consul-docker-host
+OVERLAY=/usr/share/consul-docker-host/overlay
 
 version_of() {
     if [ "$family" = rpm ]; then
@@ -31,7 +33,12 @@ if [ "$family" = rpm ] && is_zypper; then
 else
     echo "$family"
 fi
-if version_of "$2" || [ ! -e $COMMAND ]; then
+if version_of "$2"; then
+    [ "$2" = consul ] || [ ! -e $OVERLAY ] || sed -n 's/^keep \([^ ]*\)/\1 /p' $OVERLAY |
+        LC_ALL=C timeout 20 sha256sum --check --quiet 2>/dev/null |
+        sed -n 's/^\(.*\): FAILED.*/kept \1/p'
+    exit 0
+elif [ ! -e $COMMAND ]; then
     exit 0
 elif [ "$family" = rpm ]; then
     other=$(rpm -qf --queryformat '%{NAME}\n' $COMMAND 2>/dev/null | head -n 1)

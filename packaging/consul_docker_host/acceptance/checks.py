@@ -119,6 +119,10 @@ def test_files_are_installed(host: InstalledHost) -> None:
     digests = {line[66:]: line[:64] for line in sums}
     found = {path: (int(mode, 8), digests.get(path)) for mode, _, path in (line.partition(" ") for line in stats)}
     wrong = [path for path in files if found.get(path) != files[path]]
+    kept = [path for path in provision.own_files(host) if path in wrong]
+    assert not kept, (
+        f"the host has kept its own {' '.join(kept)}; to replace it, set overlay.replace = {json.dumps(kept)}"
+    )
     assert not wrong, f"missing, or with another mode or content: {' '.join(wrong)}"
 
 

@@ -15,10 +15,11 @@ from consul_docker_host.core.workspace import PROJECT
 def test_removal(host: InstalledHost) -> None:
     """A removal leaves no file, unit, address or firewall rule of the package, and the host still resolves names."""
     subject = host.subject
+    own = provision.own_files(host)
     provision.manage(host, "remove", subject.name)
     host.put("/run/cdh-test-files", "\0".join(subject.files))
     left = host.run(["xargs", "--null", "--arg-file=/run/cdh-test-files", "ls", "-d"], check=False).stdout
-    assert left.splitlines() == []
+    assert sorted(left.splitlines()) == [path for path in own if path in subject.files], "only the host's own may stay"
     units = ["systemctl", "list-units", "--no-legend", "--plain", f"{PROJECT}*"]
     provision.eventually(host, lambda: not host.output(units), "no unit of the package is left", 30)
     for command in (["ip", "-4", "address"], ["nft", "list", "ruleset"], ["cat", "/etc/resolv.conf"]):

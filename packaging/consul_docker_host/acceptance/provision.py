@@ -109,6 +109,12 @@ def manage(host: InstalledHost, action: str, argument: str) -> str:
     ).output
 
 
+def own_files(host: InstalledHost) -> list[str]:
+    """Return the paths of the package at which the host had files of its own, sorted."""
+    found = host.run(["find", f"/var/lib/{PROJECT}/before", "!", "-type", "d", "-printf", "/%P\\n"], check=False)
+    return sorted(found.stdout.splitlines())
+
+
 def install(host: InstalledHost, package: Path) -> str:
     """Install a package with its dependencies."""
     target = f"/var/tmp/package{package.suffix}"

@@ -5,19 +5,21 @@ from __future__ import annotations
 import difflib
 import posixpath
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path, PurePosixPath
 
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package.description import PARTIAL, TEMPLATE_SUFFIX
 from consul_docker_host.package.overlay_files import Found, list_overlay
-from consul_docker_host.package.plan import MOVED, Rendered
+from consul_docker_host.package.plan import MOVED, Entry, Rendered
 from consul_docker_host.package.templates import render_own_template, template_variables
 from consul_docker_host.settings.model import Settings
 
 # On the hosts these are links into /usr, and a package that writes through them confuses dpkg.
 MERGED = ("bin/", "sbin/", "lib/", "lib64/")
+# What the maintainer scripts and the deploy know of the installed overlay.
+LIST = f"usr/share/{PROJECT}/overlay"
 RENAME = "give your file another name"
 WRITTEN = "is written by the package on each host"
 VOLATILE = ("is not on a host's disk", "create the file by a file in etc/tmpfiles.d")
@@ -60,7 +62,9 @@ def render_overlay(settings: Settings, work: Workspace, *, ours: Collection[str]
     variables = template_variables(settings) | {"day": day}
     reserved = RESERVED | (DAEMON_JSON if settings.docker.dns == "daemon" else {})
     modes = {host_path(path): int(mode, 8) for path, mode in settings.overlay.modes.items()}
+    replacing = {host_path(path) for path in settings.overlay.replace}
     found = list_overlay(directory)
+    _refuse_other_build(found, work.shown(directory))
     # A template must not include a file that was refused, such as a pipe or a link out of the directory.
     readable = {file.name for file in found if not file.fault}
     origins: dict[str, str] = {}
@@ -82,11 +86,20 @@ def render_overlay(settings: Settings, work: Workspace, *, ours: Collection[str]
                 content = (directory / file.name).read_bytes()
             _refuse_secret(path, origin, content)
             mode = modes.get(path, 0o755 if file.is_executable else 0o644)
-            files.append(Rendered(path=path, content=content, mode=mode, origin=origin))
+            files.append(Rendered(path=path, content=content, mode=mode, origin=origin, replaces=path in replacing))
     mistakes.errors += _nested(origins)
-    mistakes.errors += _unused_modes(settings.overlay.modes, origins)
+    mistakes.errors += _unused("modes", settings.overlay.modes, origins)
+    mistakes.errors += _unused("replace", settings.overlay.replace, origins)
     mistakes.refuse()
+    if files:
+        files.append(Rendered(path=LIST, content=overlay_list(file.as_entry() for file in files).encode()))
     return files
+
+
+def overlay_list(entries: Iterable[Entry]) -> str:
+    """Return a line for each file of the overlay: whether a host keeps its own, the SHA-256 and the path."""
+    own = sorted((each for each in entries if each.origin), key=lambda each: each.path)
+    return "".join(f"{'keep' if each.is_conffile else 'replace'} {each.sha256} /{each.path}\n" for each in own)
 
 
 def host_path(path: str) -> str:
@@ -113,6 +126,16 @@ def _refuse_outputs(directory: Path, work: Workspace) -> None:
             raise BuildError(
                 f"overlay.directory: {work.shown(directory)} contains {work.shown(output)}, which the build writes",
                 hint='put the files for the hosts into a directory of their own, such as "files"',
+            )
+
+
+def _refuse_other_build(found: Iterable[Found], shown: str) -> None:
+    for file in found:
+        above, is_output, _ = f"/{file.name}".partition("/build/cdh/")
+        if is_output:
+            place = _printable(f"{shown}{above}")
+            raise BuildError(
+                f"{place}/build: is the output of a build that ran there", hint=f"remove it, and {place}/dist"
             )
 
 
@@ -157,9 +180,9 @@ def _refuse_secret(path: str, origin: str, content: bytes) -> None:
         raise BuildError(f"{origin}:{line}: contains {name}", hint=hint)
 
 
-def _unused_modes(modes: Mapping[str, str], origins: Mapping[str, str]) -> Iterator[BuildError]:
-    for key in modes:
+def _unused(setting: str, paths: Iterable[str], origins: Mapping[str, str]) -> Iterator[BuildError]:
+    for key in paths:
         if host_path(key) not in origins:
             near = difflib.get_close_matches(host_path(key), origins, n=1)
             hint = f'did you mean "/{_printable(near[0])}"?' if near else "write the file's path on the host"
-            yield BuildError(f"overlay.modes: {key!r} is not a file of the overlay", hint=hint)
+            yield BuildError(f"overlay.{setting}: {key!r} is not a file of the overlay", hint=hint)

@@ -44,20 +44,24 @@ class Entry:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rendered:
-    """One file ready to be written: its path on the host, its content, mode bits and the formats that ship it."""
+    """One file ready to be written: its path on the host, its content, mode bits and the formats that ship it.
+
+    A file that ``replaces`` the host's is not a conffile, wherever it is.
+    """
 
     path: str
     content: bytes
     mode: int = 0o644
     formats: tuple[Format, ...] = FORMATS
     origin: str = ""
+    replaces: bool = False
 
     def as_entry(self) -> Entry:
         """Return the file's entry in the plan."""
         return Entry(
             path=self.path,
             mode=self.mode,
-            is_conffile=self.path.startswith(CONFFILE_FOLDER),
+            is_conffile=self.path.startswith(CONFFILE_FOLDER) and not self.replaces,
             formats=self.formats,
             size=len(self.content),
             sha256=hashlib.sha256(self.content).hexdigest(),

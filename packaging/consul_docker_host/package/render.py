@@ -26,7 +26,7 @@ from consul_docker_host.package.description import (
     Relations,
     Source,
 )
-from consul_docker_host.package.overlay import render_overlay
+from consul_docker_host.package.overlay import overlay_list, render_overlay
 from consul_docker_host.package.own_name import further_dependencies, renamed
 from consul_docker_host.package.plan import Entry, Plan, Rendered, RepositoryPlan
 from consul_docker_host.package.scripts import with_shared
@@ -188,7 +188,8 @@ def _plan(
     entries: tuple[Entry, ...],
     left_out: tuple[str, ...],
 ) -> Plan:
-    scripts = {package_format: _scripts(package, package_format, work, settings) for package_format in FORMATS}
+    values = {"ADDRESS": str(settings.link.address), "OVERLAY": overlay_list(entries).rstrip("\n")}
+    scripts = {package_format: _scripts(package, package_format, work, values) for package_format in FORMATS}
     return Plan(
         name=package.name,
         version=settings.package.version,
@@ -219,7 +220,7 @@ def _plan(
 
 
 def _scripts(
-    package: PackageDescription, package_format: Format, work: Workspace, settings: Settings
+    package: PackageDescription, package_format: Format, work: Workspace, values: dict[str, str]
 ) -> dict[str, Path]:
     folder = work.packaging / "scripts" / package_format
     scripts = {name: folder / file for name, file in getattr(package.scripts, package_format) if file}
@@ -228,7 +229,6 @@ def _scripts(
             raise BuildError(f"{path}: no such maintainer script")
     made = work.build / package.name / "scripts" / package_format
     sources = (work.packaging / "scripts", work.files / "usr/lib" / PROJECT)
-    values = {"ADDRESS": str(settings.link.address)}
     return with_shared(scripts, made, sources=sources, values=values, is_short=package_format == "rpm")
 
 

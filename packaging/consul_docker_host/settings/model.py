@@ -101,6 +101,7 @@ class Overlay(Table):
 
     directory: own_package.Directory
     modes: own_package.Modes
+    replace: tuple[v.Text, ...] = ()
 
 
 class Link(Table):

@@ -14,6 +14,9 @@ refuse_used_address() {
     exit 1
 }
 
+# save_files_in_the_way: see save-own-files.sh; the builder sets the list of this version
+save_files_in_the_way() { save_own_files "$OVERLAY"; }
+
 # is_standalone: Consul, dnsmasq and Registrator are those of a standalone snippet, which the
 # package replaces: see standalone.sh
 is_standalone() { [ -d "$root/etc/consul-standalone" ]; }

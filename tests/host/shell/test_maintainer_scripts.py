@@ -46,7 +46,9 @@ def root(tmp_path: Path) -> Path:
 
 def call(root: Path, script: str, name: str, *more: str) -> Result:
     """Call a function of a script for the root, with the attacker's programs first on PATH."""
-    lines = f"{function(script, *more, name.split(maxsplit=1)[0])}\nstate=$root/var/lib/consul-docker-host\n{name}"
+    functions = function("lifecycle/restore-own-files.sh", "overlay_has")
+    functions += function(script, *more, name.split(maxsplit=1)[0])
+    lines = f"{functions}\nstate=$root/var/lib/consul-docker-host\n{name}"
     environment = {"PATH": path_with(root.parent / "bin"), "root": str(root)}
     return run(["timeout", "-k", "1", "10", "sh", "-euc", lines], env=environment)
 

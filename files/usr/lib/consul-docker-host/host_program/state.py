@@ -56,7 +56,8 @@ DNSMASQ_EVERYWHERE = _stored("dnsmasq-everywhere", "package")  # marker: dnsmasq
 DNSMASQ_OFF = _stored("dnsmasq-off", "package")  # marker: dnsmasq was switched off, and would serve DHCP
 
 # Steps of the package manager and of an image build.
-CONFFILES_BEFORE = _stored("before", "package")  # directory: the administrator's files in the place of our conffiles
+CONFFILES_BEFORE = _stored("before", "package")  # directory: the administrator's files in the place of ours
+REMOVED_OVERLAY = _stored("overlay.removed", "package")  # the overlay's conffiles that a removal of the deb has left
 CONFFILES_EDITED = _stored("edited", "package")  # directory: edited conffiles during an upgrade
 TAKEN_OVER = _stored("taken-over", "package")  # marker: a standalone snippet is being replaced
 SERVED_CONSUL = _stored("served-consul", "package")  # marker: Consul ran when the package was removed

@@ -1,0 +1,10 @@
+#!/bin/sh
+# Part of preinst and prerm: see save-own-files.sh.
+
+# packaged_digests: a conffile names the package, because it outlasts a removal
+packaged_digests() {
+    owner=$(dpkg-query --search /etc/consul-docker-host/container.env 2>/dev/null) || return 0
+    dpkg-query --show --showformat '${Conffiles}\n' "${owner%%:*}" 2>/dev/null |
+        sed -nE 's/^ (.*) ([0-9a-f]{32})( obsolete)?$/\2 \1/p'
+    dpkg-query --control-show "${owner%%:*}" md5sums 2>/dev/null | sed 's|  | /|'
+}
