@@ -69,6 +69,7 @@ class Outcome:
     """The result of one host; ``changed`` are the names of the steps that changed it (or would, with --dry).
 
     ``differences`` are how it differed from the inventory; ``node`` is its agent in the cluster as NODE@ADDRESS.
+    ``kept`` are the overlay's files that it has not taken.
     """
 
     host: str
@@ -77,6 +78,7 @@ class Outcome:
     after: str = ""
     changed: tuple[str, ...] = ()
     differences: tuple[str, ...] = ()
+    kept: tuple[str, ...] = ()
     node: str = ""
     seconds: float = 0.0
     step: str = ""
@@ -123,7 +125,13 @@ def summary(outcomes: Sequence[Outcome]) -> tuple[str, ...]:
             reason = outcome.reason.replace("\n", "\n  | ")
             faults.append(f"{outcome.host}: {outcome.state.value}{step}: {reason}")
             faults.append(f"  {outcome.remedy}")
-    return (*lines, *faults)
+    return (*lines, *kept_files(outcomes), *faults)
+
+
+def kept_files(outcomes: Sequence[Outcome]) -> list[str]:
+    """Return a line for each host that has not taken files of the overlay, and the remedy."""
+    lines = [f"{each.host}: has not taken the package's {', '.join(each.kept)}" for each in outcomes if each.kept]
+    return [*lines, "  a host keeps its own version of a file, unless overlay.replace names it"] if lines else []
 
 
 def as_json(

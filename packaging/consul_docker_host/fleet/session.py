@@ -43,6 +43,7 @@ SILENT_SECONDS = 20
 HOST_SECONDS = 1800.0
 PARALLEL = LARGEST
 TAIL = 6
+KEPT = "cdh_kept"
 # How many hosts are asked a question before it counts as unanswered.
 TRIES = 3
 Tell = Callable[[str, str], None]  # host, step
@@ -179,8 +180,9 @@ def still_connected(host: Host) -> Iterator[None]:
 
 
 def version_of(host: Host) -> str:
-    """Return the version of the package on the host, or of the one that it is to replace."""
+    """Return the version of the package on the host, or of the one that it is to replace; note its kept files."""
     have = installed(str(host.data.get("cdh_manager", "")), package_name(host.data.dict()))
+    host.connector_data[KEPT] = tuple(map(one_line, have.kept))
     return one_line(have.version or have.other_version)
 
 
@@ -278,6 +280,7 @@ def conclude(opened: Session, host: Host, before: Mapping[str, str], after: Mapp
         after=after.get(host.name, was),
         changed=changes_of(opened, host, dry=dry),
         differences=differences_of(host),
+        kept=host.connector_data.get(KEPT, ()),
         seconds=fault.seconds if fault else time.monotonic() - opened.begin[host.name],
         step=fault.step if fault else "",
         reason=fault.reason if fault else "",

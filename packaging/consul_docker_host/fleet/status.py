@@ -9,7 +9,7 @@ from typing import Any
 from pyinfra.api.host import Host
 
 from consul_docker_host.core.report import say, table
-from consul_docker_host.fleet.outcome import Outcome
+from consul_docker_host.fleet.outcome import Outcome, kept_files
 from consul_docker_host.fleet.session import Session, ask, run_steps, silent
 from pyinfra_deploy.facts import Check, Itself
 from pyinfra_deploy.host import consul_docker_host
@@ -29,6 +29,8 @@ def report_status(hosts: Mapping[str, Mapping[str, Any]], *, as_json: bool) -> i
         say(json.dumps({"version": 1, "ok": is_ok, "hosts": rows}, indent=2))
         return 0 if is_ok else 1
     for line in table(HEADERS, [cells(row) for row in rows]):
+        say(line)
+    for line in kept_files(list(compared.values())):
         say(line)
     for row in rows:
         if row["reason"]:
@@ -62,6 +64,7 @@ def described(compared: Outcome, seen: Mapping[str, Any]) -> dict[str, Any]:
         "health": seen.get("health") or ("not installed" if compared.is_good else compared.state.value),
         "drift": list(compared.changed) or (["Consul's version"] if has_other_consul(compared) else []),
         "differences": list(compared.differences),
+        "kept": list(compared.kept),
         "reason": compared.reason or seen.get("reason", ""),
     }
 

@@ -41,3 +41,12 @@ def test_json_is_ok_only_when_every_host_is_and_nothing_stopped() -> None:
     report = json.loads(as_json([GOOD, FULL], ""))
     assert report["ok"] is False
     assert report["hosts"][1]["remedy"].startswith("free some space")
+
+
+def test_the_files_that_a_host_has_kept_are_listed_with_the_remedy():
+    outcomes = [Outcome(host="a", state=State.OK, kept=("/etc/motd", "/etc/b")), Outcome(host="b", state=State.OK)]
+    assert summary(outcomes)[3:] == (
+        "a: has not taken the package's /etc/motd, /etc/b",
+        "  a host keeps its own version of a file, unless overlay.replace names it",
+    )
+    assert [each["kept"] for each in json.loads(as_json(outcomes, ""))["hosts"]] == [["/etc/motd", "/etc/b"], []]
