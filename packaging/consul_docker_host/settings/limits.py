@@ -20,10 +20,12 @@ TOKEN = re.compile(
 )
 
 
-def read_limited(name: str, stream: IO[bytes]) -> bytes:
+def read_limited(name: str, stream: IO[bytes], *, is_settings: bool = True) -> bytes:
     """Return the content of a file, pipe or device; stop reading and raise BuildError beyond the limit."""
     most = MOST_MEGABYTES * 2**20
     content = stream.read(most + 1)
+    if len(content) > most and not is_settings:
+        raise BuildError(f"{name}: is larger than {MOST_MEGABYTES} MB", hint="check that it is the right file")
     if len(content) > most:
         hint = "check that it is the right file; split longer settings, and give each part with --settings"
         raise BuildError(f"{name}: is larger than {MOST_MEGABYTES} MB, the limit of a settings file", hint=hint)

@@ -12,6 +12,7 @@ import yaml
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.settings.limits import read_limited
 from consul_docker_host.settings.syntax import decode
+from consul_docker_host.snippets.yaml_limits import check_structure
 
 FIRST_LINE = "#cloud-config"
 # cloud-init reads only the joined file, so comments and a document marker may come before it.
@@ -30,7 +31,7 @@ def read_own_config(name: str) -> dict[str, Any]:
     """Return the cloud-config in a file, as cloud-init would read it."""
     try:
         with Path(name).open("rb") as stream:
-            text = decode(name, read_limited(name, stream))
+            text = decode(name, read_limited(name, stream, is_settings=False))
     except OSError as error:
         raise BuildError(f"--user-data {name}: {error.strerror}", hint="give a readable cloud-config file") from error
     first = text.lstrip().partition("\n")[0].lower()
@@ -41,10 +42,11 @@ def read_own_config(name: str) -> dict[str, Any]:
             f"{name}:{line}: is not a cloud-config", hint=next(hints, f"its first line must be {FIRST_LINE}")
         )
     try:
+        check_structure(name, text)
         root = yaml.compose(text, Loader=yaml.SafeLoader)
         faults = [f"{name}:{node.start_mark.line + 1}: {reason}" for node, reason in _faults(root)]
         config = None if faults else yaml.safe_load(text)
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
+    except (yaml.YAMLError, ValueError) as error:
         raise _syntax_error(name, text, error) from error
     if faults:
         raise BuildError("\n".join(faults))
