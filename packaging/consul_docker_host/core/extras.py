@@ -103,7 +103,9 @@ def _options_of(receipt: Path) -> Sequence[str]:
     tool = tomllib.loads(receipt.read_text(encoding="utf-8"))["tool"]
     others = [each for each in tool["requirements"] if each.keys() <= {"name", "specifier", "extras"}]
     options = [f"--python={tool['python']}"] if "python" in tool else []
+    with_programs = {each.get("from") for each in tool.get("entrypoints", ())}
     for each in others:
+        option = "--with-executables-from" if each["name"] in with_programs else "--with"
         extras = f"[{','.join(each['extras'])}]" if each.get("extras") else ""
-        options.append(f"--with={each['name']}{extras}{each.get('specifier', '')}")
+        options.append(f"{option}={each['name']}{extras}{each.get('specifier', '')}")
     return options

@@ -73,6 +73,9 @@ def test_the_printed_command_adds_the_extra_and_keeps_the_others(tmp_path, insta
     home, index, uv = tmp_path / "my tools", tmp_path / "index", python_program("uv")
     for name, version in (("far", "1"), ("far", "2"), ("near", "1")):
         make_wheel(index, name, version)
+    make_wheel(
+        index, "runner", files={"runner-1.0.dist-info/entry_points.txt": "[console_scripts]\nrunner = os:getcwd\n"}
+    )
     files = {f"{NAME.replace('-', '_')}-1.0.dist-info/entry_points.txt": "[console_scripts]\ncdh = cdh:main\n"}
     wheel = make_wheel(tmp_path / "my wheels", NAME, metadata=METADATA, files=files | {"cdh.py": CDH})
     (tmp_path / "path").mkdir()
@@ -96,7 +99,7 @@ def test_the_printed_command_adds_the_extra_and_keeps_the_others(tmp_path, insta
     if installer != "uv tool":
         run([sys.executable, "-m", "venv", str(home), *(["--without-pip"] if installer == "uv pip" else [])])
     install = {
-        "uv tool": [uv, "tool", "install", "--with=far"],
+        "uv tool": [uv, "tool", "install", "--with=far", "--with-executables-from=runner"],
         "uv pip": [uv, "pip", "install", f"--python={python}", "far==1"],
         "pip": [python, "-m", "pip", "install", "far==1"],
     }[installer]
@@ -109,5 +112,6 @@ def test_the_printed_command_adds_the_extra_and_keeps_the_others(tmp_path, insta
         assert start == f"some.task needs the extra '{extra}'."
         assert ("--with=far" in command) == (installer == "uv tool")
         run(["sh", "-c", command], env=env)
+    assert (home / "bin/runner").exists() == (installer == "uv tool")
     assert shlex.split(command)[-1] == f"{NAME}[deploy,repo] @ {wheel.as_uri()}"
     assert [run([cdh, extra], env=env).output for extra in ("deploy", "repo")] == ["", ""]
