@@ -52,6 +52,7 @@ def build(
     targets: tuple[str, ...],
     key: str,
     origin: str = NOTHING_GIVEN.summary,
+    inputs: Mapping[str, str] | None = None,
 ) -> last.Built:
     """Build the targets (some of TARGETS) into dist/, and return the record; ``origin`` names the settings' source."""
     with only_one(work):
@@ -93,6 +94,8 @@ def build(
             outside=outside,
             trees=trees,
             overlays=overlays,
+            inputs=inputs or {},
+            tree=tree,
         )
         last.remember(work, built)
     for line in lines:

@@ -13,16 +13,18 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from consul_docker_host.core.invocation import command
 from consul_docker_host.core.programs import find_fpm
 from consul_docker_host.core.run import find_program
 from consul_docker_host.core.workspace import Workspace, cache_path, content_key, file_digest, write_text
 from consul_docker_host.package.overlay_files import overlay_key
-from consul_docker_host.settings.sources import Source
+from consul_docker_host.settings.sources import PROJECT_FILE, Source
 
 INPUT_FOLDERS = ("files", "packaging")
 INPUT_FILES = ("CHANGELOG.md", "locks/build.txt")
 # A parser that was installed since the last build causes a new build, which runs it.
 PARSER_PROGRAMS = ("systemd-analyze", "dnsmasq", "consul", "nft")
+BUILDER = "the builder"
 # The one file of dist/ that is not recorded, because it may contain secrets.
 USER_DATA = "cloud-init/user-data.yaml"
 
@@ -34,7 +36,7 @@ class Built:
     ``outside`` has the SHA-256 of the files that were read because settings name them, by path; ``settings`` are the
     options that the settings came from, and ``report`` is what programs get instead of the lines. ``trees`` has the key
     of the tree that each artefact was made from, by the artefact's path, and ``overlays`` that of the overlay, by
-    its directory in the project.
+    its directory in the project. ``inputs`` are those of `input_digests`, and ``tree`` is the key of this build's tree.
     """
 
     key: str
@@ -45,6 +47,8 @@ class Built:
     outside: Mapping[str, str]
     trees: Mapping[str, str]
     overlays: Mapping[str, str] = field(default_factory=dict)
+    inputs: Mapping[str, str] = field(default_factory=dict)
+    tree: str = ""
 
 
 def input_files(work: Workspace) -> Iterator[Path]:
@@ -87,6 +91,8 @@ def last_build(work: Workspace) -> Built | None:
             outside=dict(state["outside"]),
             trees=dict(state["trees"]),
             overlays=dict(state.get("overlays", {})),
+            inputs=dict(state.get("inputs", {})),
+            tree=state.get("tree", ""),
         )
     except (OSError, ValueError, KeyError, TypeError):
         return None
@@ -101,6 +107,34 @@ def is_current(work: Workspace, built: Built | None, key: str) -> bool:
     files = {work.dist / name: digest for name, digest in built.outputs.items()}
     files |= {Path(name): digest for name, digest in built.outside.items()}
     return all(file_digest(path) == digest for path, digest in files.items())
+
+
+def input_digests(work: Workspace, settings: Sequence[Source]) -> dict[str, str]:
+    """Return the digests of the builder's own files, and of each settings file by its path in the project."""
+    files = [path for each in settings if (path := Path(each.name).resolve()).is_file()]
+    names = [*map(work.shown, files), *([PROJECT_FILE] if work.own else [])]
+    return {name: _digest_of(work, name) for name in (BUILDER, *names)}
+
+
+def _digest_of(work: Workspace, name: str) -> str:
+    return content_key(map(file_digest, input_files(work))) if name == BUILDER else file_digest(work.project / name)
+
+
+def outdated(work: Workspace) -> str:
+    """Return why dist/ is older than the project, with the remedy; empty if it is not, or has no record."""
+    built = last_build(work)
+    if built is None:
+        return ""
+    changed = [name for name, digest in built.inputs.items() if _digest_of(work, name) != digest]
+    changed += [f"{name}/" for name, key in built.overlays.items() if overlay_key(work.project / name) != key]
+    changed += [work.shown(Path(name)) for name, digest in built.outside.items() if file_digest(Path(name)) != digest]
+    older = [
+        name for name, key in built.trees.items() if name.endswith((".deb", ".rpm")) and built.tree not in ("", key)
+    ]
+    place, remedy = work.shown(work.dist), f"run {command()} build first"
+    if changed:
+        return f"{place}/ was built before a change of {', '.join(changed)}; {remedy}"
+    return f"{place}/ has {', '.join(older)} of an earlier build; {remedy}" if older else ""
 
 
 def has_other_snippets(work: Workspace, built: Built) -> bool:

@@ -12,7 +12,7 @@ from typing import Any
 from consul_docker_host.build.last import USER_DATA
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.report import say
+from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import Workspace, file_digest, only_one, write_text
 from consul_docker_host.package.advice import lost_tokens
 from consul_docker_host.package.plans import make_plan
@@ -22,7 +22,7 @@ from consul_docker_host.settings.host_values import host_values, refuse_join_con
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.snippets import clouds, standalone
 from consul_docker_host.snippets.own_config import read_own_config
-from consul_docker_host.snippets.user_data import SETTINGS_FILE, has_settings_file, joined
+from consul_docker_host.snippets.user_data import SETTINGS_FILE, clashes, has_settings_file, joined
 
 FAMILIES = {name.removesuffix(".yaml"): family for family, name in standalone.NAMES.items()}
 SNIPPETS = (*FAMILIES, "package", "repository", "inline")
@@ -71,11 +71,13 @@ def write_user_data(work: Workspace, settings: Settings, order: Order) -> dict[s
     """Write the file from the snippets in dist/, print which clouds accept it, and return its entry of the report."""
     path = work.dist / USER_DATA
     with only_one(work):
-        if order.snippet in FAMILIES:
-            text = joined(_standalone(work, settings, order), order.own)
-        else:
-            text = joined(_built(work, order.snippet), order.own, settings_text(order.host))
+        is_standalone = order.snippet in FAMILIES
+        snippet = _standalone(work, settings, order) if is_standalone else _built(work, order.snippet)
+        text = joined(snippet, order.own, "" if is_standalone else settings_text(order.host))
         write_text(path, text, mode=0o600)
+    for clash in clashes(snippet, order.own) if order.own else ():
+        remedy = "copy the snippet's content into your entry, or remove the entry"
+        warn(f"your cloud-config and {order.snippet}.yaml both write {clash}, and a host gets only one; {remedy}")
     size = path.stat().st_size
     say(f"{work.shown(path)}: from {order.snippet}.yaml; {size / 1024:.1f} KiB, {clouds.verdict(text)}")
     if order.snippet in FAMILIES:

@@ -97,12 +97,13 @@ def build_into(
     from consul_docker_host.backends import choose_backend
     from consul_docker_host.build.artefacts import build
 
+    inputs = last.input_digests(work, readable.sources)
     with mistakes.collected():
         choice = choose_backend(backend)
     with mistakes.collected():
         loaded = chosen or read_settings(work, readable)
     mistakes.refuse()
-    return build(work, loaded, choice=choice, targets=targets, key=key, origin=settings.summary).report
+    return build(work, loaded, choice=choice, targets=targets, key=key, origin=settings.summary, inputs=inputs).report
 
 
 def read_settings(work: Workspace, settings: Given = NOTHING_GIVEN) -> Settings:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import atexit
 import gc
+import os
+import stat
 import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -37,12 +39,25 @@ def _prepare(task: str, arguments: Mapping[str, object]) -> None:
             warn(f"this directory has no {PROJECT_FILE}, so the defaults are used; for your project, go to {above}")
 
 
+def _project_of(directory: Path) -> Path:
+    """Return the nearest directory with a cdh.toml, up to the top of a git repository; else the directory itself."""
+    for each in (directory, *directory.parents):
+        # Anybody may put a file into /tmp, and settings have commands that hosts run.
+        if each.stat().st_uid != directory.stat().st_uid or (each != directory and each.stat().st_mode & stat.S_IWOTH):
+            break
+        if os.path.lexists(each / PROJECT_FILE):
+            return each
+        if os.path.lexists(each / ".git"):
+            break
+    return directory
+
+
 def main() -> None:
     """Run the command line."""
     # Python's last garbage collection would take nearly a tenth of a build.
     atexit.register(gc.freeze)
     try:
-        way = Invocation(command="cdh", project=Path.cwd())
+        way = Invocation(command="cdh", project=Path.cwd() if "init" in sys.argv[1:] else _project_of(Path.cwd()))
     except FileNotFoundError:
         sys.exit("the working directory has been removed\n  change into your project again")
     with started_as(way):

@@ -3,7 +3,8 @@
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
 from __future__ import annotations
 
-from consul_docker_host.core.report import say
+from consul_docker_host.build import last
+from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import Given, project_file
 
@@ -17,7 +18,9 @@ def deploy(
     """
     from consul_docker_host import fleet
 
-    fleet.start(_project(), "deploy", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json)
+    fleet.start(
+        _project(uses_packages=True), "deploy", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json
+    )
 
 
 def deploy_remove(
@@ -33,7 +36,9 @@ def deploy_status(*, inventory: str = "", limit: str = "", json: bool = False) -
     """Show each host: version, role, cluster, health, drift."""
     from consul_docker_host import fleet
 
-    fleet.start(_project(), "status", inventory=inventory, limit=limit, waves="1", dry=True, as_json=json)
+    fleet.start(
+        _project(uses_packages=True), "status", inventory=inventory, limit=limit, waves="1", dry=True, as_json=json
+    )
 
 
 def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str = "", user: str = "") -> None:
@@ -53,11 +58,13 @@ def deploy_keys() -> None:
         say(line)
 
 
-def _project() -> Workspace:
+def _project(*, uses_packages: bool = False) -> Workspace:
     """Return the workspace; raise BuildError for mistakes in its cdh.toml, which the deploy follows."""
     work = Workspace()
     if found := project_file():
         from consul_docker_host.settings.load import load_settings
 
         load_settings(work.packaging / "settings.toml", *Given(found=found).sources)
+    if uses_packages and (reason := last.outdated(work)):
+        warn(reason)
     return work

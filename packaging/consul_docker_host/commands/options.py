@@ -30,6 +30,7 @@ HELP = {
     "prune": "remove what no current recipe refers to, unless a running process uses it",
     "backend": "auto, fpm or nfpm; auto uses fpm if it is installed",
     "settings": "TOML file that overrides the defaults and cdh.toml (-: standard input); the last of several wins",
+    "effective": "print the values that a build would use, each with its source",
     "set": "KEY=VALUE: a single key of the settings, such as consul.datacenter=eu-1; may be repeated",
     "host": "KEY=VALUE: a setting of the host, such as RETRY_JOIN=10.0.0.1; may be repeated",
     "user_data": "file with your own cloud-config, to be merged with the snippet",

@@ -3,8 +3,12 @@
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
 from __future__ import annotations
 
+import os
+import sys
+
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 
 
 def init(*, pipeline: str = "") -> None:
@@ -17,9 +21,20 @@ def init(*, pipeline: str = "") -> None:
     start_project(Workspace(), pipeline=pipeline)
 
 
-def print_settings() -> None:
-    """Print every key of cdh.toml with its default and its meaning."""
-    say((Workspace().packaging / "settings.toml").read_text(encoding="utf-8").rstrip())
+def print_settings(*, effective: bool = False, settings: Given = NOTHING_GIVEN) -> None:
+    """Print every key of cdh.toml with its default and its meaning; with --effective, your project's values."""
+    work = Workspace()
+    if effective or settings.files or settings.pairs or settings.version:
+        from consul_docker_host.settings.effective import effective_lines
+
+        text = "\n".join(effective_lines(work, settings.sources))
+    else:
+        text = (work.packaging / "settings.toml").read_text(encoding="utf-8").rstrip()
+    try:
+        say(text)
+    except BrokenPipeError:
+        # The reader, such as head, has enough. Python would report the rest at its exit.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def print_schema() -> None:

@@ -8,7 +8,7 @@ from typing import Any
 from consul_docker_host.build import last
 from consul_docker_host.commands.build import read_settings
 from consul_docker_host.core.errors import Mistakes
-from consul_docker_host.core.report import reporting, say
+from consul_docker_host.core.report import reporting, say, warn
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, project_file
 
@@ -36,7 +36,9 @@ def publish_repository(
     mistakes.refuse()
 
     def publish() -> dict[str, Any]:
-        if former := last.last_build(work):
+        if reason := last.outdated(work):
+            warn(reason)
+        elif former := last.last_build(work):
             say(f"{work.shown(work.dist)}/ has packages of {former.settings}")
         return publish_dist(
             work, chosen, channel=channel, key=key, with_consul=with_consul, passphrase_file=passphrase_file

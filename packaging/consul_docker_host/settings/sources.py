@@ -75,7 +75,7 @@ class Given:
     @property
     def summary(self) -> str:
         """The options that the settings come from, as typed but for a URL's signature; else "the defaults"."""
-        words = [self.found] if self.found else []
+        words = [Path(self.found).name] if self.found else []
         words += [f"--settings {name}" for name in self.files]
         words += [f"{SINGLE_KEYS} {without_query(pair)}" for pair in self.pairs]
         words += [f"--version {self.version}"] if self.version else []

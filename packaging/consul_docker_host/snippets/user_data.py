@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Mapping
 from typing import Any
 
@@ -30,6 +31,17 @@ def joined(snippet: str, own: Mapping[str, Any], settings: str = "") -> str:
             entry = kept | {"content": f"\n{settings}", "append": True}
         files.append(entry)
     return HEADER + writer.dump(_readable(config))
+
+
+def clashes(snippet: str, own: Mapping[str, Any]) -> list[str]:
+    """Return the paths that both write, of which a host gets only one version; appending loses nothing."""
+    ours, theirs = (config.get("write_files") or () for config in (yaml.safe_load(snippet), own))
+    replaced = {_path(file) for file in theirs if not file.get("append")}
+    return sorted(replaced & set(map(_path, ours)))
+
+
+def _path(file: Mapping[str, Any]) -> str:
+    return posixpath.normpath("/" + str(file.get("path")).lstrip("/"))
 
 
 def has_settings_file(own: Mapping[str, Any]) -> bool:

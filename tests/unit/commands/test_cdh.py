@@ -1,12 +1,15 @@
 """The installed program, in this process; tests/install/test_journey.py really installs it."""
 
 import json
+import re
 import sys
 
 import pytest
 
+from consul_docker_host.build import last
 from consul_docker_host.commands.cdh import main
 from consul_docker_host.core.run import run
+from consul_docker_host.core.workspace import Workspace
 
 
 @pytest.fixture
@@ -57,8 +60,65 @@ def test_clean_keeps_what_other_programs_have_written(cdh, tmp_path):
     assert left == ["build", "build/make.sh", "dist", "dist/site.tar"]
 
 
-def test_below_a_project_it_warns_that_the_defaults_are_used(cdh, tmp_path, monkeypatch):
+def test_below_a_project_it_builds_that_project(cdh, tmp_path, monkeypatch):
+    (tmp_path / "cdh.toml").write_text('package.version = "7.1"\noverlay.directory = "files"\n')
+    (tmp_path / "files/etc").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "files/etc")
+    assert cdh("build.deb", "--backend", "nfpm")[0] == 0
+    assert (tmp_path / "dist/consul-docker-host_7.1_all.deb").is_file()
+    assert list((tmp_path / "files").rglob("*")) == [tmp_path / "files/etc"]
+    assert cdh("init")[0] == 0
+    assert (tmp_path / "files/etc/cdh.toml").is_file()
+
+
+def test_the_output_of_a_build_in_the_overlay_is_refused(cdh, tmp_path):
+    (tmp_path / "cdh.toml").write_text('overlay.directory = "files"\n')
+    (tmp_path / "files/build/cdh").mkdir(parents=True)
+    (tmp_path / "files/build/cdh/built.json").touch()
+    code, _, errors = cdh("build.deb")
+    assert code != 0
+    assert "files/build: is the output of a build that ran there" in f"{code}{errors}"
+
+
+def test_what_has_changed_since_the_build_is_named(cdh, tmp_path):
+    (tmp_path / "cdh.toml").write_text('overlay.directory = "files"\n')
+    (tmp_path / "files/etc").mkdir(parents=True)
+    work = Workspace(own=tmp_path)
+    assert cdh("build", "--backend", "nfpm")[0] == 0
+    assert last.outdated(work) == ""
+    (tmp_path / "files/etc/site.conf").touch()
+    assert (
+        "warning: dist/ was built before a change of files/; run cdh build first\n" in cdh("deploy", "-i", "none.py")[2]
+    )
+    (tmp_path / "cdh.toml").write_text('overlay.directory = "files"\nconsul.datacenter = "b"\n')
+    assert last.outdated(work).startswith("dist/ was built before a change of cdh.toml, files/;")
+    assert cdh("build.deb", "--backend", "nfpm")[0] == 0
+    assert re.match(r"dist/ has [^ ]+\.rpm of an earlier build", last.outdated(work))
+
+
+def test_the_effective_settings_have_their_sources(cdh, tmp_path):
+    (tmp_path / "cdh.toml").write_text('[consul]\ndatacenter = "a"\nlog_level = "WARN"\n')
+    url = "cloud_init.package_url=https://example.com/a.deb?signature=hidden"
+    code, text, _ = cdh("settings", "--effective", "--set", "consul.datacenter=b", "--set", url)
+    assert code == 0
+    assert {
+        'consul.datacenter = "b"  # --set',
+        'consul.log_level = "WARN"  # cdh.toml',
+        "consul.ports.http = 8500  # default",
+    } <= set(text.splitlines())
+    assert "hidden" not in text
+
+
+def test_below_another_repository_it_warns_that_the_defaults_are_used(cdh, tmp_path, monkeypatch):
     (tmp_path / "cdh.toml").touch()
-    (tmp_path / "files").mkdir()
+    (tmp_path / "files/.git").mkdir(parents=True)
     monkeypatch.chdir(tmp_path / "files")
     assert f"so the defaults are used; for your project, go to {tmp_path}\n" in cdh("build", "--backend", "x")[2]
+
+
+def test_a_file_that_the_snippet_and_the_own_cloud_config_write_is_named(cdh, tmp_path):
+    entries = "{path: /etc//docker/daemon.json, content: '{}'}, {path: /etc/motd, content: a}"
+    (tmp_path / "mine.yaml").write_text(f"#cloud-config\nwrite_files: [{entries}]\n")
+    code, _, errors = cdh("build.cloud-init", "--set", "docker.dns=daemon", "--user-data", "mine.yaml")
+    assert code == 0
+    assert re.findall(r"both write (\S+),", errors) == ["/etc/docker/daemon.json"]
