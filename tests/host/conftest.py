@@ -5,9 +5,11 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import pytest
@@ -167,6 +169,12 @@ class FakeHost(Machine):
         """Fail the test where a fake was asked something that it does not know."""
         if unknown := unknown_questions(self.fakes):
             pytest.fail("a fake does not know what it was asked (tests/host/questions.py):\n" + "\n".join(unknown))
+
+
+@pytest.fixture(autouse=True)
+def real_waits_for_programs(monkeypatch):
+    """Keep a test's fake clock from `subprocess`, which polls for the end of a program as often as the load has it."""
+    monkeypatch.setattr(subprocess, "time", SimpleNamespace(sleep=time.sleep))
 
 
 @pytest.fixture(scope="session")

@@ -35,7 +35,7 @@ def read_files(work: Workspace, settings: Settings, directories: Sequence[Path])
     packaged, day = [entry.path for entry in plan.entries], datetime.fromtimestamp(plan.epoch, UTC).date().isoformat()
     files: dict[str, Rendered] = {}
     for directory in directories:
-        overlay = settings.overlay.model_copy(update={"directory": str(directory), "modes": {}})
+        overlay = settings.overlay.model_copy(update={"directory": str(directory), "modes": {}, "replace": ()})
         try:
             found = render_overlay(settings.model_copy(update={"overlay": overlay}), work, ours=packaged, day=day)
         except BuildError as error:

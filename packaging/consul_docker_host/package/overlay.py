@@ -91,9 +91,13 @@ def render_overlay(settings: Settings, work: Workspace, *, ours: Collection[str]
     mistakes.errors += _unused("modes", settings.overlay.modes, origins)
     mistakes.errors += _unused("replace", settings.overlay.replace, origins)
     mistakes.refuse()
-    if files:
-        files.append(Rendered(path=LIST, content=overlay_list(file.as_entry() for file in files).encode()))
     return files
+
+
+def with_list(files: list[Rendered]) -> list[Rendered]:
+    """Return the overlay's files with the one that lists them, if there are any."""
+    text = overlay_list(file.as_entry() for file in files)
+    return [*files, Rendered(path=LIST, content=text.encode())] if files else []
 
 
 def overlay_list(entries: Iterable[Entry]) -> str:

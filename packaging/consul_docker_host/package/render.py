@@ -26,7 +26,7 @@ from consul_docker_host.package.description import (
     Relations,
     Source,
 )
-from consul_docker_host.package.overlay import overlay_list, render_overlay
+from consul_docker_host.package.overlay import overlay_list, render_overlay, with_list
 from consul_docker_host.package.own_name import further_dependencies, renamed
 from consul_docker_host.package.plan import Entry, Plan, Rendered, RepositoryPlan
 from consul_docker_host.package.scripts import with_shared
@@ -144,7 +144,7 @@ def render_tree(
         listed = [renamed(file, package.name) for file in listed]
         switched_off = (f"{path}.gz" if path.startswith(MAN_FOLDER) else path for path in left_out)
         ours = [*(file.path for file in listed), *switched_off]
-        listed += render_overlay(settings, work, ours=ours, day=_day(epoch))
+        listed += with_list(render_overlay(settings, work, ours=ours, day=_day(epoch)))
     rendered = sorted(listed, key=lambda file: file.path)
     repeated = {file.path for before, file in itertools.pairwise(rendered) if before.path == file.path}
     if repeated:

@@ -33,17 +33,21 @@ def with_shared(
 
     ``sources`` are the directories of the included files; a missing file raises BuildError. ``values`` are assigned in
     front of the first text that reads them, by the name of the variable. ``is_short`` keeps only the comments of the
-    headers.
+    headers, and indents with tabs.
     """
     made = {}
     for name, path in scripts.items():
         completed = with_included(path, sources, values)
         if is_short and (header := HEADER.match(completed)):
-            completed = header[0] + COMMENT.sub("", completed[header.end() :])
+            completed = header[0] + _with_tabs(COMMENT.sub("", completed[header.end() :]))
         if completed != path.read_text(encoding="utf-8"):
             made[name] = folder / name
             write_text(made[name], completed)
     return scripts | made
+
+
+def _with_tabs(text: str) -> str:
+    return re.sub(r"^(?:    )+", lambda indent: "\t" * (len(indent[0]) // 4), text, flags=re.MULTILINE)
 
 
 def with_included(script: Path, sources: Sequence[Path], values: Mapping[str, str]) -> str:

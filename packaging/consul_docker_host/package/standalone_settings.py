@@ -21,6 +21,7 @@ from consul_docker_host.settings.model import WITHOUT_RULES, Backup, Registrator
 HONOURED = frozenset(
     {
         *("package.name", "package.version", "package.depends", "overlay.directory", "overlay.modes", "services"),
+        "overlay.replace",
         *("link.interface", "link.address", "docker.dns", "environment.enabled", "guard.enabled", "guard.bridges"),
         *(f"consul.{key}" for key in ("datacenter", "node_name", "role", "bootstrap_expect", "retry_join")),
         *(f"consul.{key}" for key in ("bind_addr", "domain", "alt_domain", "log_level", "local_script_checks")),

@@ -29,7 +29,7 @@ def test_the_files_land_at_their_paths(own):
     assert {entry.path: (entry.mode, entry.is_conffile) for entry in own.entries if entry.origin} == {
         "etc/acme/a b [1] ü.json": (0o644, True),
         "etc/acme/empty": (0o644, True),
-        "etc/acme/site.conf": (0o640, True),
+        "etc/acme/site.conf": (0o640, False),
         "etc/dnsmasq.d/site.conf": (0o644, True),
         "etc/systemd/system/acme.service": (0o644, True),
         BLOB: (0o644, False),

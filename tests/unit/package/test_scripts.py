@@ -20,7 +20,7 @@ def test_a_package_gets_complete_scripts_and_no_others_than_those_of_the_project
     for package_format in FORMATS:
         for name, path in plan.scripts[package_format].items():
             source = (folder / package_format / name).read_text(encoding="utf-8")
-            made = path.read_text(encoding="utf-8")
+            made = path.read_text(encoding="utf-8").expandtabs(4)
             header = re.match(r"(#.*\n)*", source)
             assert header
             assert made.startswith(header[0])
@@ -48,7 +48,8 @@ def test_deb_and_rpm_share_each_text_of_the_lifecycle(work: Workspace) -> None:
             package_format: [path.name for path in (folder / package_format).iterdir() if line in path.read_text()]
             for package_format in FORMATS
         }
-        assert [len(names) for names in users.values()] == [1, 1], (shared.name, users)
+        named = [name for name in FORMATS if shared.name.startswith(f"{name}-")]
+        assert [name for name in FORMATS if users[name]] == (named or list(FORMATS)), (shared.name, users)
 
 
 def test_a_shared_text_that_is_missing_is_refused(work: Workspace) -> None:
