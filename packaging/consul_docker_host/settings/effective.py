@@ -26,3 +26,7 @@ def _values(table: Mapping[str, Any], above: tuple[str, ...] = ()) -> Iterator[t
             yield from _values(value, (*above, name))
         else:
             yield (*above, name), value
+
+
+def _written(name: str) -> str:
+    return name if name.isidentifier() else json.dumps(name, ensure_ascii=False)
