@@ -17,7 +17,7 @@ def effective_lines(work: Workspace, sources: Sequence[Source]) -> Iterator[str]
     for key, value in _values(project_settings(work, *sources).model_dump(mode="json")):
         names = [source.name for source in sources if default_of(source.tables, key) is not None]
         origin = names[-1] if names else "default" if defaults.get(key) == value else "follows from another key"
-        yield f"{'.'.join(key)} = {json.dumps(value, ensure_ascii=False)}  # {origin}"
+        yield f"{'.'.join(map(_written, key))} = {json.dumps(value, ensure_ascii=False)}  # {origin}"
 
 
 def _values(table: Mapping[str, Any], above: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
