@@ -60,7 +60,7 @@ def say_json(value: Any) -> None:
 
 
 def say_large_json(value: Any) -> None:
-    """Print a value as one line of JSON, without unprintable characters; indenting takes ten times as long."""
+    """Print a value as one line of JSON, without unprintable characters; json indents only in Python, slowly."""
     text = json.dumps(value, ensure_ascii=False)
     if not text.isprintable() or any(f"\\{letter}" in text for letter in "bfnrtu"):
         text = json.dumps(_cleaned(value), ensure_ascii=False)
