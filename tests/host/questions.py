@@ -160,6 +160,8 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "set-environment CONSUL_HTTP_ADDR=169.254.1.1:8500 CONSUL_RPC_ADDR=169.254.1.1:8400",
         "reset-failed consul.service",
         "show -p ExecStart registrator.service",
+        "show -p ActiveState consul-docker-host-restart.service",
+        "show -p Job consul-docker-host-restart.service",
         "show -p Job dnsmasq.service",
         "show -p LoadState docker.service snap.docker.dockerd.service",
         "show -p MainPID dnsmasq.service",

@@ -72,7 +72,8 @@ def assert_works(host, node, *, may_serve_all=False):
 
 
 def test_it_replaces_ours(server, node, own, distribution):
-    own[0].install(server)
+    said = own[0].install(server).output
+    assert ("takes over the address" in said) is (distribution.family is Family.DEB)
     assert installed(server, distribution.family) == OWN
     assert server.file(SITE).text == "version=1.0\n"
     assert_works(server, node)

@@ -24,7 +24,7 @@ SLOW_RESTART = """case "$*" in
     *try-restart*dnsmasq.service)
         : >/run/job
         (sleep 0.2; kill $(cat /run/dnsmasq.pid); sleep 0.8; sh /run/start; rm /run/job) & ;;
-    *show*Job*) if [ -e /run/job ]; then echo Job=7; fi ;;
+    *show*Job*dnsmasq*) if [ -e /run/job ]; then echo Job=7; fi ;;
 esac"""
 
 
@@ -65,3 +65,12 @@ def test_an_upgrade_waits_five_seconds_at_most(host: FakeHost) -> None:
 def test_an_upgrade_where_dns_is_off_says_nothing_of_it(host: FakeHost) -> None:
     host.fake("systemctl")
     assert run_in_place(host, "consul-docker-host apply --upgrade").stdout == ""
+
+
+@pytest.mark.slow
+@needs_root
+def test_an_upgrade_says_that_consuls_restart_is_not_counted(host: FakeHost) -> None:
+    host.fake("systemctl", 'case "$*" in is-active*) echo active ;; *Job*restart.service) echo Job=7 ;; esac')
+    output = run_in_place(host, f"{UPGRADE} consul-docker-host apply --upgrade").stdout.splitlines()
+    assert output[-2] == "consul-docker-host: DNS kept answering"
+    assert "does not count Consul's restart" in output[-1]

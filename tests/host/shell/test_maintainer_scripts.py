@@ -46,7 +46,7 @@ def root(tmp_path: Path) -> Path:
 
 def call(root: Path, script: str, name: str, *more: str) -> Result:
     """Call a function of a script for the root, with the attacker's programs first on PATH."""
-    functions = function("lifecycle/restore-own-files.sh", "overlay_has")
+    functions = function("lifecycle/overlay-has.sh", "overlay_has")
     functions += function(script, *more, name.split(maxsplit=1)[0])
     lines = f"{functions}\nstate=$root/var/lib/consul-docker-host\n{name}"
     environment = {"PATH": path_with(root.parent / "bin"), "root": str(root)}
@@ -107,7 +107,7 @@ def test_consuls_files_of_an_earlier_version_are_removed_unless_somebody_has_cha
     sums = "".join(f" {name} {digest} obsolete\\n" for name in names)
     fake_program(root.parent / "bin", "dpkg-query", f"printf '{sums}'")
     (root / names[1][1:]).write_text('{"datacenter": "eu-1"}\n')
-    call(root, "deb/postinst", "remove_former_files")
+    call(root, "lifecycle/deb-former-files.sh", "put_former_files_aside consul-docker-host")
     assert [(root / name[1:]).exists() for name in names] == [False, True, True]
 
 

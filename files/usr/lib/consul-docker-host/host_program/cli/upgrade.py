@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from host_program.consul.restart import RESTART_UNIT
 from host_program.settings import Host
 from host_program.system import dns_client, sockets, systemd
 from host_program.system.output import PROGRAM, say
@@ -46,6 +47,11 @@ def reporting_downtime(host: Host) -> Iterator[None]:
     finally:
         is_over.set()
     say(f"{PROGRAM}: DNS {describe(tuple(probes), is_restarted=_property('MainPID') != process)}")
+    if _property("ActiveState", RESTART_UNIT) in {"activating", "active"} or _property("Job", RESTART_UNIT) not in {
+        "",
+        "0",
+    }:
+        say(f"{PROGRAM}: that does not count Consul's restart, during which its names wait or fail")
 
 
 def describe(probes: Sequence[Probe], *, is_restarted: bool) -> str:
@@ -81,5 +87,5 @@ def _probe(address: str) -> Probe:
     return Probe(time.monotonic(), is_answered)
 
 
-def _property(name: str) -> str:
-    return run("systemctl", "show", "-p", name, systemd.DNSMASQ, seconds=30).out.partition("=")[2].strip()
+def _property(name: str, unit: str = systemd.DNSMASQ) -> str:
+    return run("systemctl", "show", "-p", name, unit, seconds=30).out.partition("=")[2].strip()
