@@ -1,6 +1,7 @@
 """`cdh test` passes a user's package that keeps the promises of its settings, and fails one that does not."""
 
 import contextlib
+import re
 import select
 import socket
 import xml.etree.ElementTree as ET
@@ -16,6 +17,7 @@ from consul_docker_host.commands.acceptance import build_subjects, run_acceptanc
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.project.start import start_project
 from consul_docker_host.prove.consul_binary import VARIABLE, VERSION, consul_binary
 from consul_docker_host.settings.sources import Given, project_file
 from consul_docker_host.testbed.images import execute, temporary_container
@@ -138,6 +140,22 @@ def test_the_defaults_pass_with_an_upgrade_and_own_tests_have_the_host(project, 
     assert list(found).index("test_helpers") < list(found).index("test_removal")
 
 
+@pytest.mark.family("deb")
+@pytest.mark.short_form_on("debian-13")
+def test_the_examples_of_a_new_project_pass(project, distribution):
+    (project / "cdh.toml").unlink()
+    start_project(Workspace(), pipeline="none")
+    written, readme = ((project / name).read_text() for name in ("cdh.toml", "files/README.md"))
+    settings = re.sub(r"(?m)^# (?=\w+ = |\[\[)", "", written).replace('"2.1"', f'"{VERSION}"')
+    (replaced,) = re.findall(r"`(replace = .*?)`", readme)
+    (project / "cdh.toml").write_text(settings.replace("[overlay]\n", f"[overlay]\n{replaced}\n"))
+    for path in (re.findall(r"`(etc/\S+?)`", readme)[0], "etc/motd"):
+        (project / "files" / path).parent.mkdir(parents=True, exist_ok=True)
+        (project / "files" / path).write_text("ours\n")
+    cdh_test(distribution)
+    assert outcomes(project, distribution)["test_files_are_installed"] == "passed"
+
+
 @pytest.fixture
 def listeners(bed, base):
     """Give a TCP and a UDP socket at one port of this machine, which a container with a network does reach."""
@@ -214,10 +232,12 @@ def official_stand_in(client, distribution, base):
 
 @pytest.mark.family("deb")
 @pytest.mark.short_form_on("debian-13")
-def test_a_package_that_breaks_promises_fails_exactly_their_checks(project, distribution, base):
+def test_a_package_that_breaks_promises_fails_exactly_their_checks(project, distribution, base, capfd):
     """The host is made in the way of an official image."""
     with own_engine() as (client, url), official_stand_in(client, distribution, base) as stand_in:
-        built = subject_of(stand_in, "consul.access=full")
+        (project / "files/etc").mkdir(parents=True)
+        (project / "files/etc/motd").write_text("ours\n")
+        built = subject_of(stand_in, "consul.access=full", "overlay.directory=files")
         promised = {
             "engine": url,
             "settings": built.settings | {"consul": built.consul | {"access": "open"}},
@@ -230,3 +250,4 @@ def test_a_package_that_breaks_promises_fails_exactly_their_checks(project, dist
         "test_container_access[take-snapshot-refused]",
         "test_container_access[change-catalog-refused]",
     ]
+    assert "the host has kept its own /etc/motd; to replace it" in capfd.readouterr().out

@@ -22,7 +22,7 @@ CURL = ("curl", "--silent", "--max-time", "10", "--connect-timeout", "3")
 DIG = ("dig", "+short", "+time=2", "+tries=1")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, repr=False)
 class InstalledHost(Host):
     """A host with the package: a Consul server in a cluster of its own, without a way to any network.
 
@@ -31,6 +31,10 @@ class InstalledHost(Host):
     """
 
     subject: Subject
+
+    def __repr__(self) -> str:
+        """Return what pytest shows in a failed assertion."""
+        return f"<host {self.name}>"
 
     @property
     def settings(self) -> dict[str, Any]:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
+import threading
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
@@ -12,6 +14,8 @@ import pytest
 from consul_docker_host.acceptance.host import InstalledHost
 from consul_docker_host.acceptance.subject import VARIABLE, Subject
 from consul_docker_host.testbed.engine import answering
+
+BEAT_SECONDS = 8.0
 
 
 def read_subject() -> Subject:
@@ -35,6 +39,26 @@ def host() -> Iterator[InstalledHost]:
     subject = read_subject()
     with connected(subject, subject.container) as installed:
         yield installed
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Print the time of a slow test at intervals, so that no log is silent."""
+    ended = threading.Event()
+
+    def beat(output: int) -> None:
+        for number in itertools.count(1):
+            if ended.wait(BEAT_SECONDS):
+                break
+            os.write(output, f"\n... {item.name}: {number * BEAT_SECONDS:.0f} s ".encode())
+        os.close(output)
+
+    # pytest captures the standard output while a test runs, but not yet.
+    threading.Thread(target=beat, args=(os.dup(1),), daemon=True).start()
+    try:
+        return (yield)
+    finally:
+        ended.set()
 
 
 @pytest.hookimpl(wrapper=True)

@@ -72,11 +72,16 @@ def run_checks(
     say(f"== {report.name}: {subject.package.name} with {consul}")
     with stage("preparing the image"):
         image = host_image(client, subject, consul)
-    speed.slowness()  # measured once: the processes of pytest inherit it
+        speed.slowness()  # measured once: the processes of pytest inherit it
     # Without a network, nothing that the settings name can be contacted.
     bed = Bed(client=client, network=client.networks.get("none"))
     with contextlib.ExitStack() as stack:
-        hosts = [stack.enter_context(bed.host(image, name="host", resolv_conf=RESOLV_CONF))]
+
+        def boot(name: str) -> Host:
+            with stage("booting a host"):
+                return stack.enter_context(bed.host(image, name=name, resolv_conf=RESOLV_CONF))
+
+        hosts = [boot("host")]
         of_consul = {"consul_version": consul.version, "limits": limits_of(subject.settings, consul.version)}
         subject = subject.model_copy(update={"container": hosts[0].container.id, **of_consul})
         _run_ours("checks", subject, report)
@@ -89,10 +94,12 @@ def run_checks(
                 report.add("removal and upgrade", "skipped", "--keep leaves the failed host as it is")
             else:
                 if subject.earlier:
-                    hosts.append(stack.enter_context(bed.host(image, name="upgrade", resolv_conf=RESOLV_CONF)))
+                    hosts.append(boot("upgrade"))
                 _run_ours("lifecycle", subject.model_copy(update={"spare": hosts[-1].container.id}), report)
         if keep and report.failed:
             _hold(hosts)
+        with stage("removing the hosts"):
+            stack.close()
     return report
 
 
