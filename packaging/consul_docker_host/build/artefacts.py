@@ -30,6 +30,8 @@ from consul_docker_host.verify.parsers import Answer
 TARGETS = ("deb", "rpm", "cloud-init")
 SUMS = "SHA256SUMS"
 # These two name the packages' digests, so every build of a package writes them as well.
+# It is written for programs that use this name, and not shown to people.
+FORMER_INLINE = "cloud-init/inline-full.yaml"
 PACKAGE_SNIPPET = "cloud-init/package.yaml"
 INSTALLER = installer.NAME
 
@@ -197,9 +199,8 @@ def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]
         source = f"{len(cloudinit.inline_files(plan))} files" if name == "inline.yaml" else "repository"
         yield Artefact(name=f"cloud-init/{name}", source=source, maker=f"PyYAML; {clouds.verdict(text)}")
         if name == "inline.yaml":
-            alias = "cloud-init/inline-full.yaml"
-            cloudinit.write_snippet(text, folder / alias)
-            yield Artefact(name=alias, source=source, maker="PyYAML; deprecated name of inline.yaml")
+            cloudinit.write_snippet(text, folder / FORMER_INLINE)
+            yield Artefact(name=FORMER_INLINE, source=source, maker="PyYAML; deprecated name of inline.yaml")
 
 
 def make_standalone(work: Workspace, plan: Plan, folder: Path) -> tuple[list[Artefact], list[str]]:
@@ -296,6 +297,7 @@ def summary(work: Workspace, artefacts: list[Artefact], answers: tuple[Answer, .
     rows = [
         (work.shown(work.dist / artefact.name), artefact.source, f"{_size(work.dist / artefact.name)}", artefact.maker)
         for artefact in artefacts
+        if artefact.name != FORMER_INLINE
     ]
     lines = [f"backend: {choice.backend.name} ({choice.reason})", *table(("made", "from", "size", "by"), rows)]
     return (*lines, *verdict_lines(answers))

@@ -107,7 +107,8 @@ class Outcome:
             self.state, "?"
         )
         changed = str(len(self.changed)) if self.changed else "-"
-        return self.host, version or "-", changed, healthy, f"{self.seconds:.1f}", self.state.value
+        state = "unchanged" if self.state is State.PLANNED and not self.changed else self.state.value
+        return self.host, version or "-", changed, healthy, f"{self.seconds:.1f}", state
 
 
 def summary(outcomes: Sequence[Outcome]) -> tuple[str, ...]:

@@ -179,8 +179,8 @@ def still_connected(host: Host) -> Iterator[None]:
         raise ConnectError("connection lost")
 
 
-def version_of(host: Host) -> str:
-    """Return the version of the package on the host, or of the one that it is to replace; note its kept files."""
+def note_package(host: Host) -> str:
+    """Note the host's kept files; return the version of its package, or of the one that it is to replace."""
     have = installed(str(host.data.get("cdh_manager", "")), package_name(host.data.dict()))
     host.connector_data[KEPT] = tuple(map(one_line, have.kept))
     return one_line(have.version or have.other_version)
@@ -202,7 +202,7 @@ def run_steps(
                 try:
                     steps()
                 finally:
-                    before[host.name] = version_of(host)
+                    before[host.name] = note_package(host)
 
         def execute(host: Host) -> None:
             for op_hash in list(host.op_hash_order):
@@ -212,7 +212,7 @@ def run_steps(
                     note_failure(opened, host, op_hash, step)
                     return
             with still_connected(host):
-                after[host.name] = version_of(host)
+                after[host.name] = note_package(host)
             if after[host.name] and changes_of(opened, host, dry=False):
                 nodes[host.name] = node_of(opened.fact(host, Itself))
 
@@ -286,7 +286,7 @@ def conclude(opened: Session, host: Host, before: Mapping[str, str], after: Mapp
         reason=fault.reason if fault else "",
     )
     if not fault:
-        opened.tell(host.name, "planned" if dry else "ok")
+        opened.tell(host.name, "planned" if dry and outcome.changed else "ok")
     return outcome
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import difflib
 import json
 import os
 import posixpath
@@ -13,12 +14,16 @@ from pathlib import Path
 from typing import Any
 
 import jinja2
+from jinja2.utils import missing
+from pydantic import BaseModel
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import cache_folder
 from consul_docker_host.package.host_commands import read_host_commands
 from consul_docker_host.settings.host_keys import read_host_keys, read_kinds
 from consul_docker_host.settings.model import Settings
+
+USE_KEYS = "templates may use the keys of the settings, such as {{ consul.datacenter }}"
 
 
 def as_json(value: object) -> str:
@@ -84,6 +89,27 @@ def render_template(environment: jinja2.Environment, name: str, variables: Mappi
         raise BuildError(f"files/{name}:{lines[-1] if lines else '?'}: {error}", hint=hint) from error
 
 
+def _explaining(variables: Mapping[str, Any]) -> type[jinja2.Undefined]:
+    """Return the value of an unknown name, whose error has the key as in the settings, and the nearest one."""
+
+    class Unknown(jinja2.StrictUndefined):
+        __slots__ = ()
+
+        @property
+        def _undefined_message(self) -> str:
+            name, owner = str(self._undefined_name), self._undefined_obj
+            if isinstance(owner, BaseModel):
+                table = next((f"{key}." for key, value in variables.items() if value is owner), "")
+                message, known = f"{table}{name} is not a key", [table + key for key in type(owner).model_fields]
+                name = table + name
+            else:
+                message, known = super()._undefined_message, list(variables) if owner is missing else []
+            near = difflib.get_close_matches(name, known, n=1)
+            return f"{message}; did you mean {near[0]}?" if near else message
+
+    return Unknown
+
+
 def render_own_template(
     directory: Path, name: str, variables: Mapping[str, Any], *, shown: str, readable: Collection[str]
 ) -> str:
@@ -101,7 +127,9 @@ def render_own_template(
         except UnicodeDecodeError:
             raise BuildError(f"{shown}/{plain}: is not UTF-8 text", hint="save the template as UTF-8") from None
 
-    environment = template_environment(directory).overlay(loader=jinja2.FunctionLoader(source), bytecode_cache=None)
+    environment = template_environment(directory).overlay(
+        loader=jinja2.FunctionLoader(source), bytecode_cache=None, undefined=_explaining(variables)
+    )
     try:
         return environment.get_template(name).render(variables)
     except BuildError:
@@ -113,6 +141,6 @@ def render_own_template(
         names = {f"{shown}/{each}" for each in readable}
         frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename in names]
         position = f"{frames[-1].filename}:{frames[-1].lineno}" if frames else f"{shown}/{name}"
-        is_name = isinstance(error, jinja2.UndefinedError)
-        hint = "templates may use the keys of the settings, such as {{ consul.datacenter }}" if is_name else ""
-        raise BuildError(f"{position}: {error}", hint=hint) from error
+        raise BuildError(
+            f"{position}: {error}", hint=USE_KEYS if isinstance(error, jinja2.UndefinedError) else ""
+        ) from error

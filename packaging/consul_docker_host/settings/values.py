@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import json
 import re
+import unicodedata
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Annotated, Any
@@ -186,7 +187,9 @@ def network(value: str) -> str:
 
 def printable(value: str) -> str:
     """Accept one line of printable characters; every template quotes it for the file it goes into."""
-    if not value.isprintable():
+    for character in (each for each in value if not each.isprintable()):
+        if name := unicodedata.name(character, ""):
+            raise ValueError(f"{value!r} contains U+{ord(character):04X} ({name.lower()}); replace or remove it")
         raise ValueError(f"{value!r} contains a line break or a control character")
     return value
 

@@ -375,7 +375,8 @@ def test_the_user_is_told_what_was_made_by_whom_and_who_has_judged(
     build_with(work)
     output = capsys.readouterr().out
     assert "backend: nfpm (requested)" in output
-    for name in EVERYTHING - {"SHA256SUMS"}:
+    assert ALIAS not in output
+    for name in EVERYTHING - {"SHA256SUMS", ALIAS}:
         (line,) = [line for line in output.splitlines() if line.startswith(f"dist/{name} ")]
         assert (" settings " in line) if "standalone" in name else ("files" in line or "deb and rpm" in line)
         assert "KiB" in line

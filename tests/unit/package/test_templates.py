@@ -29,7 +29,12 @@ from consul_docker_host.package import control
 from consul_docker_host.package.description import PackageDescription, collect_payload, load_package
 from consul_docker_host.package.plan import Entry, Plan
 from consul_docker_host.package.render import render_tree
-from consul_docker_host.package.templates import render_template, template_environment, template_variables
+from consul_docker_host.package.templates import (
+    render_own_template,
+    render_template,
+    template_environment,
+    template_variables,
+)
 from consul_docker_host.settings.load import load_settings
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import merge
@@ -328,3 +333,18 @@ def test_templates_are_rendered_without_a_writable_cache(tmp_path: Path, monkeyp
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "file"))
     (tmp_path / "name.j2").write_text("{{ value }}\n", encoding="utf-8")
     assert render_template(template_environment(tmp_path), "name.j2", {"value": 1}) == "1\n"
+
+
+@pytest.mark.parametrize(
+    ("name", "told"),
+    [
+        ("consul.datacentre", "consul.datacentre is not a key; did you mean consul.datacenter?"),
+        ("konsul.domain", "'konsul' is undefined; did you mean consul?"),
+    ],
+)
+def test_a_mistyped_name_in_an_own_template_gets_a_suggestion(tmp_path, name, told):
+    (tmp_path / "x.j2").write_text(f"{{{{ {name} }}}}\n")
+    variables = template_variables(load_settings(DEFAULTS))
+    with pytest.raises(BuildError) as caught:
+        render_own_template(tmp_path, "x.j2", variables, shown="files", readable=["x.j2"])
+    assert caught.value.message == f"files/x.j2:1: {told}"

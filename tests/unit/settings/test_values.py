@@ -125,3 +125,12 @@ def test_a_refused_url_is_named_without_its_signature(url):
 
 def test_a_dump_of_the_settings_has_no_signature():
     assert TypeAdapter(v.PackageUrl).dump_python("https://a/b?sig=hidden", mode="json") == "https://a/b"
+
+
+@pytest.mark.parametrize(
+    ("character", "cause"),
+    [("\u00a0", r"U\+00A0 \(no-break space\)"), ("\u200d", "zero width joiner"), ("\n", "a line break")],
+)
+def test_a_character_that_is_not_printable_is_named(character, cause):
+    with pytest.raises(ValueError, match=cause):
+        v.printable(f"a{character}b")
