@@ -125,6 +125,14 @@ FAULTS = {
     "a client of init refuses the server's certificate": unsigned(
         "x509: certificate has expired or is not yet valid", ": 10.0.0.6:8300: x509: ", "compare the clocks"
     ),
+    "a cluster that had three servers has two": Fault(
+        link="servers",
+        state="warn",
+        text="the cluster had three servers and has 2",
+        remedy="to accept fewer: consul-docker-host consul kv delete consul-docker-host/three-servers",
+        answers=(*servers(ALIVE, ALIVE, peers=2), ("kv.consul-docker-host.three-servers?stale", "[]")),
+        files=membership("server"),
+    ),
     "a client has a newer Consul than its servers": Fault(
         link="servers",
         state="warn",

@@ -18,9 +18,9 @@ from host_program.cluster import activate, fetch, manage, peers
 
 def kill_at(module, name, call=1):
     real, calls = getattr(module, name), []
-    def counted(*arguments):
+    def counted(*arguments, **options):
         calls.append(name)
-        return os.kill(os.getpid(), 9) if len(calls) == call else real(*arguments)
+        return os.kill(os.getpid(), 9) if len(calls) == call else real(*arguments, **options)
     setattr(module, name, counted)
 
 def shift_clock(seconds, real=time.time):

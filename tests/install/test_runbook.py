@@ -3,24 +3,28 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
-from pathlib import Path
 
 import pytest
 
 from consul_docker_host.testbed.bed import is_booted
-from tests.support import documented
+from tests.install.runbook_kit import (
+    API,
+    BACKUP,
+    BACKUPS,
+    DIE,
+    UNIT,
+    Hosts,
+    copy_backup,
+    follow,
+    has_keys,
+    run,
+    write_keys,
+)
 from tests.support.members import DIRECTORY, SECONDS, findings, form, fresh_hosts, join, token, voters
-from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
+from tests.support.packages import DIG, NAME, wait_for_consul
 
 pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
 
-PAGE = Path(__file__).parents[2] / "docs/guides/runbook.md"
-API = f"http://{ADDRESS}:8500/v1"
-BACKUP, BACKUPS, UNIT = "/root/cluster.tar.gz", f"/var/backups/{NAME}", f"{NAME}-backup.service"
-KEYS = {f"kept/{number}": f"value {number}" for number in range(20)}
-# Consul ends as at a power failure, and stays down.
-DIE = "systemctl kill --signal=KILL consul; systemctl stop consul"
 ACLS_BY_HAND = f"""
 set -e; umask 077; consul keygen >/root/gossip.key
 {NAME} set GOSSIP_KEY_FILE=/root/gossip.key ACL=deny
@@ -30,30 +34,10 @@ sed -n 's/.*"SecretID": "\\(.*\\)".*/\\1/p' /root/bootstrap.json >/root/manageme
 """
 
 
-@dataclass(frozen=True)
-class Hosts:
-    """The hosts in a form in which --keep finds them."""
-
-    each: list
-
-    def __iter__(self):
-        return iter(self.each)
-
-
 @pytest.fixture(scope="module")
 def hosts(bed, settled, upstream):
     with fresh_hosts(bed, settled, upstream, "server-1", "server-2", "server-3", "new", "client") as made:
         yield Hosts(made)
-
-
-def follow(host, text, addresses=None):
-    """Run the page's only block with this text, and return the output."""
-    block = documented.replaced(documented.block_with(PAGE, text), addresses or {})
-    return host.run(f"set -e\n{block}", seconds=SECONDS).output
-
-
-def run(host, words, *, check=True):
-    return host.run(f"{NAME} {words} </dev/null", check=check, seconds=SECONDS)
 
 
 def refusal(host, words):
@@ -62,21 +46,8 @@ def refusal(host, words):
     return result.stderr
 
 
-def write_keys(host):
-    host.run("".join(f"curl -sf -X PUT -d '{value}' {API}/kv/{key} && " for key, value in KEYS.items()) + "true")
-
-
-def has_keys(host, prefix=""):
-    listed = host.run(f"{prefix} consul kv get -recurse kept/", check=False).stdout
-    return dict(line.split(":") for line in listed.splitlines()) == KEYS
-
-
 def has_leader(host):
     return host.run(f"curl -s {API}/status/leader", check=False).stdout.strip() not in {"", '""'}
-
-
-def copy_backup(source, target):
-    target.put(BACKUP, source.output_bytes(f"cat {BACKUP}"), mode=0o600)
 
 
 def is_idle(host):
@@ -155,6 +126,7 @@ def test_a_server_leaves_for_good(hosts):
     run(new, "set --no-apply JOIN_TOKEN_FILE=/root/join.token")
     output = follow(new, f"{NAME} leave")
     assert voters(first) == {"server-1", "server-2"}
+    assert "had three servers and has 2" in run(first, "check", check=False).stdout
     data, secrets = (new.output(f"ls -d {each}/left-*") for each in ("/opt/consul", f"/etc/{NAME}"))
     assert f"moved to {data}." in output
     assert f"are in {secrets}." in output
@@ -198,6 +170,7 @@ def test_a_new_host_restores_after_the_loss_of_all_servers(hosts):
         host.wait_until(lambda host=host: has_keys(host), 90)
         host.wait_until(f"[ $({DIG} consul.service.consul) = {heir.address()} ]", 60)
     heir.wait_until(f"[ $({DIG} client.node.consul) = {client.address()} ]", 60)
+    follow(heir, "three-servers")
     heir.wait_until(lambda: findings(heir) == [], 60)
 
 

@@ -41,6 +41,7 @@ undo_everything() {
             consul-docker-host-watch.service consul-docker-host-registrator.service
         # The registrations are removed while Consul still has the address.
         consul-docker-host forget || true
+        [ ! -d /etc/consul-docker-host/cluster ] || consul-docker-host discard-keyring || true
         give_consul_back
     fi
     undo_engine_dns

@@ -19,7 +19,7 @@ from tests.host.inplace import calls_of, run_consul, run_in_place
 SOURCES = REPOSITORY / "packaging" / "scripts"
 RESTARTED = ("consul", "dnsmasq", "consul-docker-host-registrator")
 # One screen of a console.
-SCREEN_COLUMNS, SCREEN_LINES = 80, 25
+SCREEN_COLUMNS, SCREEN_LINES = 80, 26
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,9 @@ def host(rendered, tmp_path, monkeypatch):
 
 
 def tokens(documents):
-    of_tokens = (each["acl"]["tokens"] for name, each in documents.items() if name.startswith("token-"))
+    of_tokens = (
+        each["acl"]["tokens"] for name, each in documents.items() if name.startswith("token-") and "acl" in each
+    )
     return {purpose: token for each in of_tokens for purpose, token in each.items()}
 
 

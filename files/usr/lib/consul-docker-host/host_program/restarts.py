@@ -113,6 +113,11 @@ def record(host: Host, inputs: Inputs) -> None:
         execute(write(host, each.name, each.record, fingerprint(host, each).encode(), mode=0o600))
 
 
+def amend(host: Host, inputs: Inputs) -> None:
+    """Record that the running unit has the inputs as they are now."""
+    execute(write(host, inputs.name, inputs.record, fingerprint(host, inputs).encode(), mode=0o600))
+
+
 def restart(
     host: Host, inputs: Inputs, *, check: Callable[[], object] = lambda: None, is_forced: bool = False
 ) -> Change:

@@ -71,7 +71,22 @@ expired: it contains the gossip key.""",
         details="""
 It reads the token from FILE, or with - from standard input or a prompt. Without
 an argument it uses JOIN_TOKEN_FILE or JOIN_TOKEN_COMMAND, if one is set.
-If the cluster does not accept the token, this host is unchanged.""",
+If the cluster does not accept the token, this host is unchanged. On a member it
+takes the cluster's secrets, if a rotation or a restore has changed them.""",
+    ),
+    "rotate": Command(
+        target="cli.rotate:main",
+        summary="Replace the cluster's gossip key and tokens, on a server",
+        words=(
+            Word("--expel", "Remove a client that is cut off the network, and its secrets", "NODE"),
+            Word("--finish", "Retire the old secrets, and make a backup"),
+            Word("--force", "Go on without members that are down or have the old secrets"),
+        ),
+        parses=True,
+        usage="[OPTIONS]",
+        details="""
+After rotate, give each other member a new token with join. Then run rotate
+--finish. Each step can be repeated. Earlier join tokens stop working at once.""",
     ),
     "leave": Command(
         target="cli.leave:main",
@@ -281,6 +296,7 @@ INTERNAL = {
     "catch-up": Command("consul.catching_up:main"),
     "cut-off": Command("firewall.firewall_block:main", hidden=("--first",)),
     "deploy": Command("cli.deploy:main"),
+    "discard-keyring": Command("cli.consul:discard_keyring"),
     "dnsmasq": Command("cli.dns:dnsmasq", parses=True),
     "guard": Command("cli.firewall:guard", parses=True),
     "join-unattended": Command("cli.unattended:main"),

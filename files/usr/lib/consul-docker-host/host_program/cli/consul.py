@@ -6,7 +6,17 @@ import contextlib
 import os
 
 from host_program import restarts, state
-from host_program.consul import advertise, autojoin, credentials, data, identity, private_network, secret_files, storage
+from host_program.consul import (
+    advertise,
+    autojoin,
+    credentials,
+    data,
+    identity,
+    keyring,
+    private_network,
+    secret_files,
+    storage,
+)
 from host_program.consul.config import effective
 from host_program.consul.render import plan
 from host_program.containers.registrar import last_boot
@@ -57,6 +67,7 @@ def render(host: Host, arguments: list[str]) -> int:
             return REPORTED
         if host.built_in.registrator and not state.CONSUL_STARTED.exists(host):
             last_boot.discard(host, data.directory(host, config))
+        keyring.prepare_start(host, config)
         restarts.record(host, restarts.consul(host))
         # The first boot of an image runs no apply. A full disk has been reported for the copy of Consul's files.
         execute(optional(shell.save(host)))
@@ -98,6 +109,13 @@ def restart(host: Host, arguments: list[str]) -> int:
     from host_program.consul import rolling_restart  # noqa: PLC0415 - a start of Consul does not need it
 
     (rolling_restart.before_removal if arguments == ["--give-back"] else rolling_restart.after_upgrade)(host)
+    return 0
+
+
+def discard_keyring(host: Host, arguments: list[str]) -> int:
+    """Keep a member's Consul from returning to its cluster after a removal, without its role and certificates."""
+    del arguments
+    keyring.discard(host, effective.read(host))
     return 0
 
 

@@ -6,7 +6,7 @@ import getpass
 import sys
 
 from host_program.cli.check import as_text
-from host_program.cluster import activate, create, enrol, join_token, manage, peers, preconditions, store
+from host_program.cluster import activate, create, enrol, join_token, manage, peers, preconditions, renewal, store
 from host_program.cluster.join_token import PREFIX, SIZE_LIMIT, JoinToken
 from host_program.health.checks import Line, walk
 from host_program.health.finding import OK, WARN
@@ -54,6 +54,9 @@ def join(host: Host, arguments: list[str]) -> int:
     with store.exclusive(host, "join") as found:
         if found.member and token:
             enrol.require_same(found, token)
+        if found.member and not found.member.is_forming:
+            preconditions.require_running(found)
+            renewal.follow(found, token)
         member = enrol.enrol(found, token) if token and not found.member else _resume(found)
         manage.wait_until(lambda: peers.addresses(member), CHECK_SECONDS)
         if peers.refresh(member):

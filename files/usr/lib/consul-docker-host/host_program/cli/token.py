@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import re
 
-from host_program.cluster import invitations, join_token, store
+from host_program.cluster import invitations, join_token, preconditions, store
 from host_program.cluster.invitations import Issued
 from host_program.cluster.reach import shown_time
-from host_program.consul.member import record_problem
 from host_program.settings import Host
 from host_program.settings.values import shown
 from host_program.system.output import PROGRAM, Failure, say
@@ -24,14 +23,7 @@ def main(host: Host, arguments: list[str]) -> int:
     options = parse(arguments)
     seconds = duration(options.get("--ttl", "24h"))
     store.require_root(host, "token")
-    if problem := record_problem(host):
-        raise Failure(problem)
-    if host.member is None:
-        raise Failure(f"this host is in no cluster of {PROGRAM} init; run this on a server of one, or start one here")
-    if not host.member.is_server:
-        raise Failure(f"this host is a client; run this on a server: {' '.join(host.member.servers)}")
-    if host.member.is_forming:
-        raise Failure(f"the cluster is not complete yet; run again: {PROGRAM} init")
+    preconditions.require_server(host)
     if "--list" in options:
         say(f"{'ID':10}{'ROLE':8}{'CREATED':25}EXPIRES", *map(_line, invitations.valid(host)))
     elif "--revoke" in options:

@@ -1,9 +1,10 @@
-"""Create the policies and tokens of a cluster, and store what a joining host fetches. All of it can be repeated."""
+"""Create and retire the policies and tokens, and store what a joining host fetches. All can be repeated."""
 
 from __future__ import annotations
 
 import hashlib
 import json
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from host_program.cluster import manage, store
@@ -20,6 +21,10 @@ MEMBER_SECRETS = f"{PROGRAM}/join"
 SERVER_SECRETS = f"{PROGRAM}-servers"
 MEMBER_FILES = tuple(f"{name}.token" for name in membership.POLICIES)
 SERVER_FILES = (membership.MANAGEMENT_TOKEN, membership.CA_KEY)
+# The descriptions of a server's management token: ours, and Consul's for the one in its configuration.
+MANAGEMENT = (f"{PROGRAM}: management", "Initial Management Token")
+RETIRED = f"{PROGRAM}: retired by a rotation"
+RIGHTS = ("Policies", "Roles", "ServiceIdentities", "NodeIdentities", "TemplatedPolicies")
 # For each policy whose file has changed: the SHA-256 of each released form of it, and what the change allows.
 FORMER_RULES = {
     "agent": (
@@ -50,30 +55,81 @@ def _rules(host: Host, name: str) -> str:
     return read_text(host.path(f"{POLICY_FILES}/{name}.hcl"))
 
 
-def create_tokens(host: Host) -> None:
-    """Create the tokens whose secrets this server's files have."""
+def create_tokens(host: Host, files: Mapping[str, str] | None = None) -> None:
+    """Create the tokens of these files, by default of this server's, with the rights of its present ones."""
+    secrets = files or _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN))
+    create_management(host, secrets[membership.MANAGEMENT_TOKEN].strip())
     for name in membership.POLICIES:
-        secret = store.read(host, f"{name}.token").strip()
-        if not api.ask(host, "acl/token/self", token=secret).is_ok:
-            token = {"SecretID": secret, "Description": f"{PROGRAM}: {name}", "Policies": [policy(host, name)]}
-            manage.call(host, "PUT", "acl/token", token)
+        secret = secrets[f"{name}.token"].strip()
+        if not _describe(host, secret).is_ok:
+            present = _describe(host, store.read(host, f"{name}.token").strip())
+            rights = {key: present.pick(key) for key in RIGHTS if present.pick(key)}
+            token = {"SecretID": secret, "Description": f"{PROGRAM}: {name}"}
+            manage.call(host, "PUT", "acl/token", token | (rights or {"Policies": [policy(host, name)]}))
 
 
-def publish(host: Host, *, for_servers: bool) -> None:
-    """Store the files that a host fetches with its join token."""
-    manage.call(host, "PUT", f"kv/{MEMBER_SECRETS}", _files(host, MEMBER_FILES))
-    if for_servers:
-        secrets = json.dumps(_files(host, SERVER_FILES))
-        query = {"Name": SERVER_SECRETS, "Service": {"Service": "consul"}, "Token": secrets}
-        if found := find_server_secrets(manage.call(host, "GET", "query")):
-            manage.call(host, "PUT", f"query/{found['ID']}", query)
+def create_management(host: Host, secret: str, *, by: str = "") -> None:
+    """Make a secret a management token; ``by`` is a valid one, if this server's is not."""
+    found = _describe(host, secret)
+    if not found.pick("Policies"):
+        token = {"SecretID": secret, "Description": MANAGEMENT[0], "Policies": [{"Name": "global-management"}]}
+        manage.call(host, "PUT", f"acl/token/{found.text('AccessorID')}" if found.is_ok else "acl/token", token, by=by)
+
+
+def _describe(host: Host, secret: str) -> api.Answer:
+    return api.ask(host, "acl/token/self", token=secret, seconds=manage.SECONDS)
+
+
+def own_accessors(host: Host) -> list[str]:
+    """Return the accessors of the valid tokens in this server's files."""
+    secrets = _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN)).values()
+    return [accessor for secret in secrets if (accessor := _describe(host, secret.strip()).text("AccessorID"))]
+
+
+def retire_others(host: Host, former: Collection[str] = ()) -> None:
+    """Retire the tokens that this package has made, and those with the ``former`` accessors, except this server's."""
+    own = {secret.strip() for secret in _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN)).values()}
+    ours = {*MANAGEMENT, *(f"{PROGRAM}: {name}" for name in membership.POLICIES)}
+    for token in manage.call(host, "GET", "acl/tokens"):
+        is_ours = token["Description"] in ours or token["AccessorID"] in former
+        if not is_ours or token["SecretID"] in own or token["Description"] == RETIRED:
+            continue
+        # A server that started with it would create a deleted management token again when it becomes the leader.
+        if any(link["Name"] == "global-management" for link in token.get("Policies") or ()):
+            remove_rights(host, token)
         else:
-            manage.call(host, "POST", "query", query)
+            manage.call(host, "DELETE", f"acl/token/{token['AccessorID']}")
 
 
-def find_server_secrets(queries: Any) -> dict[str, Any]:
-    """Return our prepared query from the list of all; empty if it is not there."""
-    return next((each for each in queries or () if each.get("Name") == SERVER_SECRETS), {})
+def remove_rights(host: Host, token: Mapping[str, Any]) -> None:
+    """Leave a token without any right."""
+    kept = {key: token[key] for key in ("AccessorID", "ExpirationTime") if key in token}
+    manage.call(host, "PUT", f"acl/token/{token['AccessorID']}", {**kept, "Description": RETIRED})
+
+
+def publish(host: Host, *, for_servers: bool, new: Mapping[str, str] | None = None) -> None:
+    """Store the files that a host fetches with its join token; the ``new`` ones take the place of this server's."""
+
+    def files(names: tuple[str, ...]) -> dict[str, str]:
+        return {name: (new or {}).get(name) or store.read(host, name) for name in names}
+
+    manage.call(host, "PUT", f"kv/{MEMBER_SECRETS}", files(MEMBER_FILES))
+    if for_servers:
+        store_query(host, SERVER_SECRETS, files(SERVER_FILES))
+
+
+def store_query(host: Host, name: str, secrets: object, *, is_first: bool = False) -> None:
+    """Store secrets in a prepared query; with ``is_first``, fail if one of that name exists."""
+    query = {"Name": name, "Service": {"Service": "consul"}, "Token": json.dumps(secrets)}
+    if found := {} if is_first else find_query(manage.call(host, "GET", "query"), name):
+        manage.call(host, "PUT", f"query/{found['ID']}", query)
+    else:
+        manage.call(host, "POST", "query", query)
+
+
+def find_query(queries: Any, name: str) -> dict[str, Any]:
+    """Return a prepared query from the list of all; empty if it is not there."""
+    return next((each for each in queries or () if each.get("Name") == name), {})
 
 
 def _files(host: Host, names: tuple[str, ...]) -> dict[str, str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from host_program import state
+from host_program import restarts, state
 from host_program.consul import data, render, restart
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import PACKAGED_UNIT
@@ -49,12 +49,20 @@ def apply(host: Host) -> None:
         run("systemctl", "--no-block", "start", f"{PROGRAM}.target", seconds=30)
 
 
-def reload_consul(host: Host) -> bool:
-    """Render Consul's files, and let it reload certificates and tokens if they differ; return whether all worked."""
+def reload_consul(host: Host, *, has_key: bool = False) -> bool:
+    """Render Consul's files, and let it reload certificates and tokens if they differ; return whether all worked.
+
+    With ``has_key`` the agent already sends with the gossip key of the settings, so that needs no restart.
+    """
     with locked(host.path(state.CONSUL_LOCK)):
         host = load_host(host.root)
         planned = render.plan(host, mode="now")
+        others = [change for change in planned.changes if not change.path.endswith("/encrypt.json")]
+        records = (restarts.consul(host), restarts.consul_ours(host)) if has_key else ()
+        current = [inputs for inputs in records if not restarts.is_stale(host, inputs, others)]
         is_written = changes.execute(planned.changes)
+        for inputs in current:
+            restarts.amend(host, inputs)
     for line in planned.problems:
         report(line)
     return changes.execute(restart.reload_if_stale(host)) and is_written and planned.is_ok

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import socket
 import ssl
 import time
@@ -12,7 +13,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program.cluster import acl, manage, reach
-from host_program.cluster.join_token import NEW_ONE, JoinToken
+from host_program.cluster.join_token import BEFORE_ROTATION, NEW_ONE, JoinToken
 from host_program.consul import admin_agent, advertise, api, quorum, render
 from host_program.consul.config import effective
 from host_program.settings import SET, Host
@@ -30,6 +31,8 @@ BACKDATED = 60
 SKEW_LIMIT = 60
 # Consul's own words for a token that does not exist, in its API and its log.
 NO_SUCH_TOKEN = "ACL not found"  # noqa: S105
+# And those for a token without rights, and for another gossip key.
+ROTATED = re.compile("AutoEncrypt.*Permission denied|No installed keys could decrypt")
 
 
 @contextlib.contextmanager
@@ -46,8 +49,9 @@ def fetched(host: Host, token: JoinToken) -> Iterator[dict[str, str]]:
             at = f"{directory}/http.sock"
             _wait(host, token, directory, process)
             _require_clock(f"{directory}/https.sock", began)
-            _require_name(host, api.ask(host, "agent/members", token=token.secret, at=at).value or [])
-            files = _files(host, token, at)
+            if not host.member:
+                _require_name(host, api.ask(host, "agent/members", token=token.secret, at=at).value or [])
+            files = read_files(host, token, at)
             process.terminate()
             yield files
             # A second signal would end it before it has left.
@@ -101,10 +105,16 @@ def _wait(host: Host, token: JoinToken, directory: str, process: Any) -> None:
     def is_connected() -> bool:
         return os.path.exists(at) and api.ask(host, "acl/token/self", token=token.secret, at=at).is_ok
 
-    manage.wait_until(lambda: is_connected() or NO_SUCH_TOKEN in read_text(log) or process.poll() is not None, SECONDS)
+    def is_refused() -> bool:
+        text = read_text(log)
+        return NO_SUCH_TOKEN in text or ROTATED.search(text) is not None or process.poll() is not None
+
+    manage.wait_until(lambda: is_connected() or is_refused(), SECONDS)
     if is_connected():
         return
     lines = read_text(log).splitlines()
+    if any(map(ROTATED.search, lines)):
+        raise Failure(BEFORE_ROTATION)
     if any(NO_SUCH_TOKEN in line for line in lines):
         if 0 < token.expires <= time.time():
             raise Failure(f"the join token expired at {reach.shown_time(token.expires)}; {NEW_ONE}")
@@ -138,7 +148,9 @@ def _require_name(host: Host, members: list[Any]) -> None:
             )
 
 
-def _files(host: Host, token: JoinToken, at: str) -> dict[str, str]:
+def read_files(host: Host, token: JoinToken, at: str | None = None) -> dict[str, str]:
+    """Return the files that a token may read, from the agent at a socket, or else from this host's."""
+
     def read(path: str) -> Any:
         return api.ask(host, path, token=token.secret, at=at, seconds=SECONDS).value
 
@@ -146,7 +158,7 @@ def _files(host: Host, token: JoinToken, at: str) -> dict[str, str]:
         tokens = read(f"kv/{acl.MEMBER_SECRETS}?raw")
         files = {name: tokens[name] for name in acl.MEMBER_FILES}
         if token.role == "server":
-            secrets = json.loads(acl.find_server_secrets(read("query"))["Token"])
+            secrets = json.loads(acl.find_query(read("query"), acl.SERVER_SECRETS)["Token"])
             files.update({name: secrets[name] for name in acl.SERVER_FILES})
     except (KeyError, TypeError, ValueError):
         raise Failure(f"the cluster no longer has the secrets for this token; {NEW_ONE}") from None

@@ -6,7 +6,7 @@ import calendar
 import time
 from typing import Any, NamedTuple
 
-from host_program.cluster import acl, manage, peers, store
+from host_program.cluster import acl, manage, peers, rotation_record, store
 from host_program.cluster.join_token import JoinToken
 from host_program.consul import secret_files
 from host_program.settings import Host, membership
@@ -33,14 +33,18 @@ class Issued(NamedTuple):
 def issue(host: Host, role: str, seconds: int) -> JoinToken:
     """Create a join token that expires after ``seconds`` (0: never)."""
     is_server = role == "server"
-    acl.publish(host, for_servers=is_server)
+    rotation = rotation_record.read(host)
+    if rotation and not rotation.is_open:
+        raise Failure(f"a rotation of the secrets has only begun; unless it still runs, repeat it: {PROGRAM} rotate")
+    new = rotation.files if rotation else {}
+    acl.publish(host, for_servers=is_server, new=new)
     request = {
         "Description": next(text for text, each in DESCRIPTIONS.items() if each == role),
         "Policies": [{"Name": "global-management"} if is_server else acl.policy(host, "join")],
         **({"ExpirationTTL": f"{seconds}s"} if seconds else {}),
     }
     servers, ca = peers.addresses(host), store.read(host, membership.CA)
-    gossip_key = secret_files.read_word(host, "GOSSIP_KEY_FILE")
+    gossip_key = new.get(membership.GOSSIP_KEY, "").strip() or secret_files.read_word(host, "GOSSIP_KEY_FILE")
     created = manage.call(host, "PUT", "acl/token", request)
     where = (host.values["DATACENTER"], host.built_in.domain, host.built_in.cluster_ports, servers)
     return JoinToken(role, *where, ca, gossip_key, created["SecretID"], _issued(created).expires)
@@ -60,6 +64,14 @@ def revoke(host: Host, name: str) -> Issued:
         raise Failure(f"no valid join token has this ID; see {PROGRAM} token --list")
     manage.call(host, "DELETE", f"acl/token/{found[0].accessor}")
     return found[0]
+
+
+def retire(host: Host) -> int:
+    """Take the rights of all join tokens, and return their number. They stay, so that `join` can name the cause."""
+    tokens = [each for each in manage.call(host, "GET", "acl/tokens") if each["Description"] in DESCRIPTIONS]
+    for token in tokens:
+        acl.remove_rights(host, token)
+    return len(tokens)
 
 
 def _issued(token: dict[str, Any]) -> Issued:

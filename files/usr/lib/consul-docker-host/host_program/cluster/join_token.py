@@ -19,6 +19,7 @@ SIZE_LIMIT = 64 * 1024
 # Those of shells, Markdown and word processors.
 QUOTES = "\"'`\u2018\u2019\u201c\u201d"
 NEW_ONE = f"print one on a server: {PROGRAM} token"
+BEFORE_ROTATION = f"the join token was made before the cluster's gossip key was replaced by a rotation; {NEW_ONE}"
 
 
 class JoinToken(NamedTuple):

@@ -27,10 +27,10 @@ def ask(host: Host, path: str) -> api.Answer:
     return api.ask(host, path, token=token(host), seconds=SECONDS)
 
 
-def call(host: Host, method: str, path: str, document: object = None) -> Any:
-    """Send a document, and return the answer's JSON."""
+def call(host: Host, method: str, path: str, document: object = None, *, by: str = "", seconds: float = SECONDS) -> Any:
+    """Send a document, and return the answer's JSON; ``by`` is another token than this server's."""
     content = api.Secret(b"" if document is None else json.dumps(document).encode())
-    status, body = api.fetch(host, path, method=method, token=token(host), content=content, seconds=SECONDS)
+    status, body = api.fetch(host, path, method=method, token=by or token(host), content=content, seconds=seconds)
     if status != api.OK:
         reason = shorten(body.decode(errors="replace")) if status else "it does not answer"
         raise Failure(f"Consul has not accepted {method} /v1/{path}: {reason}; see {PROGRAM} check")

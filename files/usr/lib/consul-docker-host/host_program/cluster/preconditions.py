@@ -10,6 +10,7 @@ from host_program.consul import admin_agent, advertise, data, releases, version
 from host_program.consul.config import effective
 from host_program.consul.config.effective import Effective
 from host_program.consul.credentials import TOKEN_KEYS
+from host_program.consul.member import record_problem
 from host_program.settings import FILE, SET, UNSET, Host, membership
 from host_program.settings.membership import Member
 from host_program.system import docker, systemd
@@ -88,6 +89,18 @@ def require_running(host: Host) -> None:
     program = admin_agent.program(host)[0]
     if not have(program):
         raise Failure(f"{program} is not installed; install it first")
+
+
+def require_server(host: Host) -> None:
+    """Raise Failure unless this host is a server of a complete cluster of `init`."""
+    if problem := record_problem(host):
+        raise Failure(problem)
+    if host.member is None:
+        raise Failure(f"this host is in no cluster of {PROGRAM} init; run this on a server of one, or start one here")
+    if not host.member.is_server:
+        raise Failure(f"this host is a client; run this on a server: {' '.join(host.member.servers)}")
+    if host.member.is_forming:
+        raise Failure(f"the cluster is not complete yet; run again: {PROGRAM} init")
 
 
 def data_directory(host: Host, config: Effective) -> str:

@@ -8,9 +8,23 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from host_program.cluster import activate, archive, backups, local, manage, peers, pki, preconditions, snapshot, store
+from host_program.cluster import (
+    acl,
+    activate,
+    archive,
+    backups,
+    invitations,
+    local,
+    manage,
+    peers,
+    pki,
+    preconditions,
+    rotation_record,
+    snapshot,
+    store,
+)
 from host_program.cluster.archive import Backup
-from host_program.consul import api, quorum, releases, subcommands
+from host_program.consul import api, quorum, redundancy, releases, subcommands
 from host_program.consul.config import effective
 from host_program.consul.credentials import MANAGEMENT
 from host_program.settings import SET, Host, membership
@@ -33,12 +47,16 @@ def restore(host: Host, backup: Backup, confirm: Callable[[str], None]) -> None:
         _rebuild(host, backup)
     elif host.member or preconditions.other_data(host, effective.read(host)):
         _require_same(host, backup)
+        if host.member and _is_half_restored(host, backup):
+            _keep_secrets(host, backup)
         snapshot.describe(snapshot.own_api(host))
         if not snapshot.has_leader(host):
             raise Failure(
                 f"the cluster has no leader, and {UNCHANGED}; first run {PROGRAM} recover, or to start again from the"
                 f" backup alone: {PROGRAM} leave"
             )
+        if host.member and rotation_record.read(host):
+            raise Failure(f"a rotation is under way, and {UNCHANGED}; first run: {PROGRAM} rotate --finish")
         confirm(f"This replaces all keys, services and ACLs by those that {saved.node} saved at {saved.created}.")
         _load(host, backup)
         say(f"The cluster has the data of {saved.created}.")
@@ -132,6 +150,8 @@ def _rebuild(host: Host, backup: Backup) -> None:
         os.unlink(host.path(local.RESTORING))
     activate.start_consul(host)
     _wait_for_leader(host)
+    if host.member:
+        redundancy.note_count(host, len(backup.manifest.servers))
     _report(host, backup)
 
 
@@ -161,11 +181,40 @@ def _create_token(host: Host) -> None:
 def _load(host: Host, backup: Backup) -> None:
     with snapshot.unblocked(host, "snapshot") as agent:
         snapshot.upload(agent, backup.snapshot, backup.size)
+        if host.member and not host.member.is_forming:
+            _keep_secrets(host, backup)
         # A node of the snapshot would reserve its name for ever against the host that has replaced it.
         present = {each["Name"]: each["Tags"].get("id") for each in agent.items("agent/members")}
         for node in agent.items("catalog/nodes"):
             if present.get(node["Node"], node["ID"]) != node["ID"]:
                 _put(agent, "catalog/deregister", {"Node": node["Node"]})
+
+
+def _saved(backup: Backup, name: str) -> str:
+    return backup.files.get(f"{archive.MEMBERSHIP}/{name}", b"").decode().strip()
+
+
+def _manages(host: Host, token: str) -> bool:
+    return bool(token and api.ask(host, "acl/token/self", token=token).pick("Policies"))
+
+
+def _is_half_restored(host: Host, backup: Backup) -> bool:
+    """Return whether the cluster accepts the backup's management token although this server has another one."""
+    saved = _saved(backup, membership.MANAGEMENT_TOKEN)
+    return saved != manage.token(host) and _manages(host, saved) and not _manages(host, manage.token(host))
+
+
+def _keep_secrets(host: Host, backup: Backup) -> None:
+    """Let the members' present secrets work with the restored data, and no others: it may be from before a rotation."""
+    saved = _saved(backup, membership.MANAGEMENT_TOKEN)
+    manage.wait_until(lambda: _manages(host, saved), LEADER_SECONDS)
+    acl.create_management(host, manage.token(host), by=saved)
+    acl.create_tokens(host)
+    if _saved(backup, membership.GOSSIP_KEY) != store.read(host, membership.GOSSIP_KEY).strip():
+        invitations.retire(host)
+        say("The backup has an earlier gossip key and earlier tokens. The present ones stay in use.")
+    acl.retire_others(host)
+    rotation_record.remove(host)
 
 
 def _put(agent: quorum.Api, path: str, document: dict[str, Any]) -> Any:
@@ -192,5 +241,11 @@ def _report(host: Host, backup: Backup) -> None:
     say(f"This host is the only server, with the data of {backup.manifest.created}. Add others with {add}.")
     if names := missing():
         say(f"These clients are not back: {shorten(', '.join(names))}.")
+        if host.member:
+            say(
+                "After a rotation they have another gossip key than this backup. Give each the backup's secrets:",
+                f"  {PROGRAM} token | ssh root@HOST {PROGRAM} join -",
+                f"These are the secrets that the rotation had retired, so repeat it afterwards: {PROGRAM} rotate",
+            )
     which = "that was restarted without a server" if host.member else "of the cluster"
     say(f"On each client {which}, run: {SET} RETRY_JOIN={address}")

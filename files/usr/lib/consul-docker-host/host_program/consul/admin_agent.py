@@ -17,7 +17,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 from host_program import state
-from host_program.consul import account, api, discovery, quorum, releases, version
+from host_program.consul import account, api, discovery, keyring, quorum, releases, version
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import EVERYWHERE, PACKAGED_UNIT, put
 from host_program.consul.config.effective import Effective
@@ -230,13 +230,7 @@ def gossip_addresses(host: Host, effective_config: Effective) -> tuple[str, str]
 
 def gossip_key(host: Host, effective_config: Effective) -> str:
     """Return the key that the agent sends with: the first of its keyring, which overrides the configured one."""
-    directory = effective_config.config.text("data_dir")
-    if directory and effective_config.get("disable_keyring_file") is not True:
-        with suppress(ValueError):
-            keys = json.loads(read_text(host.path(f"{directory}/serf/local.keyring")))
-            if isinstance(keys, list) and keys and isinstance(keys[0], str):
-                return keys[0]
-    return effective_config.config.text("encrypt")
+    return next(iter(keyring.stored(host, effective_config)), effective_config.config.text("encrypt"))
 
 
 def free_port(address: str) -> int:

@@ -1,4 +1,4 @@
-"""Read and remove files in Consul's data directory, while Consul does not use them."""
+"""Read and remove files in Consul's data directory."""
 
 from __future__ import annotations
 

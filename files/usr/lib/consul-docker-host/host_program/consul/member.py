@@ -6,6 +6,7 @@ https://developer.hashicorp.com/consul/docs/secure/encryption/tls/enable/new/bui
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -22,8 +23,12 @@ MEMBER = f"{BELOW}/member.json"
 # What only a start of Consul needs, so that a change causes no restart (restarts.py).
 TRANSIENT = f"{BELOW}/transient.json"
 DEFAULT_TOKEN, MANAGEMENT_TOKEN = f"{ABOVE}/token-default.json", f"{ABOVE}/token-management.json"
+# The node's metadata says which secrets it uses, so that a rotation knows when the old ones can be retired.
+SECRETS = f"{ABOVE}/token-id.json"
+SECRETS_META, CHANGING = "docker-host-secrets", "changing"
 # No client has a token with more rights than those of "open".
 POLICIES = {access.FULL: "open", access.OPEN: "open", access.READ: "read", access.NAMES_ONLY: "dns"}
+PATHS = (MEMBER, TRANSIENT, DEFAULT_TOKEN, MANAGEMENT_TOKEN, SECRETS)
 KEY_BEGINS = "-----BEGIN EC PRIVATE KEY-----"
 
 
@@ -41,9 +46,12 @@ def record_problem(host: Host) -> str:
 
 def observe(host: Host, words: Mapping[str, str]) -> Documents:
     """Read the membership's further secrets, and return its documents; ``words`` are the usable tokens by key."""
-    documents: dict[str, Document | None] = dict.fromkeys((MEMBER, TRANSIENT, DEFAULT_TOKEN, MANAGEMENT_TOKEN))
+    documents: dict[str, Document | None] = dict.fromkeys(PATHS)
     if host.member is None:
         return Documents(documents)
+    is_changing = os.path.exists(host.path(membership.path(membership.FORMER_TOKENS)))
+    in_use = CHANGING if is_changing else secrets_id(read_text(host.path(membership.path("agent.token"))))
+    documents[SECRETS] = {"node_meta": {SECRETS_META: in_use}}
     documents[MEMBER] = _of_role(host.member)
     documents[TRANSIENT] = _bootstrap(host) if host.member.is_forming else _servers(host.member)
     if host.member.is_server and MANAGEMENT in words:
@@ -55,6 +63,13 @@ def observe(host: Host, words: Mapping[str, str]) -> Documents:
         del documents[DEFAULT_TOKEN]
         return Documents(documents, (f"{path}: is missing or damaged; copy it from another host; {KEPT}",))
     return Documents({**documents, DEFAULT_TOKEN: _token("default", token)})
+
+
+def secrets_id(agent_token: str) -> str:
+    """Return the public ID of a set of secrets."""
+    import hashlib  # noqa: PLC0415 - only members need it
+
+    return hashlib.sha256(agent_token.strip().encode()).hexdigest()[:12]
 
 
 def _token(purpose: str, token: str) -> Document:

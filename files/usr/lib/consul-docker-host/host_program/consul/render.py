@@ -150,8 +150,8 @@ def render(host: Host, facts: Facts, present: storage.Stored) -> Files:
             put(f"token-{purpose}", _layer_of(host, key), {"acl": {"tokens": {purpose: token}}} if token else None)
     if "GOSSIP_KEY_FILE" not in secrets.unusable:
         key = word("GOSSIP_KEY_FILE", "encrypt")
-        # The keyring file is disabled, because Consul would keep the first key in it forever.
-        encrypt = {"encrypt": key, "disable_keyring_file": True} if key else None
+        # Consul would keep the first key in its keyring file forever. A member's is reset by keyring.py.
+        encrypt = {"encrypt": key, "disable_keyring_file": host.member is None} if key else None
         put("encrypt", _layer_of(host, "GOSSIP_KEY_FILE"), encrypt)
     if secrets.unusable.isdisjoint(CERTIFICATES):
         # Consul can read copies whoever owns the originals, also after these are removed.

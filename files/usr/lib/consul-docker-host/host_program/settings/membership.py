@@ -27,6 +27,8 @@ POLICIES = ("agent", "dns", "services", "registrator", "open", "read")
 MANAGEMENT_TOKEN, CA_KEY, CERTIFICATE = "management.token", "ca-key.pem", "server.pem"
 # The CA of the clients' certificates with its key, until the new cluster has stored it.
 CLIENT_CA = "client-ca.pem"
+# While a member takes new secrets: the names of the tokens' files, by their former secrets, as JSON.
+FORMER_TOKENS = "former-tokens.json"
 BACKUP_DIR = "/var/backups/consul-docker-host"
 # The line number of a key that the membership sets.
 NO_LINE = 0

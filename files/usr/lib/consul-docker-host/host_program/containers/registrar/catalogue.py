@@ -63,10 +63,7 @@ class Catalogue:
 
     def read(self) -> None:
         """Read what the agent has; raise UnansweredError if it does not answer or refuses our token."""
-        # The token's file may have been renewed.
-        token = read_token(self.host, "REGISTRATOR_TOKEN_FILE")
-        if token != self._token:
-            self._token, self._current = token, set()
+        self._follow_token()
         try:
             services = self._ask("agent/services")
         except RefusedError:
@@ -94,6 +91,12 @@ class Catalogue:
         by_severity = sorted((each for each in checks.values() if each.get("Status") in SEVERITY), key=_severity)
         self._statuses = {fold(str(check.get("ServiceID"))): check["Status"] for check in by_severity}
 
+    def _follow_token(self) -> None:
+        """Use the token that its file has now; the former one may be deleted at any moment."""
+        token = read_token(self.host, "REGISTRATOR_TOKEN_FILE")
+        if token != self._token:
+            self._token, self._current = token, set()
+
     def read_synced(self) -> synced.Synced:
         """Return what the cluster's catalogue has of the agent's services."""
         return synced.read(self.host, self._place, self.services)
@@ -118,6 +121,7 @@ class Catalogue:
 
         ``unknown`` are the names of containers that the engine did not describe, by their IDs: their services stay.
         """
+        self._follow_token()
         refused = self._refused
 
         def change(ident: str) -> None:

@@ -21,6 +21,7 @@ FORMING_SECONDS = 300
 # A client without a leader publishes and resolves nothing new.
 CLIENT_SECONDS = 60
 NOT_JOINED = "not joined with the configured join token"
+TAKE = "consul-docker-host join -"
 RECOVER = "start the servers that are down; if they are gone for good, on a remaining one: consul-docker-host recover"
 
 
@@ -181,6 +182,9 @@ def _remedy(host: Host, effective: Effective, error: JoinError) -> str:
     gossip_key = _place(host, effective, "encrypt", "GOSSIP_KEY_FILE")
     command = "consul keyring -list"
     set_key = f"the key that `{command}` prints there, with this package `consul-docker-host {command}`"
+    if host.member and error.cause == join.WRONG_KEY:
+        token = "token --server" if host.member.is_server else "token"
+        return f"the cluster has another gossip key; on a server: consul-docker-host {token} | ssh HOST {TAKE}"
     remedies = {
         join.DOWN: f"no Consul listens there: start it on that host, or correct {servers}",
         join.ADDRESS: f"open TCP and UDP port {_port(error.target)} between the two hosts, or correct {servers}",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.consul import releases
+from host_program.consul.redundancy import HAD_THREE
 from host_program.health.finding import Finding, ok, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.servers import Servers
@@ -26,6 +27,12 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield warn(
             f"the cluster has only {servers.peers} of the {servers.expected} servers that bootstrap_expect names",
             f"start or replace the others; or on each server: {SET} BOOTSTRAP_EXPECT={servers.peers}",
+        )
+    elif servers.had_three:
+        yield warn(
+            f"the cluster had three servers and has {servers.peers}, so it survives the loss of none",
+            "add servers with consul-docker-host token --server;"
+            f" to accept fewer: consul-docker-host consul kv delete {HAD_THREE}",
         )
     elif servers.newer and servers.newer.is_other_series:
         series = releases.shown(servers.newer.server.release[:2])

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from host_program.consul import api, mixed
 from host_program.consul.api import Answer
+from host_program.consul.redundancy import REDUNDANT, had_three
 from host_program.health.probes.consul import Agent
 from host_program.settings import Host
 from host_program.system.http import with_port
@@ -20,7 +21,7 @@ class Servers(NamedTuple):
     ``failed`` are the names of those that gossip has seen go, and ``unseen`` the addresses of those that it has not
     seen since this agent's start. ``is_visible`` is false if ACLs hide members. ``expected`` is the servers'
     bootstrap_expect. Only a server knows the ``voters``. ``newer`` are clients with a newer Consul than a server:
-    a server lists them all, and a client only itself.
+    a server lists them all, and a client only itself. ``had_three`` is only asked for where there are fewer.
     """
 
     peers: int = 0
@@ -30,6 +31,7 @@ class Servers(NamedTuple):
     expected: int = 0
     voters: int | None = None
     newer: mixed.Newer | None = None
+    had_three: bool = False
 
     @property
     def alive(self) -> int:
@@ -50,7 +52,8 @@ def look(host: Host, agent: Agent) -> Servers:
     if not peers or not isinstance(peers, list):
         return Servers()
     members = api.ask(host, "agent/members", at=agent.place).value if agent.itself.is_ok else None
-    return compare([str(each) for each in peers], members, agent.itself)
+    has_shrunk = bool(host.member) and len(peers) < REDUNDANT and had_three(host)
+    return compare([str(each) for each in peers], members, agent.itself)._replace(had_three=has_shrunk)
 
 
 def compare(peers: list[str], members: Any, itself: Answer) -> Servers:

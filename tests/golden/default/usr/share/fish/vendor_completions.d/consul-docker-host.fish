@@ -9,6 +9,7 @@ complete -c consul-docker-host -f
 complete -c consul-docker-host -n __fish_is_first_token -a init -d 'Start a new cluster with encryption and ACLs on this host'
 complete -c consul-docker-host -n __fish_is_first_token -a token -d 'Print a token with which hosts join this server'"'"'s cluster'
 complete -c consul-docker-host -n __fish_is_first_token -a join -d 'Join a cluster with a token, as a client or a server'
+complete -c consul-docker-host -n __fish_is_first_token -a rotate -d 'Replace the cluster'"'"'s gossip key and tokens, on a server'
 complete -c consul-docker-host -n __fish_is_first_token -a leave -d 'Take this host out of its cluster for good'
 complete -c consul-docker-host -n __fish_is_first_token -a status -d 'Show this host, its units, its cluster and its services'
 complete -c consul-docker-host -n __fish_is_first_token -a check -d 'Check the whole set-up: what is broken, why, and how to fix it'
@@ -39,6 +40,10 @@ complete -c consul-docker-host -n '__consul_docker_host_at token any' -l list -d
 complete -c consul-docker-host -n '__consul_docker_host_at token any' -l revoke -r -F -d 'Revoke a token; hosts that have joined with it stay'
 complete -c consul-docker-host -n '__consul_docker_host_at join any' -F
 complete -c consul-docker-host -n '__consul_docker_host_at join any' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at rotate any' -l help -d 'Print this help'
+complete -c consul-docker-host -n '__consul_docker_host_at rotate any' -l expel -r -F -d 'Remove a client that is cut off the network, and its secrets'
+complete -c consul-docker-host -n '__consul_docker_host_at rotate any' -l finish -d 'Retire the old secrets, and make a backup'
+complete -c consul-docker-host -n '__consul_docker_host_at rotate any' -l force -d 'Go on without members that are down or have the old secrets'
 complete -c consul-docker-host -n '__consul_docker_host_at leave' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at leave' -l yes -d 'Do not ask for a confirmation'
 complete -c consul-docker-host -n '__consul_docker_host_at status' -l help -d 'Print this help'

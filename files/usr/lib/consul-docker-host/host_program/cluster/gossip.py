@@ -1,0 +1,39 @@
+"""Change the gossip keys of all running members, by Consul's keyring."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any
+
+from host_program.cluster import manage
+from host_program.settings import Host
+from host_program.system.output import Failure
+
+# The agent answers only after every member has answered.
+SECONDS = 60.0
+# A member that is busy answers some seconds too late, and Consul then counts it as missing.
+TRIES = 4
+
+
+def use(host: Host, key: str) -> None:
+    """Let all members accept a key, and then send with it. The key reaches every agent that takes part in gossip."""
+    _call(host, "POST", {"Key": key})
+    _call(host, "PUT", {"Key": key})
+
+
+def keep_only(host: Host, key: str) -> None:
+    """Let all members refuse every other key."""
+    for other in {each for pool in _call(host, "GET") for each in pool["Keys"]} - {key}:
+        _call(host, "DELETE", {"Key": other})
+
+
+def receivers(host: Host) -> int:
+    """Return how many agents take part in gossip; force-leave only removes one from the list of members."""
+    return sum(pool["NumNodes"] for pool in _call(host, "GET", query="?local-only=true") if not pool["WAN"])
+
+
+def _call(host: Host, method: str, document: object = None, *, query: str = "") -> Any:
+    for _ in range(TRIES - 1):
+        with contextlib.suppress(Failure):
+            return manage.call(host, method, f"operator/keyring{query}", document, seconds=SECONDS)
+    return manage.call(host, method, f"operator/keyring{query}", document, seconds=SECONDS)

@@ -1,0 +1,95 @@
+"""Give a member new secrets: those of a rotation, or of a restored backup. After a kill it can be repeated."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Mapping
+from urllib.parse import quote
+
+from host_program.cluster import acl, activate, fetch, manage, peers, store
+from host_program.cluster.join_token import BEFORE_ROTATION, JoinToken
+from host_program.consul import api, data, keyring, member, registrations
+from host_program.consul.config import effective
+from host_program.settings import UNSET, Host, membership
+from host_program.system.files import read_text
+from host_program.system.output import PROGRAM, Failure, say
+
+SECONDS = 60
+
+
+def follow(host: Host, token: JoinToken | None) -> None:
+    """Take the secrets of a join token that has another gossip key, or complete an earlier attempt."""
+    if token:
+        known = api.ask(host, "acl/token/self", token=token.secret)
+        if known.text("Description") == acl.RETIRED:
+            raise Failure(BEFORE_ROTATION)
+        key = {membership.GOSSIP_KEY: f"{token.gossip_key}\n"}
+        if token.gossip_key != _own(host, membership.GOSSIP_KEY):
+            if known.is_ok and _sends_with(host, token.gossip_key):
+                _store(host, {**fetch.read_files(host, token), **key})
+            else:
+                # The temporary agent also shows that the cluster accepts the key.
+                with fetch.fetched(host, token) as files:
+                    own = api.ask(host, "agent/self").text("Member", "Addr")
+                    servers = peers.as_text(each for each in token.servers if each != own)
+                    _store(host, {**files, membership.SERVERS: servers, **key})
+    _activate(host)
+
+
+def take(host: Host, files: Mapping[str, str]) -> None:
+    """Use these files of the membership from now on."""
+    if files[membership.GOSSIP_KEY].strip() != _own(host, membership.GOSSIP_KEY):
+        _store(host, files)
+    _activate(host)
+
+
+def _own(host: Host, name: str) -> str:
+    return read_text(host.path(membership.path(name))).strip()
+
+
+def _sends_with(host: Host, key: str) -> bool:
+    return keyring.stored(host, effective.read(host))[:1] == [key]
+
+
+def _former(host: Host) -> dict[str, str]:
+    names: dict[str, str] = json.loads(_own(host, membership.FORMER_TOKENS) or "{}")
+    return names
+
+
+def _store(host: Host, files: Mapping[str, str]) -> None:
+    if host.values["GOSSIP_KEY_FILE"] != membership.path(membership.GOSSIP_KEY):
+        place = host.source("GOSSIP_KEY_FILE")
+        raise Failure(f"{place}: GOSSIP_KEY_FILE overrides the cluster's key; remove it: {UNSET} GOSSIP_KEY_FILE")
+    former = {_own(host, name): name for name in files if name.endswith(".token") and _own(host, name)}
+    store.replace(host, membership.FORMER_TOKENS, json.dumps({**former, **_former(host)}))
+    # The key is last, because it shows whether all files are new.
+    for name in sorted(files, key=lambda name: name == membership.GOSSIP_KEY):
+        store.replace(host, name, files[name])
+
+
+def _activate(host: Host) -> None:
+    """Let Consul use the stored secrets, and tell the cluster; a Consul that has the key already is only reloaded."""
+    marker = host.path(membership.path(membership.FORMER_TOKENS))
+    if os.path.exists(marker):
+        place = data.directory(host, effective.read(host))
+        replacements = {secret: _own(host, name) for secret, name in _former(host).items()}
+        registrations.replace_tokens(host, place, replacements)
+        activate.reload_consul(host, has_key=_sends_with(host, _own(host, membership.GOSSIP_KEY)))
+        activate.apply(host)
+        _wait_for(host, "agent/self", ("Meta",), member.CHANGING)
+        # Until that reload, programs have registered with the former default token.
+        registrations.replace_tokens(host, place, replacements)
+        os.unlink(marker)
+    itself = api.ask(host, "agent/self")
+    if itself.text("Meta", member.SECRETS_META) == member.CHANGING:
+        activate.reload_consul(host)
+        node = f"catalog/node/{quote(itself.text('Config', 'NodeName'), safe='')}"
+        _wait_for(host, node, ("Node", "Meta"), member.secrets_id(_own(host, "agent.token")))
+        say("This host has the cluster's new gossip key and tokens.")
+
+
+def _wait_for(host: Host, path: str, keys: tuple[str, ...], value: str) -> None:
+    """Wait until the node's metadata has this value for its secrets."""
+    if not manage.wait_until(lambda: api.ask(host, path).text(*keys, member.SECRETS_META) == value, SECONDS):
+        raise Failure(f"the new secrets are stored, but not in use yet; see {PROGRAM} check, and repeat this command")

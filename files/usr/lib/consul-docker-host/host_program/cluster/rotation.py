@@ -1,0 +1,184 @@
+"""Begin and finish the replacement of a cluster's gossip key and tokens. Each step can be repeated, on any server.
+
+In between, the cluster accepts the old and the new secrets, and each member takes the new ones by `join` (renewal.py).
+"""
+
+from __future__ import annotations
+
+import os
+import uuid
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+from urllib.parse import quote
+
+from host_program import state
+from host_program.cluster import acl, fetch, gossip, invitations, manage, pki, renewal, rotation_record
+from host_program.cluster.rotation_record import Rotation
+from host_program.consul import member, quorum
+from host_program.settings import Host, membership
+from host_program.system.output import PROGRAM, Failure, say, shorten
+
+# Gossip takes about ten seconds to notice that a member is gone.
+NOTICE_SECONDS = 30
+UNCHANGED = "nothing is changed"
+CUT_OFF = "switch that host off, or cut it off the network"
+GIVE = f"{PROGRAM} token | ssh root@HOST {PROGRAM} join -"
+
+
+class Node(NamedTuple):
+    """A member; ``secrets`` is the ID of those that it uses, and empty if its package does not tell."""
+
+    name: str
+    is_alive: bool
+    is_server: bool
+    secrets: str
+
+
+def begin(host: Host, expel: Collection[str], *, is_forced: bool) -> None:
+    """Make the cluster accept new secrets, and use them on this server."""
+    rotation = rotation_record.read(host)
+    new_names = _require_cut_off(host, expel, rotation.expelled if rotation else ())
+    _require_no_stranger(host)
+    if rotation is None or new_names or not rotation.is_open:
+        expelled = [*(rotation.expelled if rotation else ()), *new_names]
+        absent = _require_members(host, {*expelled, *(rotation.absent if rotation else ())}, is_forced=is_forced)
+        # The secrets of a rotation that began before an expulsion may have reached that host.
+        if rotation is None or new_names:
+            # Before the new secrets exist, because a join token can read them.
+            if count := invitations.retire(host):
+                say(f"Join tokens that no longer work: {count}. Print new ones for hosts that join by themselves.")
+            former = [*(rotation.former if rotation else ()), *acl.own_accessors(host)]
+            is_first, rotation = rotation is None, Rotation(_new_files(host), former, expelled, absent)
+            rotation_record.write(host, rotation, is_first=is_first)
+        rotation = rotation._replace(absent=absent)
+    for node in _nodes(host):
+        if node.name in rotation.expelled:
+            manage.call(host, "PUT", f"agent/force-leave/{quote(node.name, safe='')}?prune")
+            manage.call(host, "PUT", "catalog/deregister", {"Node": node.name})
+    acl.create_tokens(host, rotation.files)
+    gossip.use(host, rotation.files[membership.GOSSIP_KEY].strip())
+    rotation_record.write(host, rotation._replace(is_open=True))
+    renewal.take(host, rotation.files)
+    say("The cluster accepts the old and the new secrets.")
+    if waiting := _waiting(host, rotation):
+        say(*_how_to_give(waiting))
+    say(f"Then retire the old secrets, on a server: {PROGRAM} rotate --finish")
+
+
+def finish(host: Host, *, is_forced: bool) -> None:
+    """Retire the old secrets, once every member has the new ones."""
+    rotation = rotation_record.read(host)
+    if rotation is None:
+        say("No rotation is under way.")
+        return
+    if not rotation.is_open:
+        raise Failure(f"the rotation was interrupted, and {UNCHANGED}; run again: {PROGRAM} rotate")
+    renewal.take(host, rotation.files)
+    waiting = _waiting(host, rotation)
+    if waiting and not is_forced:
+        say(*_how_to_give(waiting))
+        raise Failure(
+            f"the old secrets stay valid, because these members need them: {_names(waiting)}; if one is gone for good:"
+            f" {PROGRAM} consul force-leave -prune NODE; to shut them out until they get a token, add --force"
+        )
+    gossip.keep_only(host, rotation.files[membership.GOSSIP_KEY].strip())
+    acl.retire_others(host, rotation.former)
+    rotation_record.remove(host)
+    say("The old gossip key and tokens are retired.")
+    if without := _waiting(host, rotation._replace(absent=[])):
+        say(*_how_to_give(without))
+
+
+def _new_files(host: Host) -> dict[str, str]:
+    tokens = {name: f"{uuid.uuid4()}\n" for name in (*acl.MEMBER_FILES, membership.MANAGEMENT_TOKEN)}
+    return {**tokens, membership.GOSSIP_KEY: pki.gossip_key(host)}
+
+
+def _nodes(host: Host) -> list[Node]:
+    """Return the members, also those that have failed or left, but no temporary agent of a command."""
+    catalogue = {each["Node"]: each.get("Meta") or {} for each in manage.call(host, "GET", "catalog/nodes")}
+    for_root = f"-{os.path.basename(state.ADMIN_AGENT)}-"
+    return [
+        Node(
+            name=each["Name"],
+            is_alive=each["Status"] == quorum.ALIVE,
+            is_server=bool(quorum.raft_address(each)),
+            secrets=catalogue.get(each["Name"], {}).get(member.SECRETS_META, ""),
+        )
+        for each in manage.call(host, "GET", "agent/members")
+        if not each["Name"].startswith(fetch.NODE_PREFIX) and for_root not in each["Name"]
+    ]
+
+
+def _names(nodes: Iterable[Node]) -> str:
+    return " ".join(sorted(shorten(each.name) for each in nodes))
+
+
+def _require_cut_off(host: Host, expel: Collection[str], expelled: Collection[str]) -> list[str]:
+    """Return the nodes that are to be expelled and were not before; raise Failure unless all are silent clients."""
+    nodes = {each.name: each for each in _nodes(host)}
+    names = [name for name in dict.fromkeys(expel) if name not in expelled]
+    for name in names:
+        if name not in nodes:
+            remedy = "consul members lists them; if you have removed it already, leave out --expel"
+            raise Failure(f"the cluster has no member {shorten(name)}, and {UNCHANGED}; {remedy}")
+        if nodes[name].is_server:
+            remedy = "start a new cluster, as the documentation's page on security describes"
+            raise Failure(f"{name} is a server and has the CA's key, which no rotation replaces; {remedy}")
+
+    def running() -> list[Node]:
+        return [each for each in _nodes(host) if each.is_alive and each.name in {*expel, *expelled}]
+
+    if running():
+        say(f"Waiting until the cluster has lost {_names(running())}.")
+        if not manage.wait_until(lambda: not running(), NOTICE_SECONDS):
+            raise Failure(f"{_names(running())} would receive the new gossip key, and {UNCHANGED}; {CUT_OFF}")
+    return names
+
+
+def _require_members(host: Host, excused: Collection[str], *, is_forced: bool) -> list[str]:
+    """Return the members that do not run; unless forced, raise Failure if any member would miss the new secrets."""
+    nodes = _nodes(host)
+    absent = [each for each in nodes if not each.is_alive]
+    if not is_forced and (down := [each for each in absent if each.name not in excused]):
+        raise Failure(
+            f"these members would miss the new gossip key, and {UNCHANGED}: {_names(down)}; start them; if one is gone"
+            f" for good: {PROGRAM} consul force-leave -prune NODE; to go on without them, add --force"
+        )
+    if not is_forced and (old := [each for each in nodes if each.is_alive and not each.secrets]):
+        raise Failure(
+            f"these members cannot take new secrets, and {UNCHANGED}: {_names(old)}; upgrade {PROGRAM} there; for an"
+            " agent that has not joined by a token, add --force, and give it the new secrets yourself"
+        )
+    return [each.name for each in absent]
+
+
+def _require_no_stranger(host: Host) -> None:
+    """Raise Failure if an agent that is not listed as alive would receive the new gossip key."""
+
+    def are_all_listed() -> bool:
+        count = gossip.receivers(host)
+        return count <= sum(each["Status"] == quorum.ALIVE for each in manage.call(host, "GET", "agent/members"))
+
+    if not are_all_listed():
+        say("Waiting until an agent that has left no longer takes part in gossip.")
+        if not manage.wait_until(are_all_listed, NOTICE_SECONDS):
+            raise Failure(
+                f"an agent that was removed by force-leave still runs and would receive the new gossip key, so"
+                f" {UNCHANGED}; {CUT_OFF}"
+            )
+
+
+def _waiting(host: Host, rotation: Rotation) -> list[Node]:
+    """Return the members that still use other secrets."""
+    new = member.secrets_id(rotation.files["agent.token"])
+    behind = (each for each in _nodes(host) if each.secrets != new and each.name not in rotation.expelled)
+    return [each for each in behind if each.is_alive or each.name not in rotation.absent]
+
+
+def _how_to_give(nodes: list[Node]) -> list[str]:
+    lines = []
+    for role, command in (("server", GIVE.replace(" token ", " token --server ")), ("client", GIVE)):
+        if names := _names(each for each in nodes if each.is_server == (role == "server")):
+            lines += [f"Give the new secrets to each of these {role}s: {names}", f"  {command}"]
+    return lines
