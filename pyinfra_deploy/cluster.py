@@ -103,6 +103,18 @@ class RevokedToken(FactBase[bool | None]):
         return True if output[-1] == "revoked" else None
 
 
+class CommandResult(FactBase[tuple[bool, list[str]] | None]):
+    """Whether the host's command has succeeded, and at least one line that it has printed."""
+
+    def command(self, words: tuple[str, ...]) -> str:
+        """Run the command."""
+        return script.command("outcome.sh", *words)
+
+    def process(self, output: list[str]) -> tuple[bool, list[str]]:
+        """Return the result."""
+        return output[-1] == "0", [script.printable(line) for line in output[:-1]] or [f"exit code {output[-1]}"]
+
+
 def role_of(data: Mapping[str, Any]) -> str:
     """Return a host's role by its data."""
     return str(data.get("cdh_role") or "client")

@@ -112,6 +112,33 @@ def test_two_operators_do_not_deploy_at_once_and_a_server_holds_the_lock_for_a_c
     assert json.loads(fleet.server.output(f"curl -sf {API}/session/list")) == []
 
 
+def test_a_rotation_stops_for_a_silent_host_and_is_resumed(fleet):
+    (client,) = fleet.clients
+
+    def secrets():
+        return {host.output(f"cat {DIRECTORY}/gossip.key {DIRECTORY}/agent.token") for host in fleet.hosts}
+
+    before, running = secrets(), [pids(host) for host in fleet.hosts]
+    expelled = fleet.inv("deploy.rotate", "--expel=client")
+    assert f"remove {client.address()} from the inventory" in expelled.output
+    client.run("systemctl stop ssh.socket; systemctl stop ssh", check=False)
+    silent = fleet.inv("deploy.rotate")
+    client.run("systemctl start ssh")
+    assert (silent.returncode, secrets()) == (1, before)
+    assert f"{client.address()}: does not answer" in silent.output
+    fleet.servers[1].run([NAME, "rotate"], seconds=120)
+    result = fleet.inv("deploy.rotate")
+    print(result.output)
+    assert result.returncode == 0, result.output
+    assert "saved and verified" in result.output
+    assert not re.search(f"{TOKEN_BEGINS}|without the lock|could not be|unhealthy", result.output), result.output
+    assert len(secrets()) == 1
+    assert secrets() != before
+    assert [pids(host) for host in fleet.hosts] == running
+    assert fleet.server.output(f"{NAME} token --list").splitlines()[1:] == []
+    assert changes(fleet, "deploy") == [[]] * 4
+
+
 def downtime(host):
     """Return when the agent last stopped and when it was back; the hosts share a clock."""
     show = "systemctl show consul --value --property"

@@ -32,6 +32,26 @@ def deploy_remove(
     fleet.start(_project(), "remove", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json)
 
 
+def deploy_rotate(*, inventory: str = "", expel: str = "", force: bool = False) -> None:
+    """Replace the gossip key and tokens on the hosts of an inventory.
+
+    It works on clusters of init and join, ends with a backup, and resumes when it is run again.
+    """
+    from consul_docker_host import fleet
+
+    fleet.start(
+        _project(),
+        "rotate",
+        inventory=inventory,
+        limit="",
+        waves="1",
+        dry=False,
+        as_json=False,
+        expel=expel,
+        force=force,
+    )
+
+
 def deploy_status(*, inventory: str = "", limit: str = "", json: bool = False) -> None:
     """Show each host: version, role, cluster, health, drift."""
     from consul_docker_host import fleet

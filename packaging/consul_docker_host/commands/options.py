@@ -69,6 +69,8 @@ HELP = {
     "clients": "other Docker hosts, separated by commas",
     "user": "user who logs in by ssh (default: root)",
     "limit": "only these hosts or groups, separated by commas",
+    "expel": "nodes to remove, separated by commas; first cut them off the network, and take them out of the inventory",
+    "deploy.rotate.force": "go on without members that are down or do not take the new secrets",
     "waves": "number or percentage of clients for each wave, separated by commas; the last wave has all others",
     "dry": "change nothing; print what would be done",
     "json": "print only the report, as JSON",

@@ -15,8 +15,10 @@ from consul_docker_host.fleet.waves import parse_sizes
 DEPLOY_SECONDS = 24 * 3600.0
 
 
-def start(work: Workspace, action: str, *, inventory: str, limit: str, waves: str, dry: bool, as_json: bool) -> None:
-    """Run the action on the inventory's hosts; raise BuildError unless it succeeds on all of them."""
+def start(
+    work: Workspace, action: str, *, inventory: str, limit: str, waves: str, dry: bool, as_json: bool, **more: object
+) -> None:
+    """Run the action, with ``more`` options of its own, on the inventory's hosts; raise BuildError if it fails."""
     if not Path(inventory).is_file():
         # The process reads an existing inventory, and reports its mistakes together with those in the other options.
         mistakes = Mistakes()
@@ -29,7 +31,7 @@ def start(work: Workspace, action: str, *, inventory: str, limit: str, waves: st
     way = {"command": command(), "project": str(work.own.absolute()) if work.own else ""}
     paths = {} if IS_INSTALLED else {"PYTHONPATH": f"{work.packaging}:{work.root}"}
     # With -P, no file in the working directory can take the place of a module that the deploy imports.
-    argv = [sys.executable, "-P", "-m", "consul_docker_host.fleet", json.dumps(asked | way)]
+    argv = [sys.executable, "-P", "-m", "consul_docker_host.fleet", json.dumps(asked | more | way)]
     # Relative paths in the inventory start at the user's working directory, which may not be the project.
     code = follow(argv, cwd=Path.cwd(), env={**paths, **work.bytecode}, timeout=DEPLOY_SECONDS)
     if code == 130:

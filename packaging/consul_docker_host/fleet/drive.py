@@ -35,6 +35,7 @@ from consul_docker_host.fleet.new_key import make_keys, use_made_keys
 from consul_docker_host.fleet.outcome import as_json, summary
 from consul_docker_host.fleet.proxy import use_sockets
 from consul_docker_host.fleet.rollout import Rollout
+from consul_docker_host.fleet.rotation import Rotation, StoppedError
 from consul_docker_host.fleet.session import silent
 from consul_docker_host.fleet.ssh_config import file_mistakes, resolve
 from consul_docker_host.fleet.status import report_status
@@ -65,6 +66,8 @@ class Asked:
     waves: str
     dry: bool
     json: bool
+    expel: str = ""
+    force: bool = False
 
 
 def drive(asked: Asked) -> int:
@@ -76,6 +79,8 @@ def drive(asked: Asked) -> int:
         try:
             hosts, sizes, everyone = read_request(asked)
             resolve(everyone, Path(folder))
+            if asked.action == "rotate":
+                return rotate(asked, hosts)
             if asked.action != "remove":
                 add_entries(hosts, everyone)
             if asked.action == "status":
@@ -122,6 +127,22 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
         for line in ("", *summary(outcomes), *left, *([rollout.stopped] if rollout.stopped else [])):
             say(line)
     return 0 if not rollout.stopped and all(outcome.is_good for outcome in outcomes) else 1
+
+
+def rotate(asked: Asked, hosts: Hosts) -> int:
+    """Replace the clusters' secrets, print the result and return the exit code."""
+    expel = [name.strip() for name in asked.expel.split(",") if name.strip()]
+    stopped = ""
+    with shown(list(hosts), quiet=None) as (show_step, show_line), guarded(hosts, asked, show_line):
+        rotation = Rotation(hosts=hosts, expel=expel, is_forced=asked.force, tell=show_step, say=show_line)
+        try:
+            rotation.run()
+        except StoppedError as error:
+            stopped = f"stopped: {error}"
+    for name, reason in rotation.left_out.items():
+        say(f"{name}: {reason}, so it gets no new secrets")
+    say(stopped or "the secrets are replaced")
+    return 1 if stopped else 0
 
 
 @contextmanager
