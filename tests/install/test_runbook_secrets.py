@@ -180,7 +180,7 @@ def test_no_rotation_begins_while_a_client_to_be_expelled_would_receive_the_key(
     first.wait_until("! consul members | grep web-3", 30)
     assert "removed by force-leave still runs" in patched(first, IMPATIENT, "rotate").stderr
     assert gossip_keys(first) == {key}
-    stolen.run("systemctl restart consul")
+    stolen.run("systemctl stop consul; systemctl start consul")
     first.wait_until("consul members | grep 'web-3 .* alive'", 60)
 
 

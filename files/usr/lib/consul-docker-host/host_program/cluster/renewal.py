@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from urllib.parse import quote
 
 from host_program.cluster import acl, activate, fetch, manage, peers, store
@@ -77,19 +77,33 @@ def _activate(host: Host) -> None:
         registrations.replace_tokens(host, place, replacements)
         activate.reload_consul(host, has_key=_sends_with(host, _own(host, membership.GOSSIP_KEY)))
         activate.apply(host)
-        _wait_for(host, "agent/self", ("Meta",), member.CHANGING)
+        _wait_for(lambda: _in_use(host) == member.CHANGING)
         # Until that reload, programs have registered with the former default token.
         registrations.replace_tokens(host, place, replacements)
         os.unlink(marker)
-    itself = api.ask(host, "agent/self")
-    if itself.text("Meta", member.SECRETS_META) == member.CHANGING:
+    if _in_use(host) == member.CHANGING:
         activate.reload_consul(host)
-        node = f"catalog/node/{quote(itself.text('Config', 'NodeName'), safe='')}"
-        _wait_for(host, node, ("Node", "Meta"), member.secrets_id(_own(host, "agent.token")))
+        new = member.secrets_id(_own(host, "agent.token"))
+        _wait_for(lambda: _in_use(host) == new and _announce(host, new))
         say("This host has the cluster's new gossip key and tokens.")
 
 
-def _wait_for(host: Host, path: str, keys: tuple[str, ...], value: str) -> None:
-    """Wait until the node's metadata has this value for its secrets."""
-    if not manage.wait_until(lambda: api.ask(host, path).text(*keys, member.SECRETS_META) == value, SECONDS):
+def _in_use(host: Host) -> str:
+    return api.ask(host, "agent/self").text("Meta", member.SECRETS_META)
+
+
+def _announce(host: Host, secrets_id: str) -> bool:
+    """Write the node's metadata into the catalogue; the agent would do so at its next full sync, a minute later."""
+    name = api.ask(host, "agent/self").text("Config", "NodeName")
+    node = api.ask(host, f"catalog/node/{quote(name, safe='')}").pick("Node")
+    if not node:
+        return False
+    meta = {**(node.pop("Meta") or {}), member.SECRETS_META: secrets_id}
+    kept = {key: node[key] for key in ("ID", "Node", "Address", "TaggedAddresses", "Locality") if key in node}
+    content = json.dumps({**kept, "NodeMeta": meta}).encode()
+    return api.fetch(host, "catalog/register", method="PUT", content=content)[0] == api.OK
+
+
+def _wait_for(is_done: Callable[[], bool]) -> None:
+    if not manage.wait_until(is_done, SECONDS):
         raise Failure(f"the new secrets are stored, but not in use yet; see {PROGRAM} check, and repeat this command")
