@@ -188,7 +188,7 @@ def test_a_killed_join_is_completed_at_the_prompt(site):
     client = site.client
     client.put(INPUT, site.tokens["client"], mode=0o600)
     # Each run begins while the temporary agent of the last one is leaving.
-    for moment in ("fetch, '_files'", "os, 'rename'"):
+    for moment in ("fetch, 'read_files'", "os, 'rename'"):
         kill(client, moment, "join", INPUT)
         client.run(f"test ! -e {DIRECTORY}")
     kill(client, "activate, 'start_consul'", "join", INPUT)
