@@ -110,6 +110,26 @@ def test_check_reaches_the_service_from_a_container(hosts):
     hosts["host-2"].wait_until(f"{NAME} check | grep '^ok .*container .*they reach the service web'", 60)
 
 
+def test_a_rotation_loses_no_request_and_containers_still_come_and_go(hosts):
+    first, second = hosts["host-1"], hosts["host-2"]
+    proxy = first.address()
+    visitor = Consumer(hosts["visitor"], "20", "600", f"Traefik=web@{proxy}:80", f"HAProxy=web@{proxy}:8001")
+    time.sleep(3)
+    begin = time.monotonic()
+    first.run([NAME, "rotate"], seconds=members.SECONDS)
+    members.join(second, members.token(first))
+    first.run([NAME, "rotate", "--finish"], seconds=members.SECONDS)
+    time.sleep(4)
+    seen = visitor.since(begin)
+    hosts["visitor"].run("systemctl stop consumer")
+    print(len(seen), "requests")
+    assert len(seen) > 100
+    assert [each for each in seen if each["answers"] != ["web:80"]] == []
+    for verb, expected in (("stop", ["host-1"]), ("start", ["host-1", "host-2"])):
+        second.run(["docker", verb, "shop-web-1"])
+        first.wait_until(lambda expected=expected: [each["host"] for each in instances(first, "web")] == expected, 8)
+
+
 @pytest.fixture(scope="module")
 def projects(hosts):
     """Give a function that asks Traefik, after labelled.yaml has started on the other host."""
