@@ -155,6 +155,14 @@ def test_a_failed_backup(hosts):
     assert f"\nbackup       the newest in /var/backups/{NAME} is 0 h old\n" in two.output([NAME, "status"])
 
 
+def test_a_follower_saves_its_own_current_data(hosts):
+    follower = next(each for each in hosts[:3] if "\tstate = Follower" in each.output("consul info"))
+    follower.run(f"consul kv put last written-just-before && {NAME} backup /root/own.tar.gz", seconds=SECONDS)
+    follower.run("tar -xzOf /root/own.tar.gz consul.snap | tar -xzO state.bin | grep -ac written-just-before")
+    assert follower.output(f"consul kv get -keys {NAME}/backup").strip() == ""
+    assert "snapshot complete up to" in follower.output("journalctl --unit consul --output cat --since=-1min")
+
+
 def test_a_failed_server_is_a_warning_everywhere(hosts):
     one, _, three, client = hosts
     three.run(CRASH)
@@ -196,6 +204,7 @@ def test_a_server_that_is_gone_is_removed(hosts):
     one, two, _, client = hosts
     remedy = fault(one, "servers", "2 of 3 alive")["remedy"]
     one.run(remedy.rpartition("on a server: ")[2])
+    one.run(fault(one, "servers", "had three servers")["remedy"].partition("to accept fewer: ")[2])
     wait_until_green(one, two, client)
     assert voters(one) == {"one", "two"}
 

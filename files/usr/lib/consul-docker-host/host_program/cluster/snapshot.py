@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import json
 import shutil
 import tarfile
 import zlib
@@ -16,11 +17,12 @@ from host_program.consul import access, account, admin_agent, api, discovery, qu
 from host_program.consul.config import effective
 from host_program.settings import SET, Host
 from host_program.system import http
-from host_program.system.output import Failure, shorten
+from host_program.system.output import PROGRAM, Failure, shorten
 
 # For each part of an answer. Consul is silent while it writes or loads all its data.
 SECONDS = 600.0
 PART = 1024 * 1024
+CATCH_UP_SECONDS = 60
 # What the readers of gzip and tar raise for a damaged file.
 DAMAGED = (OSError, EOFError, KeyError, ValueError, tarfile.TarError, zlib.error)
 NEEDS_TOKEN = f"name a file with a management token: {SET} MANAGEMENT_TOKEN_FILE=FILE"
@@ -64,8 +66,31 @@ def unblocked(host: Host, path: str) -> Iterator[quorum.Api]:
 
 def download(agent: quorum.Api, file: IO[bytes], *, is_stale: bool) -> None:
     """Write a snapshot into a file; a stale one needs no leader."""
-    with _answer(agent, "GET", "snapshot?stale" if is_stale else "snapshot", None, 0) as answer:
+    # A follower would fetch the leader's snapshot, and Consul may reset that TLS connection before its end.
+    is_local = is_stale or _catch_up(agent)
+    with _answer(agent, "GET", "snapshot?stale" if is_local else "snapshot", None, 0) as answer:
         shutil.copyfileobj(answer, file, PART)
+
+
+def _catch_up(agent: quorum.Api) -> bool:
+    """Return whether the agent is a follower that has applied every change acknowledged before this call."""
+    if agent.read("agent/self").text("Stats", "raft", "state") != "Follower":
+        return False
+    # The transaction leaves no key, and its answer has its place in the log.
+    steps = [{"KV": {"Verb": verb, "Key": f"{PROGRAM}/backup"}} for verb in ("set", "delete")]
+    content = json.dumps(steps).encode()
+    status, body = api.fetch(
+        agent.host, "txn", method="PUT", token=agent.token, content=content, at=agent.place, seconds=CATCH_UP_SECONDS
+    )
+    if status != http.OK:
+        return False
+    index = json.loads(body)["Results"][0]["KV"]["ModifyIndex"]
+
+    def has_applied() -> bool:
+        raft = agent.read("agent/self").pick("Stats", "raft") or {}
+        return int(raft.get("applied_index", 0)) >= index and raft.get("fsm_pending") == "0"
+
+    return manage.wait_until(has_applied, CATCH_UP_SECONDS)
 
 
 def upload(agent: quorum.Api, file: IO[bytes], size: int) -> None:
