@@ -11,12 +11,12 @@ sys.path.insert(0, str(Path(__file__).absolute().parent / "packaging"))
 # For pyinfra_deploy, where another project imports this file.
 sys.path.append(str(Path(__file__).absolute().parent))
 
-from consul_docker_host.commands import docs, test
 from consul_docker_host.commands.options import group_of
 from consul_docker_host.commands.program import Inv
 from consul_docker_host.commands.wiring import Wiring
 from consul_docker_host.core.environment import Environment, ensure, hold
 from consul_docker_host.core.workspace import ROOT
+from devtools.commands import docs, test
 
 ENVIRONMENT = Environment(root=ROOT)
 hold(ENVIRONMENT)

@@ -1,30 +1,26 @@
 """Find what the deploy shares with the builder, in a checkout and in an installation."""
 
-# ruff: noqa: PLC0415 - in a checkout, the builder need not be importable
 from __future__ import annotations
 
 import importlib
 import importlib.util
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 
 ROOT = Path(__file__).absolute().parents[1]
 IS_CHECKOUT = (ROOT / "packaging" / "host-keys.toml").is_file()
 if not IS_CHECKOUT:
-    from consul_docker_host.core import workspace
-
-    ROOT = workspace.ROOT
+    ROOT = ROOT / "consul_docker_host" / "data"
 HOST_PROGRAM = "host_program"
+# The builder adds a function that knows how it was started.
+COMMANDS: list[Callable[[], str]] = [lambda: "./inv" if IS_CHECKOUT else "cdh"]
 
 
 def command() -> str:
     """Return the builder's command, with which a remedy starts."""
-    if IS_CHECKOUT and "consul_docker_host.core.invocation" not in sys.modules:
-        return "./inv"
-    from consul_docker_host.core import invocation
-
-    return invocation.command()
+    return COMMANDS[-1]()
 
 
 def host_module(name: str) -> ModuleType:

@@ -41,7 +41,7 @@ jobs:
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
-          key: ${{ matrix.task }}-${{ matrix.consul }}-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/prove/**', 'packaging/testbed/**', 'packaging/consul_docker_host/testbed/**') }}
+          key: ${{ matrix.task }}-${{ matrix.consul }}-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**', 'packaging/testbed/**', 'packaging/consul_docker_host/testbed/**') }}
           restore-keys: ${{ matrix.task }}-${{ matrix.consul }}-
       # The tests get Vault and other clients with micromamba, which has to be on sudo's PATH.
       - if: matrix.task == 'test.clients'

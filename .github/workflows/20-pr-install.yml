@@ -24,7 +24,7 @@ jobs:
         with:
           persist-credentials: false
       - id: read
-        run: echo "matrix=$(PYTHONPATH=packaging python3 -m consul_docker_host.prove.distributions)" >>"$GITHUB_OUTPUT"
+        run: echo "matrix=$(PYTHONPATH=packaging python3 -m consul_docker_host.testbed.distributions)" >>"$GITHUB_OUTPUT"
 
   install:
     needs: list
@@ -46,7 +46,7 @@ jobs:
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
-          key: install-${{ matrix.architecture }}-${{ hashFiles('locks/test.txt', 'tests/support/**', 'packaging/consul_docker_host/prove/**') }}
+          key: install-${{ matrix.architecture }}-${{ hashFiles('locks/test.txt', 'tests/support/**', 'packaging/consul_docker_host/testbed/**') }}
           restore-keys: install-${{ matrix.architecture }}-
       - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test.install --strict --distro "$DISTRO" --args=--official
         env:

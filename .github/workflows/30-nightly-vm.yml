@@ -32,7 +32,7 @@ jobs:
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
-          key: vm-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/prove/**') }}
+          key: vm-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**') }}
           restore-keys: vm-
       # Root: disks are made by mmdebstrap, and system packages are installed.
       - run: sudo --preserve-env=XDG_CACHE_HOME ./inv ${{ matrix.task }}
@@ -61,7 +61,7 @@ jobs:
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
-          key: long-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/prove/**') }}
+          key: long-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**') }}
           restore-keys: long-
       # The tests get Nomad, Vault and other clients with micromamba, which has to be on sudo's PATH.
       - run: |

@@ -10,9 +10,9 @@ from collections.abc import Iterator
 import docker
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution, select
 from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.distributions import Distribution, select
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import base_image, system_recipe
 from tests.support.containers.namespace import CONTAINER, GONE

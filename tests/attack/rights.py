@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from consul_docker_host.prove.consul_binary import VERSION
+from consul_docker_host.testbed.consul_binary import VERSION
 from host_program.consul import releases
 from tests.support.packages import NAME
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
-from consul_docker_host.prove.consul_binary import VERSION
+from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.host import Host
 from host_program.consul import releases
 from host_program.consul.access import BLOCKED as BLOCKED_PREFIXES

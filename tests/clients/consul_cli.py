@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from consul_docker_host.prove.consul_binary import VERSION
+from consul_docker_host.testbed.consul_binary import VERSION
 from tests.clients.steps import Client, Step
 
 

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from importlib.metadata import distribution as python_distribution
 from pathlib import Path
 
-from consul_docker_host.prove.distributions import select
 from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.distributions import select
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import base_image, derived_image, prepare, put_file, system_recipe
 from tests.clients.steps import Location

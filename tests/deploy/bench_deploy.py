@@ -30,8 +30,8 @@ from docker.models.containers import Container
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import end_running, run
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.distributions import read_distributions
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import read_distributions
 from consul_docker_host.testbed.engine import LABEL
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import DEPENDENCIES, SSHD, base_image, derived_image, prepare, system_recipe

@@ -15,9 +15,9 @@ from typing import Any
 
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.prove.distributions import Family, read_distributions
 from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.distributions import Family, read_distributions
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import SSHD, base_image, put_file, system_recipe
 from consul_docker_host.testbed.rpm import rpm_image

@@ -8,8 +8,8 @@ from __future__ import annotations
 import pytest
 
 from consul_docker_host.core.run import run
-from consul_docker_host.prove.consul_binary import consul_binary
 from consul_docker_host.testbed.consul import package_tree
+from consul_docker_host.testbed.consul_binary import consul_binary
 from consul_docker_host.testbed.images import put_file
 from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY, TARGET
 from pyinfra_deploy import script

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Family
 from tests.deploy.kit import fleet_of, ready_ssh_image, trouble
 from tests.support.flavour import built_in, flavoured, needs_site
 from tests.support.packages import built_package

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from consul_docker_host.prove.consul_binary import VERSION
+from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import temporary_container
 from pyinfra_deploy import script

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from pyinfra_deploy.repository import KEY_FILES, source_file
 from tests.deploy.kit import Fleet, changes, fleet_of, install_by_hand, of, ready_ssh_image, rebuilt, trouble

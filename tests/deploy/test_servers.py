@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from consul_docker_host.core.run import Result, run
-from consul_docker_host.prove.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 from pyinfra_deploy.facts import APPLIED

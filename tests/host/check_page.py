@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import ROOT, write_text
-from consul_docker_host.docs.markdown import page, plain, table
+from devtools.docs.markdown import page, plain, table
 from host_program.health.checks import LINKS
 from tests.host.faults import Fault
 

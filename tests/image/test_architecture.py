@@ -9,7 +9,7 @@ import pytest
 from consul_docker_host.core.architectures import ARCHITECTURES, own_architecture
 from consul_docker_host.image.emulation import runs
 from consul_docker_host.image.manifest import read_manifest
-from consul_docker_host.prove.consul_binary import consul_binary
+from consul_docker_host.testbed.consul_binary import consul_binary
 from tests.image.kit import Made, docker_archive, inv_image, leftovers, manifest_of
 from tests.support.machines.hosts import REGISTRATOR_IMAGE, registrator_tar
 from tests.support.programs.registrator import standin_program

@@ -15,7 +15,7 @@ from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import cache_folder
 from consul_docker_host.image.bootstrap import CACHE
 from consul_docker_host.image.manifest import Manifest, differences, digest_of, read_manifest
-from consul_docker_host.prove.consul_binary import VERSION, consul_binary
+from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.speed import scaled
 from tests.image.kit import (
     Made,

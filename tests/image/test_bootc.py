@@ -13,8 +13,8 @@ import pytest
 from docker.models.containers import Container
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.distributions import Family, select
 from consul_docker_host.testbed.consul import consul_repository
+from consul_docker_host.testbed.distributions import Family, select
 from consul_docker_host.testbed.images import execute, prepare, put_file, temporary_container
 from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY, rpm_image
 from tests.support.fixtures import engine

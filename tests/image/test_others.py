@@ -17,10 +17,10 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, cache_folder, content_key, replacing
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.plans import make_plan
-from consul_docker_host.prove.golang import build_program
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.snippets.confext import write_confext
 from consul_docker_host.snippets.ignition import ignition
+from consul_docker_host.testbed.golang import build_program
 from tests.unit.kit import copy_checkout, inv
 
 PROGRAMS = ROOT / "tests" / "support" / "programs"

@@ -15,8 +15,8 @@ import pytest
 
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import run
-from consul_docker_host.prove.distributions import Distribution, Family
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
 from tests.install.rpm_kit import is_settled

@@ -9,7 +9,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.consul_binary import VARIABLE, VERSION
+from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from tests.support.figures import counted, tell
 
 GOAL_SECONDS = 90

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution, Family
 from consul_docker_host.testbed.bases import Bases
 from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from tests.conftest import leave_out
 from tests.support.containers.settled import ready_image, settled_image

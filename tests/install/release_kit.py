@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from consul_docker_host.prove.distributions import Family
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from tests.support.packages import ADDRESS, DIG, NAME, READY_SECONDS, Installer, wait_for_consul
 from tests.support.releases import released_package

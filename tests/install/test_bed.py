@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import KEPT, current_tags, use_file
 from tests.support.containers.upstream import Upstream

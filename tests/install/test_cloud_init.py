@@ -15,11 +15,11 @@ import docker
 import pytest
 from docker.models.containers import Container
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.snippets.cloudinit import APPEND, NO_URL
 from consul_docker_host.testbed.bases import Bases
 from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import prepare, put_file, temporary_image
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS

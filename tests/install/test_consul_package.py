@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.consul import consul_package
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY
 from tests.install.deb_kit import Deb
 from tests.install.rpm_kit import Rpm

@@ -6,7 +6,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.consul_binary import VERSION
+from consul_docker_host.testbed.consul_binary import VERSION
 from tests.support.members import DIRECTORY, as_root, findings, fresh_hosts, init, join, token
 from tests.support.packages import ADDRESS, NAME
 

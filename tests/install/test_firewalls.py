@@ -11,9 +11,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bases import Bases
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from tests.support.containers.settled import ready_image
 from tests.support.containers.upstream import Upstream

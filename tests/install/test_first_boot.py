@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.bed import reboot
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import execute, temporary_container
 from tests.support.containers.upstream import running_upstream

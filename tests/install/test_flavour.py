@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution, Family
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from tests.support.containers.namespace import CONTAINER, IN_IT
 from tests.support.containers.upstream import Upstream

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.bed import reboot
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from tests.install.deb_kit import Deb
 from tests.install.fallback_kit import assert_check_passes

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed import tree
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from tests.install.deb_kit import Deb
 from tests.install.kit import FILL, assert_late_writers_leave_nothing

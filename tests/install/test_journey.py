@@ -18,7 +18,7 @@ from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import program_path, run
 from consul_docker_host.core.uv import index_settings
 from consul_docker_host.core.workspace import ROOT, file_digest
-from consul_docker_host.prove.consul_binary import VERSIONS, cached_releases, consul_binary
+from consul_docker_host.testbed.consul_binary import VERSIONS, cached_releases, consul_binary
 from tests.support.documented import block_with, pipeline_commands, shell_blocks
 from tests.support.release_site import serving
 

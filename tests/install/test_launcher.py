@@ -17,7 +17,7 @@ from docker.models.containers import Container
 
 from consul_docker_host.core.checkout import project_files
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.distributions import Distribution, read_distributions
+from consul_docker_host.testbed.distributions import Distribution, read_distributions
 from consul_docker_host.testbed.images import bare_recipe, base_image, execute, put_bytes, temporary_container
 from consul_docker_host.testbed.speed import scaled
 

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed, reboot
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, Installer

@@ -15,8 +15,8 @@ from threading import Event, Thread
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 from tests.support.packages import ADDRESS, NAME, Installer

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from consul_docker_host.core.run import Result
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer

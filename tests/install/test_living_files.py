@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 from tests.install.test_living_names import OUTSIDE, READY_SECONDS, assert_answers

@@ -11,8 +11,8 @@ import jsonschema
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import is_within, scaled
 from tests.support.containers.upstream import Upstream

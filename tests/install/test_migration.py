@@ -8,8 +8,8 @@ from collections.abc import Iterator
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
 from tests.support.cluster import links

@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core import run
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bases import Bases
 from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
 from tests.install.native import native_command

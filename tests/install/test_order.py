@@ -9,9 +9,9 @@ import docker
 import pytest
 
 from consul_docker_host.core.run import Result
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed import tree
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import temporary_container
 from tests.install.deb_kit import Deb

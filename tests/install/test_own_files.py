@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.images import execute, put_bytes, put_file, temporary_container
 from pyinfra_deploy import script
 from pyinfra_deploy.facts import InstalledPackage

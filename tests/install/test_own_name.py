@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
+from consul_docker_host.testbed.distributions import Family
 from tests.install.deb_kit import Deb
 from tests.install.release_kit import install_release, wait_for_upgrade
 from tests.install.rpm_kit import Rpm

@@ -18,8 +18,8 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.project.start import start_project
-from consul_docker_host.prove.consul_binary import VARIABLE, VERSION, consul_binary
 from consul_docker_host.settings.sources import Given, project_file
+from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_binary
 from consul_docker_host.testbed.images import execute, temporary_container
 from host_program.consul import releases
 

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from consul_docker_host.core import run
-from consul_docker_host.prove.consul_binary import VERSION, consul_binary
+from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from host_program.consul import releases
 from host_program.system import dns_client, netns
 from tests.host.conftest import COMMAND, FakeHost, render

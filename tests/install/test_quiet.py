@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from tests.install.bench_install import INSTALL
 from tests.install.rpm_kit import is_settled

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution, Family
 from consul_docker_host.testbed import tree
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution, Family
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, INSTALL_SECONDS, NAME, Installer
 

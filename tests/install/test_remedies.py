@@ -12,8 +12,8 @@ from dataclasses import dataclass
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from tests.support.cluster import FOLDER, GOSSIP, Cluster, configure, give, gossip_key, links, two_hosts
 from tests.support.containers.upstream import Upstream

@@ -14,7 +14,7 @@ from itertools import pairwise
 
 import pytest
 
-from consul_docker_host.prove.consul_binary import VERSION
+from consul_docker_host.testbed.consul_binary import VERSION
 from host_program.consul import releases
 from tests.support.members import SECONDS, as_root, form, fresh_hosts, voters
 from tests.support.packages import ADDRESS, DIG, NAME

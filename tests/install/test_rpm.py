@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution, Family
 from consul_docker_host.testbed import tree
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from tests.install.kit import ENVIRONMENT, STARTED, assert_late_writers_leave_nothing, assert_nothing_runs
 from tests.install.rpm_kit import Rpm, is_settled

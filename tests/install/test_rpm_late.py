@@ -8,9 +8,9 @@ import docker
 import pytest
 from docker.models.containers import Container
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_repository
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import prepare, put_file, temporary_image
 from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed import tree
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
 from tests.install.kit import ENVIRONMENT

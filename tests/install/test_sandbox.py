@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution, Family
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from tests.support.packages import ADDRESS, DIG, NAME, READY_SECONDS, wait_for_consul
 

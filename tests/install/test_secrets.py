@@ -13,9 +13,9 @@ from collections.abc import Iterator
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.consul_binary import VERSION
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.consul_binary import VERSION
+from consul_docker_host.testbed.distributions import Distribution
 from host_program.consul import releases
 from tests.support.cluster import (
     API,

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from tests.install.deb_kit import Deb
 from tests.support.containers.settled import settled_image

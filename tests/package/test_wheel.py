@@ -13,7 +13,7 @@ import pytest
 from consul_docker_host.core.checkout import project_files
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.release.version import current_version
+from devtools.release.version import current_version
 
 pytestmark = pytest.mark.slow
 
@@ -48,7 +48,7 @@ def wheel(source):
 
 def shipped():
     tops = ("docs/pipelines/", "files/", "packaging/", "pyinfra_deploy/", "CHANGELOG.md", "locks/fpm.sha256")
-    return {name for name in (*project_files(ROOT), *NEW) if name.startswith(tops)}
+    return {name for name in (*project_files(ROOT), *NEW) if name.startswith(tops) and "/devtools/" not in name}
 
 
 def place_of(name):
@@ -64,6 +64,7 @@ def test_the_wheel_has_the_builder_the_deploy_and_the_payload(source, wheel):
         content = {name: archive.read(name) for name in archive.namelist() if ".dist-info/" not in name}
     assert content.keys() == expected.keys()
     assert content == expected
+    assert [name for name in content if b"from devtools" in content[name] or "devtools" in name] == []
     assert {"consul_docker_host/py.typed", "pyinfra_deploy/py.typed"} < content.keys()
 
 

@@ -15,7 +15,7 @@ import docker
 from docker.models.containers import Container
 
 from consul_docker_host.core.run import Result
-from consul_docker_host.prove.distributions import Distribution, Family
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import (
     DEPENDENCIES,

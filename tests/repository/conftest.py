@@ -9,8 +9,8 @@ from pathlib import Path
 import docker
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from tests.repository.client import Client, client_image
 from tests.repository.site import Site, make_keys, published_site
 from tests.support.fixtures import bed, engine

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from consul_docker_host.core.run import Result
-from consul_docker_host.prove.distributions import Distribution, Family
+from consul_docker_host.testbed.distributions import Distribution, Family
 from tests.repository.client import SERVER, Client
 
 SITE = "http://127.0.0.1:8080"

@@ -10,9 +10,9 @@ import pytest
 
 from consul_docker_host.consul_release.release import build_packages
 from consul_docker_host.core.workspace import file_digest
-from consul_docker_host.prove.consul_binary import VERSION, architecture, consul_binary
-from consul_docker_host.prove.distributions import Distribution, Family
 from consul_docker_host.settings.load import project_settings
+from consul_docker_host.testbed.consul_binary import VERSION, architecture, consul_binary
+from consul_docker_host.testbed.distributions import Distribution, Family
 from tests.repository.client import Client, command_for_root
 from tests.repository.site import NEW_VERSION, Site, site_key
 from tests.support.kept import kept_directory

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from consul_docker_host.core.workspace import file_digest
-from consul_docker_host.prove.distributions import Family
+from consul_docker_host.testbed.distributions import Family
 from tests.repository.client import QUIET, Client, command_for_root
 from tests.repository.site import NEW_VERSION, URL, make_keys
 from tests.support.packages import INSTALL_SECONDS, NAME

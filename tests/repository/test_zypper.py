@@ -8,8 +8,8 @@ import docker
 import pytest
 from docker.models.containers import Container
 
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.images import derived_image, prepare
 from consul_docker_host.testbed.rpm import rpm_image
 from tests.repository.client import RPM_CHANGES, Client

@@ -2,8 +2,8 @@
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.images import base_image
 from consul_docker_host.testbed.smoke import DEB, RPM, WITH_DOCKER
 from consul_docker_host.testbed.with_docker import with_engine

@@ -2,7 +2,7 @@
 
 import pytest
 
-from consul_docker_host.prove.distributions import Family
+from consul_docker_host.testbed.distributions import Family
 from tests.install.deb_kit import Deb
 from tests.install.kit import assert_nothing_runs
 from tests.install.rpm_kit import Rpm

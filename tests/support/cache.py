@@ -1,6 +1,6 @@
 """What the test beds would use of the cache today, as JSON for `./inv cache`; with --prune, former images are removed.
 
-`consul_docker_host/prove/cache.py` starts it as a program, because the builder does not import the tests.
+`devtools/runner/cache.py` starts it as a program, because the builder does not import the tests.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from docker.errors import APIError
 
 from consul_docker_host.core.architectures import ARCHITECTURES
 from consul_docker_host.core.workspace import ROOT, content_key
-from consul_docker_host.prove.distributions import Family, read_distributions
+from consul_docker_host.testbed.distributions import Family, read_distributions
 from consul_docker_host.testbed.engine import answering, own_engine, running_engine
 from consul_docker_host.testbed.images import (
     KEPT,

@@ -8,14 +8,15 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from consul_docker_host.core.report import say
-from consul_docker_host.docs.figures import Bar, Curve, Figure, Table
-from consul_docker_host.prove.figures import VARIABLE, report
+from devtools.bench.figures import report
+from devtools.docs.figures import Bar, Curve, Figure, Table
+from devtools.runner.results import FIGURES_VARIABLE
 
 OWN = "this package"
 
 
 def _report(*results):
-    path = os.environ.get(VARIABLE)
+    path = os.environ.get(FIGURES_VARIABLE)
     report(Path(path) if path else None, *results)
 
 

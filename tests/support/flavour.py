@@ -10,7 +10,7 @@ from typing import Any
 
 from consul_docker_host.core.run import run
 from consul_docker_host.package.description import Format
-from consul_docker_host.prove.suites import FLAVOUR_VARIABLE
+from devtools.runner.suites import FLAVOUR_VARIABLE
 from tests.support.packages import NAME
 from tests.support.variants import build_variant
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, built_once, cache_folder
-from consul_docker_host.prove.distributions import Family
+from consul_docker_host.testbed.distributions import Family
 
 FIRST, SECOND = "7ecead3", "b12270f"
 # The version that each released commit gives its packages.

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import pytest
 
-from consul_docker_host.prove.distributions import Distribution, Family, read_distributions, select
+from consul_docker_host.testbed.distributions import Distribution, Family, read_distributions, select
 from tests.conftest import leave_out
 
 

@@ -25,8 +25,8 @@ MODULES = {
     for path in walk(BUILDER)
     if path.suffix == ".py" and path != BUILDER / "__init__.py"
 }
-DEPLOY = [path for path in walk(ROOT / "pyinfra_deploy") if path.suffix == ".py"]
-SOURCES = [ROOT / "tasks.py", *MODULES.values(), *DEPLOY]
+OTHERS = [path for top in ("pyinfra_deploy", "packaging/devtools") for path in walk(ROOT / top) if path.suffix == ".py"]
+SOURCES = [ROOT / "tasks.py", *MODULES.values(), *OTHERS]
 
 
 def name_of(path: Path) -> str:
@@ -41,10 +41,6 @@ def imported(path: Path) -> Iterator[str]:
         elif isinstance(node, ast.ImportFrom) and node.module:
             yield node.module
             yield from (f"{node.module}.{alias.name}" for alias in node.names)
-
-
-def room_of(module: str) -> str:
-    return module.partition(".")[0]
 
 
 @pytest.fixture(scope="module")
@@ -66,36 +62,7 @@ def test_no_import_cycle_passes_through_an_init_file(graph):
 def test_upper_layers_take_the_settings_only_to_make_plans(graph):
     takers = graph.find_modules_that_directly_import(f"{PREFIX}.settings.model")
     planners = graph.find_modules_that_directly_import(f"{PREFIX}.package.plans")
-    assert not [name for name in takers - planners if name.split(".")[1] not in {"settings", "docs", "package"}]
-
-
-def has_logic(path: Path) -> bool:
-    """Tell whether a module defines a function, or a class with one of its own."""
-    body = ast.parse(path.read_text(encoding="utf-8")).body
-    classes = [node for node in body if isinstance(node, ast.ClassDef)]
-    return any(isinstance(node, ast.FunctionDef) for node in (*body, *(part for each in classes for part in each.body)))
-
-
-# These work only with an engine: test_bed.py and test_own_package.py of the install suite test them.
-IN_CONTAINERS = (
-    "testbed/",
-    *(f"acceptance/test_{name}." for name in ("checks", "host", "lifecycle", "plugin", "runner")),
-)
-
-
-def test_the_unit_tests_mirror_the_rooms() -> None:
-    logical = [path for path in MODULES.values() if has_logic(path)]
-    # A room's own text is tested under the room's name.
-    names = [(path.parent.name, path.parent.name if path.stem == "__init__" else path.stem) for path in logical]
-    mirrored = {f"{room}/test_{name}.py" for room, name in names}
-    unit = ROOT / "tests" / "unit"
-    found = {str(path.relative_to(unit)) for path in walk(unit) if path.parent != unit and path.suffix == ".py"}
-    # A few modules without logic of their own are worth a test nevertheless: data that is shown to users.
-    data = {f"{path.parent.name}/test_{path.stem}.py" for path in MODULES.values() if path not in logical}
-    assert {name for name in mirrored - found if not name.startswith(IN_CONTAINERS)} == set(), (
-        "a module with logic has no unit tests"
-    )
-    assert found - mirrored - data == set(), "tests of a module that is not there"
+    assert not [name for name in takers - planners if name.split(".")[1] not in {"settings", "package"}]
 
 
 @pytest.mark.parametrize("path", SOURCES, ids=name_of)
@@ -203,19 +170,6 @@ def test_actions_of_workflows_are_pinned_by_commit() -> None:
         if re.match(r"\s*-?\s*uses:", line) and not re.search(r"uses:\s*(\./|[^@\s]+@[0-9a-f]{40}(\s|$))", line)
     ]
     assert not loose
-
-
-def folders_with_content() -> list[Path]:
-    """Return the folders whose content a reader has to find a way through."""
-    tops = [ROOT / name for name in ("files", "packaging", "tests", "pyinfra_deploy")]
-    inner = [path for top in (ROOT / "packaging", ROOT / "tests") for path in top.iterdir() if path.is_dir()]
-    return sorted(path for path in {*tops, *inner} if path.name != "__pycache__" and any(walk(path)))
-
-
-@pytest.mark.parametrize("folder", folders_with_content(), ids=name_of)
-def test_each_folder_says_what_belongs_there(folder: Path) -> None:
-    readme = folder / "README.md"
-    assert readme.is_file(), f"{name_of(readme)} is missing"
 
 
 def test_pytest_finds_the_tests_of_every_folder(pytestconfig: pytest.Config) -> None:

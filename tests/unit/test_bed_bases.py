@@ -11,9 +11,9 @@ from docker.errors import ImageNotFound
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.distributions import Family, read_distributions, select
 from consul_docker_host.testbed import NeedsRootError, images, official, with_docker
 from consul_docker_host.testbed.bases import Bases
+from consul_docker_host.testbed.distributions import Family, read_distributions, select
 from consul_docker_host.testbed.images import system_recipe
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from consul_docker_host.prove.distributions import read_distributions
+from consul_docker_host.testbed.distributions import read_distributions
 from consul_docker_host.testbed.images import KEPT, REPOSITORY, system_recipe
 from tests.support.cache import DAY, recipes, rooms, states_of
 

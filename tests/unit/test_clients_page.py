@@ -3,7 +3,7 @@
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.prove.consul_binary import VERSIONS
+from consul_docker_host.testbed.consul_binary import VERSIONS
 from tests.clients.consul_cli import CLI
 from tests.clients.steps import BLOCKED, DENIED, WORKS
 from tests.clients.table import CLIENTS, DEFAULT, FULL, INIT, PLAIN, expected

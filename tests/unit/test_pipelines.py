@@ -16,7 +16,7 @@ from consul_docker_host.api import tasks
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.project.pipelines import EXAMPLE_SOURCE, SERVERS
-from consul_docker_host.prove.consul_binary import consul_folder
+from consul_docker_host.testbed.consul_binary import consul_folder
 from consul_docker_host.testbed.engine import own_engine
 from consul_docker_host.testbed.images import use_file
 from tests.support.documented import pipeline_commands

@@ -12,12 +12,13 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 import tasks
-from consul_docker_host.commands import bench, build, deploy, image, release, repository, test
+from consul_docker_host.commands import build, deploy, image, repository, verify
 from consul_docker_host.commands.program import WITHOUT_EFFECT, Inv
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.load import project_settings
+from devtools.commands import bench, release, test
 from tests.unit.kit import copy_checkout, inv
 
 
@@ -32,7 +33,7 @@ def test_every_command_is_a_task_with_one_line_of_help(work: Workspace) -> None:
     assert (listed.stderr, "Traceback" in listed.stdout) == ("", False)
     found = [
         (module, each)
-        for module in (bench, build, deploy, image, release, repository, test)
+        for module in (bench, build, deploy, image, release, repository, test, verify)
         for each in vars(module).values()
     ]
     functions = [each for module, each in found if inspect.isfunction(each) and each.__module__ == module.__name__]

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.prove.distributions import select
+from consul_docker_host.testbed.distributions import select
 from tests.support.machines.disk import baked_disk, guest_disk
 from tests.support.machines.guest import MEMORY, Guest, Plan, running_guest
 from tests.support.machines.hosts import SETTINGS_PATH, Uplink, settings_text, stock

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.prove.consul_binary import VERSION
+from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.speed import scaled
 from pyinfra_deploy.sources import host_module
 from tests.support.machines.guest import Guest

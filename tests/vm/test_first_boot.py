@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from consul_docker_host.prove.distributions import select
+from consul_docker_host.testbed.distributions import select
 from tests.support.first_boot.archives import NAMES, Archives, make_archives
 from tests.support.first_boot.guests import cloud_disk, cloud_plan
 from tests.support.first_boot.scenario import CONSUL, assert_scenario

@@ -19,7 +19,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import stage, warn
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import file_digest
-from consul_docker_host.prove import consul_binary as binaries
+from consul_docker_host.testbed import consul_binary as binaries
 from pyinfra_deploy.sources import host_module
 
 DEB = b"!<arch>\n"

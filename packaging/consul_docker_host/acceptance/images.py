@@ -15,11 +15,10 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import network_environment
 from consul_docker_host.core.workspace import file_digest
-from consul_docker_host.prove import system_packages, tools
-from consul_docker_host.prove.consul_binary import SOURCE
-from consul_docker_host.testbed import official
+from consul_docker_host.testbed import official, system_packages, tools
 from consul_docker_host.testbed.bases import Bases
 from consul_docker_host.testbed.consul import consul_rpm_image
+from consul_docker_host.testbed.consul_binary import SOURCE
 from consul_docker_host.testbed.images import derived_image, prepare, put_file
 from consul_docker_host.testbed.rpm import content, source_files
 

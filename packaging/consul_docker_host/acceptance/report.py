@@ -12,6 +12,11 @@ from consul_docker_host.core.workspace import write_text
 FAULTS = ("failure", "error")
 
 
+def report_file(folder: Path, suite: str) -> Path:
+    """Return the report of a suite."""
+    return folder / f"TEST-{suite}.xml"
+
+
 class Report:
     """The test cases of one distribution, and the Consul that they ran with."""
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict
 
-from consul_docker_host.prove.distributions import Distribution, Family
+from consul_docker_host.testbed.distributions import Distribution, Family
 
 # Names the file with the subject.
 VARIABLE = "CONSUL_DOCKER_HOST_SUBJECT"

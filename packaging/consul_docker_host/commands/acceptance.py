@@ -16,8 +16,8 @@ from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 
 if TYPE_CHECKING:
     from consul_docker_host.acceptance.subject import Subject
-    from consul_docker_host.prove.distributions import Distribution
     from consul_docker_host.settings.model import Settings
+    from consul_docker_host.testbed.distributions import Distribution
 
 MAGIC = {".deb": b"!<arch>\n", ".rpm": b"\xed\xab\xee\xdb"}
 
@@ -41,8 +41,8 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
     import tempfile
 
     from consul_docker_host.acceptance.consul import choose
+    from consul_docker_host.acceptance.report import report_file
     from consul_docker_host.acceptance.runner import OwnTests, engine, run_checks
-    from consul_docker_host.prove.junit import report_file
 
     work = Workspace()
     distributions = distributions_of(distro)
@@ -71,7 +71,7 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
 
 def distributions_of(text: str) -> list[Distribution]:
     """Return the distributions that --distro names."""
-    from consul_docker_host.prove.distributions import select
+    from consul_docker_host.testbed.distributions import select
 
     names = dict.fromkeys(filter(None, map(str.strip, text.split(","))))
     return [distribution for name in names or [repr(text)] for distribution in select(name)]

@@ -167,15 +167,6 @@ def setup_completion(*, shell: str = "") -> None:
     say(text if command() == LAUNCHER else re.sub(r"(\./)?inv\b", command(), text))
 
 
-def lock(*, upgrade: bool = False) -> None:
-    """Write locks/ from pyproject.toml: every package that a task needs, with its hashes; and the digests of images."""
-    from consul_docker_host.prove.image_digests import pin_images
-    from consul_docker_host.prove.lock_files import write_locks
-
-    write_locks(Workspace(), upgrade=upgrade)
-    pin_images(Workspace())
-
-
 def clean() -> None:
     """Remove what builds have written, except the published repository."""
     import shutil

@@ -11,11 +11,15 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 from consul_docker_host.core.errors import BuildError
+
+if TYPE_CHECKING:
+    from concurrent.futures import Future
 
 TAIL_LINES = 20
 DEFAULT_TIMEOUT = 600.0
@@ -283,3 +287,12 @@ def _follow_into(log: Path, argv: list[str], cwd: Path, environment: dict[str, s
             raise
         finally:
             _running.discard(process)
+
+
+def interrupt(futures: Collection[Future[Any]]) -> None:
+    """End the programs that these threads wait for, and wait for the threads."""
+    from concurrent.futures import wait  # noqa: PLC0415 - a build does not need it
+
+    # A thread may be about to start a program: repeat until all have ended.
+    while wait(futures, timeout=0.05).not_done:
+        end_running(signal.SIGINT)

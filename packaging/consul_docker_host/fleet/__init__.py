@@ -11,8 +11,10 @@ from consul_docker_host.core.invocation import IS_INSTALLED, command
 from consul_docker_host.core.run import follow
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.fleet.waves import parse_sizes
+from pyinfra_deploy import sources
 
 DEPLOY_SECONDS = 24 * 3600.0
+sources.COMMANDS.append(command)
 
 
 def start(

@@ -5,12 +5,10 @@ packaging/standalone/ has the templates; those that the package has too are read
 
 from __future__ import annotations
 
-import ast
 import json
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 import jinja2
@@ -58,7 +56,7 @@ def render_standalone(plan: Plan, work: Workspace, family: Format, host_keys: Ma
     environment = template_environment(work.files)
     environment.loader = jinja2.FileSystemLoader([work.packaging / "standalone", work.files])
     environment.filters["unit_word"] = unit_word
-    variables = template_variables(settings) | _variables(settings, work.files)
+    variables = template_variables(settings) | _variables(settings)
     variables["family"] = family
 
     def shared(template: str) -> str:
@@ -137,7 +135,7 @@ def newer_tokens(settings: Settings) -> dict[str, tuple[tuple[int, int], str]]:
     return found
 
 
-def _variables(settings: Settings, files: Path) -> dict[str, Any]:
+def _variables(settings: Settings) -> dict[str, Any]:
     consul, registrator = settings.consul, settings.registrator
     tokens = _token_files(settings)
     auto_join = [entry for entry in consul.retry_join if AUTO_JOIN in entry]
@@ -146,14 +144,14 @@ def _variables(settings: Settings, files: Path) -> dict[str, Any]:
         "newer_tokens": newer_tokens(settings),
         "auto_join": auto_join,
         "prepares": bool(tokens or auto_join or consul.gossip_key_file or consul.ca_file),
-        "host_settings": dict(_host_settings(settings, files)),
+        "host_settings": dict(_host_settings(settings)),
         "bridges": BRIDGES,
-        "metadata": metadata_addresses(files),
+        "metadata": {name: list(getattr(host_module("firewall.rules"), name)) for name in ("SERVICES", "SERVICES6")},
         "registrator_arguments": [*registrator.flags, *" ".join(registrator.options).split()],
     }
 
 
-def _host_settings(settings: Settings, files: Path) -> Iterator[tuple[str, object]]:
+def _host_settings(settings: Settings) -> Iterator[tuple[str, object]]:
     """Yield the keys of Consul that the package renders on the host."""
     consul = settings.consul
     # Without an address Consul finds several private ones, such as docker0's, and exits.
@@ -176,29 +174,11 @@ def _host_settings(settings: Settings, files: Path) -> Iterator[tuple[str, objec
         return
     # The gRPC ports give private keys to whoever asks.
     yield "addresses", {"grpc": "127.0.0.1", "grpc_tls": "127.0.0.1"}
-    http = {"block_endpoints": blocked_endpoints(files, "BLOCKED_UNDER_ACLS" if consul.acl == "deny" else "BLOCKED")}
+    access = host_module("consul.access")
+    http = {"block_endpoints": list(access.BLOCKED_UNDER_ACLS if consul.acl == "deny" else access.BLOCKED)}
     if consul.access == "read":
         http["allow_write_http_from"] = ["127.0.0.0/8", "::1/128", f"{settings.link.address}/32"]
     yield "http_config", http
-
-
-def blocked_endpoints(files: Path, name: str) -> list[str]:
-    """Return a list of the host's access.py."""
-    return host_constant(files, "consul/access.py", name)
-
-
-def host_constant(files: Path, module: str, name: str) -> list[str]:
-    """Return a tuple of a module of the host's program, which the builder cannot import."""
-    path = files / LIBRARY / "host_program" / module
-    found = re.search(rf"^{name} = (\([^)]*\))", path.read_text(encoding="utf-8"), re.MULTILINE)
-    if not found:
-        raise BuildError(f"{path}: has no tuple {name}")
-    return list(ast.literal_eval(found[1]))
-
-
-def metadata_addresses(files: Path) -> dict[str, list[str]]:
-    """Return the addresses of the clouds' metadata services in the package's guard, as SERVICES and SERVICES6."""
-    return {name: host_constant(files, "firewall/rules.py", name) for name in ("SERVICES", "SERVICES6")}
 
 
 def unit_word(word: str) -> str:

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 import docker
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.prove.distributions import Distribution, Family
 from consul_docker_host.testbed import NeedsRootError
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.images import base_image, system_recipe
 from consul_docker_host.testbed.official import official_image
 from consul_docker_host.testbed.rpm import rpm_image, zypper_image

@@ -17,8 +17,8 @@ from docker.models.containers import Container
 from consul_docker_host.core import run
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import content_key, replacing
-from consul_docker_host.prove.consul_binary import SOURCE, VERSION, architecture, consul_binary, consul_folder
-from consul_docker_host.prove.distributions import Distribution, Family
+from consul_docker_host.testbed.consul_binary import SOURCE, VERSION, architecture, consul_binary, consul_folder
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.images import derived_image, prepare, put_file
 from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY, consul_repository_image
 

@@ -27,8 +27,8 @@ from consul_docker_host.core import run
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import cache_folder, content_key, replacing
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed import NeedsRootError
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.engine import LABEL
 
 REPOSITORY = "consul-docker-host-test"

@@ -14,7 +14,7 @@ from docker.models.containers import Container
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import network_environment
-from consul_docker_host.prove.distributions import Distribution, Family
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.images import DEPENDENCIES, SYSTEM, TOOLS, derived_image, prepare, put_file
 from consul_docker_host.testbed.rpm import DNF, DNF_BY_ZYPPER
 from consul_docker_host.testbed.sources import SOURCES

@@ -12,7 +12,7 @@ from pathlib import Path
 import docker
 from docker.models.containers import Container
 
-from consul_docker_host.prove.distributions import Distribution
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.images import SYSTEM, TOOLS, Recipe, base_image, derived_image, prepare, put_file
 from consul_docker_host.testbed.sources import SOURCES
 

@@ -6,7 +6,7 @@ import contextlib
 from dataclasses import replace
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.prove.distributions import select
+from consul_docker_host.testbed.distributions import select
 from consul_docker_host.testbed.images import SSHD, cached_tar, recipe_lock, system_recipe
 from consul_docker_host.testbed.rpm import rpm_recipe
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import docker
 from docker.models.containers import Container
 
-from consul_docker_host.prove.distributions import Distribution
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.images import (
     DEPENDENCIES,
     DOWNLOAD,

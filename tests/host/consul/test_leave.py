@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.run import Result
-from consul_docker_host.prove.consul_binary import VERSION
+from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.speed import scaled
 from host_program.consul import releases
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, copy_tree

@@ -8,9 +8,9 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from consul_docker_host.prove.distributions import select
 from consul_docker_host.testbed.bed import is_booted
 from consul_docker_host.testbed.consul import consul_image
+from consul_docker_host.testbed.distributions import select
 from consul_docker_host.testbed.images import base_image, system_recipe
 from consul_docker_host.testbed.speed import scaled
 from consul_docker_host.testbed.with_docker import with_engine

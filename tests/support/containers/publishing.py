@@ -20,7 +20,7 @@ from typing import Any, ClassVar
 
 from consul_docker_host.core import run
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.prove.consul_binary import consul_binary
+from consul_docker_host.testbed.consul_binary import consul_binary
 from consul_docker_host.testbed.speed import scaled
 from tests.support.needs import need
 from tests.support.programs.docker_release import docker_folder

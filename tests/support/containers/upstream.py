@@ -14,7 +14,7 @@ from docker.models.containers import Container
 from docker.models.networks import Network
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.prove.distributions import Family
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.engine import LABEL
 from consul_docker_host.testbed.images import derived_image, execute, prepare
 

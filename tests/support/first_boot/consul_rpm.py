@@ -7,11 +7,11 @@ import tempfile
 from pathlib import Path
 
 from consul_docker_host.core.run import run
-from consul_docker_host.prove.consul_binary import SOURCE, VERSION, consul_binary
 from consul_docker_host.repository import yum
 from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import signer
 from consul_docker_host.testbed import rpm
+from consul_docker_host.testbed.consul_binary import SOURCE, VERSION, consul_binary
 
 # fedora.sh sets the release.
 PATH = f"fedora/43/{platform.machine()}/stable"

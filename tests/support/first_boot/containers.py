@@ -14,9 +14,9 @@ from pathlib import Path
 from docker.models.containers import Container
 
 from consul_docker_host.core.run import network_environment
-from consul_docker_host.prove.distributions import Family
 from consul_docker_host.testbed.bases import Bases
 from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import derived_image, prepare
 from consul_docker_host.testbed.with_docker import with_engine

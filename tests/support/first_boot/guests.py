@@ -13,7 +13,7 @@ from pathlib import Path
 from consul_docker_host.core import run
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import cache_folder, content_key
-from consul_docker_host.prove.distributions import Distribution
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.images import APT_OPTIONS, MMDEBSTRAP_SECONDS
 from tests.support.first_boot.archives import Archives
 from tests.support.first_boot.seed import seed, trusting

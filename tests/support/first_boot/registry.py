@@ -8,7 +8,7 @@ import json
 import shutil
 from pathlib import Path
 
-from consul_docker_host.prove.consul_binary import architecture
+from consul_docker_host.testbed.consul_binary import architecture
 from tests.support.first_boot.web import MANIFEST
 from tests.support.machines.hosts import REGISTRATOR_IMAGE, image_tar, registrator_tar
 from tests.support.machines.musl import musl_program

@@ -20,8 +20,8 @@ from consul_docker_host.core import run
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.run import network_environment
 from consul_docker_host.core.workspace import cache_folder, content_key, replacing
-from consul_docker_host.prove.distributions import Distribution
 from consul_docker_host.testbed.consul import consul_package, package_path
+from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.images import APT_OPTIONS, MMDEBSTRAP_SECONDS
 
 ROOM = "vm"  # of the cache

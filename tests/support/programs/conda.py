@@ -13,7 +13,7 @@ from pathlib import Path
 from consul_docker_host.core import run
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import built_once, cache_folder
-from consul_docker_host.prove.consul_binary import RELEASES, architecture, fetch_release
+from consul_docker_host.testbed.consul_binary import RELEASES, architecture, fetch_release
 from tests.support.needs import need
 
 # The digests are those of the packages for this architecture.

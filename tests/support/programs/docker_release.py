@@ -9,7 +9,7 @@ from pathlib import Path
 
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import cache_folder, content_key, replacing
-from consul_docker_host.prove.golang import build_program
+from consul_docker_host.testbed.golang import build_program
 
 SOURCE = Path(__file__).with_name("docker-source")
 # The release whose sources go.mod pins: the engine's module has a version of its own.

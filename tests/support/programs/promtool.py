@@ -8,7 +8,7 @@ from pathlib import Path
 
 from consul_docker_host.core import run
 from consul_docker_host.core.workspace import built_once, cache_folder
-from consul_docker_host.prove.consul_binary import architecture
+from consul_docker_host.testbed.consul_binary import architecture
 
 NAME = "promtool"
 # It has a package of its own since Debian 13.

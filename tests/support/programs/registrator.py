@@ -17,7 +17,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from consul_docker_host.core.workspace import built_once, cache_folder, content_key
-from consul_docker_host.prove.golang import build_program
+from consul_docker_host.testbed.golang import build_program
 
 STANDIN = Path(__file__).with_name("registrator-standin")
 LEADER = "10.0.0.1:8300"

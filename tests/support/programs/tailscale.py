@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from consul_docker_host.core.workspace import built_once, cache_folder, content_key
-from consul_docker_host.prove.golang import build_program
+from consul_docker_host.testbed.golang import build_program
 
 SOURCE = Path(__file__).with_name("tailscale-source")
 

@@ -12,8 +12,8 @@ from consul_docker_host.consul_release.index import MIRROR_VARIABLE
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.prove import consul_binary
 from consul_docker_host.settings.sources import Given
+from consul_docker_host.testbed import consul_binary
 from tests.support.release_site import serving, write_index
 
 MACHINE = consul_binary.architecture()

@@ -8,7 +8,7 @@ from docker.errors import DockerException
 
 from consul_docker_host.acceptance.images import is_official
 from consul_docker_host.acceptance.subject import Subject
-from consul_docker_host.prove.distributions import select
+from consul_docker_host.testbed.distributions import select
 
 
 @pytest.mark.parametrize(

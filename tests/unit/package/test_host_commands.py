@@ -8,10 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.package.host_commands import read_host_commands
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.settings.host_keys import read_host_keys
 from tests.unit.kit import copy_checkout, plan_of
@@ -30,19 +28,6 @@ def shown(plan: Plan, page: str) -> str:
     done = run(["man", "--warnings", "--encoding=UTF-8", "--local-file", str(path)], env={"MANWIDTH": "1000"})
     assert done.stderr == "", "groff has nothing to complain about"
     return done.stdout
-
-
-def test_the_tables_are_those_of_the_program() -> None:
-    tables = read_host_commands()
-    assert {"check", "status"} < set(tables["commands"])
-    assert [word.name for word in tables["options"]] == ["--help", "--version"]
-
-
-@pytest.mark.parametrize("text", ["COMMANDS = {}\n", "COMMANDS = OTHER\n", "COMMANDS = (\n"])
-def test_a_table_that_cannot_be_read_is_one_message(tmp_path: Path, text: str) -> None:
-    (tmp_path / "commands.py").write_text(text)
-    with pytest.raises(BuildError, match=r"/commands\.py: "):
-        read_host_commands(tmp_path / "commands.py")
 
 
 def test_the_manual_explains_every_key_of_the_settings_file(plan: Plan) -> None:

@@ -12,7 +12,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import find_program, run
 from consul_docker_host.core.workspace import Workspace, cache_path
 from consul_docker_host.package.plan import Plan
-from consul_docker_host.prove.consul_binary import VARIABLE
+from consul_docker_host.testbed.consul_binary import VARIABLE
 from consul_docker_host.verify import validate_tree, verdict_lines
 from consul_docker_host.verify.parsers import PARSERS, Answer, Verdict, validate_consul
 from host_program.consul.render import tls_settings

@@ -26,5 +26,6 @@ class _FormerNames:
         return compat.find(name)
 
 
-_CURRENT = set("cli compat consul containers dns firewall health reconcile restarts settings state system".split())  # noqa: SIM905
+_SUBPACKAGES = ("cli", "cluster", "consul", "containers", "dns", "firewall", "health", "settings", "system")
+_CURRENT = {*_SUBPACKAGES, "compat", "reconcile", "restarts", "state"}
 sys.meta_path.insert(0, _FormerNames)

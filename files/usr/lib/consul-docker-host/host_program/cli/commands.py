@@ -1,6 +1,6 @@
 """List the commands with their options, for the command line, its help, and the completion of shells.
 
-The builder reads this table as well, so the module imports nothing of the program.
+The builder makes the manual and the completion from this table.
 """
 
 from __future__ import annotations

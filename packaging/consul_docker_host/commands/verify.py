@@ -1,0 +1,28 @@
+"""The task that validates a project's packages."""
+
+# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
+from __future__ import annotations
+
+from consul_docker_host.commands.build import read_settings
+from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
+
+
+def verify(*, settings: Given = NOTHING_GIVEN, strict: bool = False) -> None:
+    """Run all validators of the tree and the packages.
+
+    Missing validators are listed; with --strict they are installed, and the task fails if one is still missing.
+    """
+    from consul_docker_host.backends import choose_backend
+    from consul_docker_host.core.programs import find_fpm
+    from consul_docker_host.testbed import tools
+    from consul_docker_host.verify.packages import verify as run_validators
+
+    work = Workspace()
+    chosen = read_settings(work, settings)
+    if strict:
+        needed = [name for name, each in tools.packages().items() if each.is_needed(["verify", "fpm"])]
+        tools.install(["consul", "fpm", *needed]).refuse()
+    names = ("nfpm", "fpm") if strict or find_fpm() else ("nfpm",)
+    builders = {name: choose_backend(name).backend.build for name in names}
+    run_validators(work, chosen, builders=builders, is_strict=strict)

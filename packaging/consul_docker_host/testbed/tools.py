@@ -1,0 +1,92 @@
+"""What tests need of a machine: install it, tell whether it is there, and say how to get it.
+
+A need is the name of an entry in packaging/system-packages.toml, or a key of REMEDIES.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+from collections.abc import Callable, Collection, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+from consul_docker_host.core import programs
+from consul_docker_host.core.errors import Mistakes
+from consul_docker_host.core.report import stage
+from consul_docker_host.core.run import find_program, interrupt, run
+from consul_docker_host.core.workspace import ROOT, cache_folder, cache_path
+from consul_docker_host.testbed import system_packages
+from consul_docker_host.testbed.consul_binary import consul_binary
+from consul_docker_host.testbed.golang import actionlint_name, actionlint_program
+
+REMEDIES = {
+    "root": "run the same command with sudo; a container must be privileged",
+    "fpm": f"./inv setup.fpm; {programs.GEMS_HINT}",
+    "consul": "./inv setup.system, where HashiCorp's releases or Go's module proxy can be reached",
+    "actionlint": "./inv lint, where Go's module proxy can be reached",
+    "micromamba": "put it on the PATH: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html",
+    "engine": "start Docker, set DOCKER_HOST, or run the same command with sudo",
+}
+
+
+@functools.cache
+def packages() -> dict[str, system_packages.SystemPackage]:
+    """Return the system packages by name."""
+    return {each.name: each for each in system_packages.read_packages(ROOT / "packaging" / "system-packages.toml")}
+
+
+def is_present(need: str) -> bool:
+    """Return whether this machine has it. The container engine is tried by the fixture that starts it."""
+    probes: dict[str, Callable[[], object]] = {
+        "root": lambda: os.geteuid() == 0 and run(["unshare", "--net", "--mount", "true"], check=False).returncode == 0,
+        "fpm": programs.find_fpm,
+        "consul": lambda: find_program("consul", first=[cache_path("bin")]),
+        "actionlint": lambda: cache_path("go", actionlint_name()).exists(),
+        "micromamba": lambda: find_program("micromamba"),
+    }
+    return bool(probes[need]()) if need in probes else packages()[need].is_present()
+
+
+def remedies(needs: Collection[str]) -> Iterator[str]:
+    """Yield how to get each need, with one line for all system packages."""
+    yield from (f"{need}: {remedy}" for need, remedy in REMEDIES.items() if need in needs)
+    if missing := [package for name, package in packages().items() if name in needs]:
+        yield "system packages: sudo " + " ".join(system_packages.install_command(missing))
+
+
+def install(needs: Sequence[str], meanwhile: Callable[[], None] = lambda: None) -> Mistakes:
+    """Install as much as possible, and return what went wrong.
+
+    ``meanwhile`` starts once the system packages are there: downloads and linkers leave a processor idle.
+    """
+    mistakes = Mistakes()
+    with mistakes.collected():
+        system_packages.ensure_packages(tuple(package for name, package in packages().items() if name in needs))
+    installers: dict[str, tuple[str, Callable[[], object]]] = {
+        "fpm": ("installing fpm into the cache", programs.install_fpm),
+        "consul": ("downloading or building Consul", link_consul),
+        "actionlint": ("building actionlint", actionlint_program),
+    }
+    with ThreadPoolExecutor(max_workers=1) as pool:
+        other = pool.submit(meanwhile)
+        try:
+            for need, (title, installer) in installers.items():
+                # Containers get the pinned Consul, also where the machine has one of its own.
+                if need in needs and (need == "consul" or not is_present(need)):
+                    with mistakes.collected(), stage(title):
+                        installer()
+            with stage("making the tests' base images"):
+                other.result()
+        except BaseException:
+            interrupt([other])
+            raise
+    return mistakes
+
+
+def link_consul() -> None:
+    """Get the pinned Consul, and link it where the validators look for it unless the machine has its own."""
+    binary = consul_binary()
+    if not is_present("consul"):
+        link = cache_folder("bin") / "consul"
+        link.unlink(missing_ok=True)
+        link.symlink_to(binary)

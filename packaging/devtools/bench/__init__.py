@@ -1,0 +1,1 @@
+"""Measure the builder, and record the figures of all benchmarks."""

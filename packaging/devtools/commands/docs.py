@@ -1,0 +1,102 @@
+"""The task of the documentation."""
+
+# ruff: noqa: PLC0415 - imported where it is needed, as in build.py
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from consul_docker_host.commands.table import IN_CHECKOUT, OF_USERS
+from consul_docker_host.commands.wiring import Command, Wiring
+from consul_docker_host.core.report import say
+from consul_docker_host.core.workspace import Workspace, write_text
+from devtools.commands.table import OF_CHECKOUT
+
+# The long form of an option, which may be --[no-]NAME.
+LONG = re.compile(r"--(?:\[no-\])?([a-z-]+)")
+PLATFORM_HEADS = ("system", "tests")
+PLATFORMS = re.compile(rf"^\| {' [|] '.join(PLATFORM_HEADS)} \|\n(?:\|.*\n)+", re.MULTILINE)
+
+if TYPE_CHECKING:
+    from devtools.docs.commands_page import TaskHelp
+
+
+def build_docs() -> None:
+    """Build the documentation as a site with a search, into build/docs.
+
+    Pictures and reference pages are written into docs/ first, from the code and data that they show.
+    """
+    from devtools.docs.site import build_site
+
+    work = Workspace()
+    for path, text in generated_pages(work).items():
+        if not path.is_file() or path.read_text(encoding="utf-8") != text:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            write_text(path, text)
+            say(f"{work.shown(path)}: written; commit it")
+    say(work.shown(build_site(work)))
+
+
+def generated_pages(work: Workspace) -> Mapping[Path, str]:
+    """Return the files that follow from code and data, or have a table that does, with their texts."""
+    from consul_docker_host.settings.load import project_settings
+    from devtools.docs.commands_page import host_commands_page, tasks_page
+    from devtools.docs.figures import read_benchmarks
+    from devtools.docs.performance_page import with_results
+    from devtools.docs.pictures import draw_pictures
+    from devtools.docs.settings_page import host_keys_page, inventory_keys_page, settings_page
+    from pyinfra_deploy.data import KEYS, name_in_inventory
+    from pyinfra_deploy.sources import host_module
+
+    settings, folder = project_settings(work), work.root / "docs" / "reference"
+    names = {str(key["name"]): name_in_inventory(str(key["name"])) for key in KEYS}
+    schemas = sorted((work.root / "tests" / "host").glob("*.schema.json"))
+    readme, performance = work.root / "README.md", work.root / "docs" / "performance.md"
+    return {
+        **draw_pictures(work, settings),
+        readme: with_platforms(readme.read_text(encoding="utf-8")),
+        performance: with_results(performance.read_text(encoding="utf-8"), read_benchmarks(work)),
+        folder / "settings.md": settings_page(work),
+        folder / "host-keys.md": host_keys_page(settings, names),
+        folder / "inventory-keys.md": inventory_keys_page(),
+        folder / "commands.md": host_commands_page(host_module("cli.commands").COMMANDS, schemas),
+        folder / "tasks.md": tasks_page(list(tasks_with_help())),
+    }
+
+
+def with_platforms(text: str) -> str:
+    """Return a page whose table of platforms is that of packaging/testbed/distributions.toml."""
+    from consul_docker_host.testbed.distributions import platform_rows, read_distributions
+    from devtools.docs.markdown import table
+
+    return PLATFORMS.sub(lambda _: table(PLATFORM_HEADS, platform_rows(read_distributions())) + "\n", text, count=1)
+
+
+def checkout_commands() -> Mapping[str, Command]:
+    """Return all commands of a checkout by the names of their tasks."""
+    return {**OF_CHECKOUT, "docs": build_docs}
+
+
+def tasks_with_help() -> Iterator[TaskHelp]:
+    """Yield every task, in the order of --list, and say which program has it."""
+    from consul_docker_host.commands.options import help_of
+    from consul_docker_host.commands.program import sections
+    from consul_docker_host.commands.short_flags import hide_deprecated
+    from devtools.docs.commands_page import TaskHelp
+
+    of_checkout = checkout_commands()
+    of_users = {IN_CHECKOUT.get(name, name) for name in OF_USERS}
+    tasks = Wiring(prepare=lambda *_: None).collection({**OF_USERS, **of_checkout})
+    contexts = {str(context.name).removesuffix(".all"): context for context in tasks.to_contexts()}
+    for name in (name for names in sections(contexts).values() for name in names):
+        # Invoke gives an argument its help only once, so the texts are taken from our own table.
+        options = []
+        for flags, _ in hide_deprecated(name, contexts[name].help_tuples()):
+            option = LONG.findall(flags)[-1]
+            options.append((flags, help_of(name, str(contexts[name].args[option].attr_name or option))))
+        ways = ["cdh"] if name in of_users else []
+        ways += ["./inv"] if name in of_checkout else []
+        yield TaskHelp(name=name, text=inspect.getdoc(tasks[name]) or "", options=options, programs=ways)

@@ -1,0 +1,1 @@
+"""Run the test suites: choose, shard, repeat and summarise them."""
