@@ -17,7 +17,7 @@ MOVED = {
     "docs.charts": "devtools.docs.charts",
     "docs.commands_page": "devtools.docs.commands_page",
     "docs.figures": "devtools.docs.figures",
-    "docs.inventory_keys": "consul_docker_host.fleet.inventory_keys",
+    "docs.inventory_keys": "consul_docker_host.commands.inventory_keys",
     "docs.markdown": "devtools.docs.markdown",
     "docs.performance_page": "devtools.docs.performance_page",
     "docs.pictures": "devtools.docs.pictures",

@@ -72,7 +72,7 @@ def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str 
 
 def deploy_keys() -> None:
     """List the keys of an inventory, with their defaults."""
-    from consul_docker_host.fleet.inventory_keys import lines
+    from consul_docker_host.commands.inventory_keys import lines
 
     for line in lines():
         say(line)

@@ -12,8 +12,8 @@ from annotated_types import Ge, Le
 from pydantic import BaseModel
 from pydantic.fields import FieldInfo
 
+from consul_docker_host.commands import inventory_keys
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.fleet import inventory_keys
 from consul_docker_host.settings.comments import Commented, read_comments
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys, read_kinds
 from consul_docker_host.settings.model import Check, Service, Settings

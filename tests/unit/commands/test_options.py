@@ -31,9 +31,7 @@ MODULES = {
     for path in (*SOURCES, *walk(ROOT / "tests"))
     if path.suffix == ".py"
 }
-COMMANDS = {
-    name: path for name, path in MODULES.items() if name.split(".")[1:2] == ["commands"] and name[:5] != "tests"
-}
+COMMANDS = {name: path for name, path in MODULES.items() if name.split(".")[1:2] == ["commands"]}
 
 
 @functools.cache

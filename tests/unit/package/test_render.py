@@ -221,6 +221,7 @@ def test_an_archive_key_that_is_none_is_refused(work: Workspace, content: str | 
 
 
 # The golden trees hold what the templates make, byte for byte: a static file of files/ is itself the expectation.
+# That of the rich settings has only the files that differ from the default.
 
 
 def templated(work: Workspace, settings: str) -> dict[str, str]:
@@ -248,6 +249,9 @@ def test_the_rendered_files_are_those_of_the_golden_tree(
 ) -> None:
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
     made = templated(work, RICH.read_text(encoding="utf-8") if name == "rich" else "")
+    if name == "rich":
+        usual = templated(work, "")
+        made = {path: text for path, text in made.items() if text != usual.get(path)}
     folder = GOLDEN / name
     if request.config.getoption("--rewrite-golden"):
         rewrite(folder, made)

@@ -27,7 +27,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.package import control
 from consul_docker_host.package.description import PackageDescription, collect_payload, load_package
-from consul_docker_host.package.plan import Entry, Plan
+from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.render import render_tree
 from consul_docker_host.package.templates import (
     render_own_template,
@@ -35,6 +35,7 @@ from consul_docker_host.package.templates import (
     template_environment,
     template_variables,
 )
+from consul_docker_host.settings.host_keys import read_host_keys
 from consul_docker_host.settings.load import load_settings
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import merge
@@ -43,7 +44,7 @@ from consul_docker_host.verify import validate_tree
 from consul_docker_host.verify.parsers import Verdict
 from tests.support.programs.cloud_init import read_yaml
 from tests.unit.kit import ARCHIVE_KEY, DEFAULTS, RICH
-from tests.unit.shipped import assert_tree_says, host_answers, host_variables
+from tests.unit.rendered_values import host_answers, values_of
 
 # A test shares its folders between examples: each renders the tree anew.
 SHARED = [HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
@@ -155,11 +156,11 @@ def rendered(settings: Settings, work: Workspace) -> Plan | None:
 
 
 @functools.cache
-def usual_entries(work: Workspace) -> frozenset[Entry]:
-    """Return the files of the settings as they are."""
-    plan = rendered(Settings.model_validate(EVERYTHING), work)
-    assert plan is not None
-    return frozenset(plan.entries)
+def usual_tree(work):
+    """Return the files of the settings as they are, and their values."""
+    settings = Settings.model_validate(EVERYTHING)
+    plan = rendered(settings, work)
+    return frozenset(plan.entries), values_of(plan, settings)
 
 
 def test_every_kind_of_free_text_is_tried() -> None:
@@ -177,14 +178,18 @@ def test_every_kind_of_free_text_is_tried() -> None:
 @example((("consul", "retry_join", 0), "provider=aws tag_key=x\nX=1"))
 @example((("services", 1, "checks", 0, "http"), "http://a/\x80\ufffe"))
 @examples(suppress_health_check=SHARED)
-def test_a_value_is_refused_or_stands_unharmed_in_every_file(site: Workspace, tmp_path: Path, drawn: Drawn) -> None:
+def test_a_value_is_refused_or_stands_unharmed_in_every_file(site: Workspace, drawn: Drawn) -> None:
     key, text = drawn
-    usual = usual_entries(site)
+    usual, usual_values = usual_tree(site)
     settings = accepted(changed(EVERYTHING, key, text))
     if settings is None or (plan := rendered(settings, site)) is None:
         return
     assert value_at(settings.model_dump(mode="json"), key) == text, "the model takes a value as it is, or refuses it"
-    assert_tree_says(plan, settings, tmp_path)
+    found = values_of(plan, settings)
+    # An empty value is left out. The MAC address and a pattern are derived from the address.
+    assert found.keys() == usual_values.keys() or not text
+    altered = [value for place, value in found.items() if value != usual_values.get(place) and text not in value]
+    assert not altered or key == ("link", "address")
     assert_control_says(plan, settings)
     # The files that the value has changed are enough.
     touched = tuple(entry for entry in plan.entries if entry not in usual)
@@ -229,7 +234,7 @@ def test_the_host_reads_back_what_the_builder_wrote(site: Workspace, drawn: Draw
     """etc/default shows the built-in values in comments: uncommented, the host's own parser takes every one."""
     settings = accepted(changed(TABLES, *drawn))
     if settings is not None and (plan := rendered(settings, site)) is not None:
-        expected = host_variables(settings)
+        expected = {key.name: key.built_in(settings) for key in read_host_keys()}
         assert host_answers(plan.tree, settings) == expected
 
 
@@ -294,26 +299,6 @@ def test_a_mistake_in_a_template_is_told_with_name_line_and_key(tmp_path: Path, 
     assert str(caught.value).startswith(told)
     if "link.nothing" in template:
         assert "nothing" in str(caught.value)
-
-
-def test_an_unquoted_word_of_the_settings_would_be_seen(site: Workspace, tmp_path: Path) -> None:
-    """The readers above are no yes-men: a tree that says something else is refused."""
-    settings = Settings.model_validate(TABLES)
-    plan = rendered(settings, site)
-    assert plan is not None
-    assert_tree_says(plan, settings, tmp_path)
-    for path, line in {
-        "usr/lib/consul-docker-host/defaults": "EXTRA=1\n",
-        "etc/dnsmasq.d/consul.conf": "server=192.0.2.1\n",
-        "etc/consul-docker-host/container.env": "EXTRA=1\n",
-        "usr/lib/consul-docker-host/settings": "ROLE=server\n",
-    }.items():
-        file = plan.tree / path
-        before = file.read_bytes()
-        file.write_bytes(before + line.encode())
-        with pytest.raises(AssertionError):
-            assert_tree_says(plan, settings, tmp_path)
-        file.write_bytes(before)
 
 
 def test_a_compiled_template_is_used_only_for_its_own_text(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

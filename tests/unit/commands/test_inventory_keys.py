@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from consul_docker_host.fleet.inventory_keys import lines, rows
+from consul_docker_host.commands.inventory_keys import lines, rows
 from devtools.docs.settings_page import inventory_keys_page
 from pyinfra_deploy.data import DEFAULTS
 
