@@ -13,9 +13,10 @@ from pathlib import Path
 from pydantic import ValidationError
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.settings.host_fields import host_defaults
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys
 from consul_docker_host.settings.mistakes import mistake_reason
-from consul_docker_host.settings.model import WITHOUT_RULES, Backup, Registrator, Settings
+from consul_docker_host.settings.model import WITHOUT_RULES, Settings
 
 # Each setting is in exactly one of these three.
 HONOURED = frozenset(
@@ -44,13 +45,8 @@ IRRELEVANT = frozenset(
     }
 )
 # With another value than this one there is no snippet.
-ONLY = {
-    "consul.run": "package",
-    **dict.fromkeys(("dns.listen", "registrator.tag_labels"), ()),
-    **dict.fromkeys(("consul.join_token_file", "consul.join_token_command", "consul.management_token_file"), ""),
-    **dict.fromkeys(("backup.directory", "backup.command", "metrics.file", "consul.bind_interface"), ""),
-    "backup.keep": Backup().keep,
-    "registrator.drain_seconds": Registrator.model_fields["drain_seconds"].default,
+ONLY = {"consul.run": "package"} | {
+    key: default for key, default in host_defaults().items() if key not in HONOURED | IRRELEVANT
 }
 # Host keys that choose what a standalone host does not have, each with the values that it can honour.
 ONLY_KEYS = {"CONSUL_IMAGE": (), "REGISTRATOR_ENGINE": ("image",)}

@@ -1,7 +1,6 @@
 """The settings' model: closed and frozen, with one class for each table of settings.toml.
 
-It has no defaults of its own for keys of settings.toml, so a key that is missing there, or one that the model does not
-have, fails the first test.
+The defaults are those of settings.toml. A field has one of its own only if the files of earlier releases lack its key.
 """
 
 from __future__ import annotations
@@ -28,6 +27,7 @@ from pydantic_core import InitErrorDetails, PydanticCustomError
 
 from consul_docker_host.settings import join_tokens, own_package
 from consul_docker_host.settings import values as v
+from consul_docker_host.settings.host_fields import with_host_fields
 from consul_docker_host.settings.spelling import as_text, as_type
 from consul_docker_host.settings.translations import NEVER, decided_keys
 from pyinfra_deploy.sources import host_module
@@ -135,6 +135,7 @@ class Ports(Table):
             users[port] = name
 
 
+@with_host_fields
 class Consul(Table):
     """The agent's configuration."""
 
@@ -219,6 +220,7 @@ class Consul(Table):
             yield Fault("image", reason, ("version", "run"))
 
 
+@with_host_fields
 class Dns(Table):
     """The resolver in front of Consul."""
 
@@ -240,6 +242,7 @@ class Dns(Table):
         return tuple(domains)
 
 
+@with_host_fields
 class Docker(Table):
     """How containers find the resolver."""
 
@@ -247,6 +250,7 @@ class Docker(Table):
     dns_if_new: StrictBool = True
 
 
+@with_host_fields
 class Registrator(Table):
     """The container that registers other containers in Consul."""
 
@@ -289,6 +293,7 @@ class Environment(Table):
     enabled: StrictBool
 
 
+@with_host_fields
 class Guard(Table):
     """The firewall rules that protect the address."""
 
@@ -296,18 +301,14 @@ class Guard(Table):
     bridges: tuple[v.BridgePattern, ...]
 
 
+@with_host_fields
 class Backup(Table):
     """The backups that a server makes by a timer."""
 
-    directory: v.HostFile = ""
-    keep: Annotated[StrictInt, Field(ge=0, le=99)] = 14
-    command: v.ShellCommand = ""
 
-
+@with_host_fields
 class Metrics(Table):
     """The metrics that a timer writes."""
-
-    file: v.HostFile = ""
 
 
 class Repository(Table):

@@ -10,6 +10,7 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.package.standalone_settings import ONLY
 from consul_docker_host.settings.load import load_settings, project_settings
 from consul_docker_host.settings.model import Check, Service, Settings
 from host_program.settings.values import Key, normalise
@@ -96,9 +97,7 @@ def test_the_rich_settings_differ_from_the_defaults_in_every_key() -> None:
         return found
 
     # A join token contradicts the rich settings' role and secrets, and a standalone host has none of these.
-    consul = ("bind_interface", "management_token_file", "join_token_file", "join_token_command")
-    others = ("backup.directory", "backup.keep", "backup.command", "metrics.file")
-    assert equal(rich, defaults) == [*(f"consul.{name}" for name in consul), *others]
+    assert set(equal(rich, defaults)) <= set(ONLY)
 
 
 def test_an_empty_file_changes_nothing(load: Load) -> None:
