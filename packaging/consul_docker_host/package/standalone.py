@@ -145,6 +145,7 @@ def _variables(settings: Settings) -> dict[str, Any]:
         "auto_join": auto_join,
         "prepares": bool(tokens or auto_join or consul.gossip_key_file or consul.ca_file),
         "host_settings": dict(_host_settings(settings)),
+        "dnsmasq_options": " ".join(f"--{key}={value}" for key, value in host_module("dns.options").OPTIONS.items()),
         "bridges": BRIDGES,
         "metadata": {name: list(getattr(host_module("firewall.rules"), name)) for name in ("SERVICES", "SERVICES6")},
         "registrator_arguments": [*registrator.flags, *" ".join(registrator.options).split()],

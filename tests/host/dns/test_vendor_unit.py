@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from host_program.dns.options import OPTIONS
 from tests.host.conftest import FakeHost
 from tests.host.dns.kit import update
 from tests.support.packages import NAME
@@ -38,8 +39,7 @@ RESOLV_CONF = "RESOLV_CONF=/run/dnsmasq/resolv.conf"
 # What ours adds: the sizes, and on a host whose dnsmasq is new the addresses.
 ADDED = (
     "--cache-size=10000",
-    "--dns-forward-max=10000",
-    "--edns-packet-max=65535",
+    *(f"--{key}={value}" for key, value in OPTIONS.items()),
     "--proxy-dnssec",
     "--listen-address=169.254.1.1",
     "--listen-address=127.0.0.1",

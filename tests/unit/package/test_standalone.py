@@ -152,3 +152,9 @@ def test_the_programs_accept_their_files(plan, shared_work, tmp_path, keys):
     verify = ["systemd-analyze", "verify", "--man=no", "--recursive-errors=no", *names]
     lines = run(verify, env={"SYSTEMD_UNIT_PATH": f"{units}:"}, check=False).output.splitlines()
     assert [line for line in lines if re.search("consul|dnsmasq", line) and "is not executable" not in line] == []
+
+
+def test_dnsmasq_gets_the_options_of_the_package(plan, shared_work):
+    files = render_standalone(plan, shared_work, "deb", {}).files
+    (unit,) = [each.content.decode() for each in files if "dnsmasq.service.d" in each.path]
+    assert " --dns-forward-max=10000 --edns-packet-max=65535 " in unit

@@ -14,6 +14,7 @@ from host_program import state
 from host_program.dns import resolv_conf
 from host_program.dns.backends import Upstreams
 from host_program.dns.dnsmasq_conf import ARGUMENTS, OUR_FILE, VARIABLE, Config, forwarded_domains
+from host_program.dns.options import OPTIONS
 from host_program.dns.port53 import LOOPBACK, STUBS, Port53
 from host_program.settings import LIBRARY, Host
 from host_program.system.files import read_text
@@ -127,15 +128,7 @@ def _consul_servers(config: Config) -> list[str]:
 def _tuning(host: Host, facts: Facts) -> Iterator[str]:
     """Yield our defaults. dnsmasq accepts each only once on its command line; the value in one of its files wins."""
     given = {option.key for option in facts.config.options if option.place == ARGUMENTS}
-    sizes = {
-        "cache-size": host.built_in.cache_size,
-        # With the built-in 150, one container that asks for slow names stops outside names for all others: a server
-        # that does not answer holds each of them for 10 s.
-        "dns-forward-max": 10000,
-        # Consul fits its answer into the size that dnsmasq passes on, and does not say that records are missing. So
-        # only the client's own size may limit it.
-        "edns-packet-max": 65535,
-    }
+    sizes = {"cache-size": host.built_in.cache_size, **OPTIONS}
     yield from (f"--{key}={value}" for key, value in sizes.items() if key not in given)
     if facts.accepts_mapped:
         yield _mapped(host)
