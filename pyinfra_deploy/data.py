@@ -83,11 +83,7 @@ CHOICES = {
     "cdh_manager": ("", "deb", "rpm"),
     "cdh_channel": CHANNELS,
 }
-LINKS = (
-    "settings", "link", "address", "guard", "consul", "api", "joined", "servers", "certificates", "backup",
-    "dns", "dnsmasq", "upstreams", "resolver", "environment", "docker", "registrator", "maintenance", "exposure",
-    "container",
-)  # fmt: skip
+LINKS: tuple[str, ...] = host_module("health.items").NAMES
 SWITCHES = (SECURE, OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")
 

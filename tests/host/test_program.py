@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import json
 import re
 import subprocess
 import sys
@@ -13,7 +12,6 @@ import pytest
 
 from host_program.cli.commands import COMMANDS, INTERNAL
 from host_program.health.checks import LINKS
-from pyinfra_deploy import data
 from tests.host.conftest import REPOSITORY
 
 PROGRAM = REPOSITORY / "files/usr/lib/consul-docker-host"
@@ -80,25 +78,6 @@ def test_no_bytecode_is_left_beside_the_program() -> None:
     assert not list(PROGRAM.rglob("__pycache__"))
 
 
-def test_every_list_of_the_links_is_the_one_of_the_program() -> None:
-    names = list(LINKS)
-    schema = json.loads((REPOSITORY / "tests/host/check.schema.json").read_text())
-    assert schema["properties"]["links"]["items"]["properties"]["name"]["enum"] == names
-    assert list(data.LINKS) == names
-    manual = (REPOSITORY / "files/usr/share/man/man8/consul-docker-host.8.j2").read_text()
-    (listed,) = re.findall(r"Checks these items in order: ([^.]+)\.", manual)
-    assert listed.replace("\n", " ").split(", ") == names
-    assert all(re.fullmatch("[a-z]+", name) for name in names)
-    assert {path.stem for path in (PROGRAM / "host_program/health/checks").glob("*.py")} == {
-        *names,
-        "__init__",
-        "reasons",
-    }
-
-
-def test_the_manual_has_every_command_and_option() -> None:
-    manual = (REPOSITORY / "files/usr/share/man/man8/consul-docker-host.8.j2").read_text().replace("\\-", "-")
-    for name, command in COMMANDS.items():
-        entry = re.search(rf"^\.TP\n\\fB{name}\\fR.*|^\.TP\n\.B {name}$", manual, re.MULTILINE)
-        assert entry, name
-        assert [word.name for word in command.words if f"fB{word.name}\\fR" not in entry[0]] == []
+def test_every_module_of_a_check_is_an_item() -> None:
+    modules = {path.stem for path in (PROGRAM / "host_program/health/checks").glob("*.py")}
+    assert modules == {*LINKS, "__init__", "reasons"}

@@ -4,8 +4,9 @@
 from __future__ import annotations
 
 import inspect
+import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -54,9 +55,11 @@ def generated_pages(work: Workspace) -> Mapping[Path, str]:
     settings, folder = project_settings(work), work.root / "docs" / "reference"
     names = {str(key["name"]): name_in_inventory(str(key["name"])) for key in KEYS}
     schemas = sorted((work.root / "tests" / "host").glob("*.schema.json"))
+    schema = work.root / "tests" / "host" / "check.schema.json"
     readme, performance = work.root / "README.md", work.root / "docs" / "performance.md"
     return {
         **draw_pictures(work, settings),
+        schema: with_items(schema.read_text(encoding="utf-8"), host_module("health.items").NAMES),
         readme: with_platforms(readme.read_text(encoding="utf-8")),
         performance: with_results(performance.read_text(encoding="utf-8"), read_benchmarks(work)),
         folder / "settings.md": settings_page(work),
@@ -73,6 +76,11 @@ def with_platforms(text: str) -> str:
     from devtools.docs.markdown import table
 
     return PLATFORMS.sub(lambda _: table(PLATFORM_HEADS, platform_rows(read_distributions())) + "\n", text, count=1)
+
+
+def with_items(schema: str, names: Sequence[str]) -> str:
+    """Return the schema of `check --json` with these names of items."""
+    return re.sub(r'("name": \{\s*"enum": )\[[^]]*\]', lambda found: found[1] + json.dumps(names), schema, count=1)
 
 
 def checkout_commands() -> Mapping[str, Command]:

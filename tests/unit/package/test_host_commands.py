@@ -12,6 +12,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.settings.host_keys import read_host_keys
+from host_program.cli.commands import COMMANDS
 from tests.unit.kit import copy_checkout, plan_of
 
 KEY = re.compile(r"SERVICE_[A-Z_]*[A-Z]\b")
@@ -59,3 +60,11 @@ def test_a_host_without_registrator_has_no_page_of_its_labels(tmp_path: Path) ->
     paths = {entry.path for entry in plan_of(work, "[registrator]\nenabled = false\n").entries}
     assert "usr/share/man/man5/consul-docker-host.5.gz" in paths
     assert not [path for path in paths if "/man7/" in path]
+
+
+def test_the_manual_has_every_command_and_option(plan):
+    page = shown(plan, "consul-docker-host.8")
+    for name, command in COMMANDS.items():
+        assert re.search(rf"^ +{name}\b", page, re.MULTILINE), name
+        assert [word.name for word in command.words if word.meaning not in page] == []
+    assert "settings, link, address" in page

@@ -98,19 +98,11 @@ def print_help(host: Host) -> None:
 
 def print_command_help(name: str, command: Command) -> None:
     """Print the help of one command."""
-    say(f"Usage: {PROGRAM} {name} {usage(command)}", "", command.summary)
+    say(f"Usage: {PROGRAM} {name} {command.synopsis}", "", command.summary)
     if command.words:
         heading = "Options:" if command.words[0].name.startswith("-") else "Actions:"
         say("", heading, *explain(command.words))
     say(*command.details.splitlines())
-
-
-def usage(command: Command) -> str:
-    """Return what follows the command's name in its usage."""
-    names = [word.name for word in command.words]
-    if command.usage or not names:
-        return command.usage
-    return "|".join(names) if command.is_word_needed else f"[{' | '.join(names)}]"
 
 
 def explain(words: tuple[Word, ...]) -> list[str]:

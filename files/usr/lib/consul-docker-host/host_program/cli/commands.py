@@ -32,6 +32,14 @@ class Command(NamedTuple):
     usage: str = ""
     details: str = ""
 
+    @property
+    def synopsis(self) -> str:
+        """What follows the command's name in its usage."""
+        names = [word.name for word in self.words]
+        if self.usage or not names:
+            return self.usage
+        return "|".join(names) if self.is_word_needed else f"[{' | '.join(names)}]"
+
 
 OPTIONS = (
     Word("--help", "Print this help"),

@@ -1,57 +1,17 @@
-"""The chain from the settings to a container: the only list of its links, each with the function that checks it."""
+"""Run the items of `check`; each is the function `check` of the module with its name."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from importlib import import_module
 from typing import NamedTuple
 
-from host_program.health.checks import (
-    address,
-    api,
-    backup,
-    certificates,
-    consul,
-    container,
-    dns,
-    dnsmasq,
-    docker,
-    environment,
-    exposure,
-    guard,
-    joined,
-    link,
-    maintenance,
-    registrator,
-    resolver,
-    servers,
-    settings,
-    upstreams,
-)
 from host_program.health.finding import BROKEN, OK, STATES, Finding
+from host_program.health.items import NAMES
 from host_program.health.probes import Facts
 
-# The order is that of their dependencies.
 LINKS: dict[str, Callable[[Facts], Iterable[Finding]]] = {
-    "settings": settings.check,
-    "link": link.check,
-    "address": address.check,
-    "guard": guard.check,
-    "consul": consul.check,
-    "api": api.check,
-    "joined": joined.check,
-    "servers": servers.check,
-    "certificates": certificates.check,
-    "backup": backup.check,
-    "dns": dns.check,
-    "dnsmasq": dnsmasq.check,
-    "upstreams": upstreams.check,
-    "resolver": resolver.check,
-    "environment": environment.check,
-    "docker": docker.check,
-    "registrator": registrator.check,
-    "maintenance": maintenance.check,
-    "exposure": exposure.check,
-    "container": container.check,
+    name: import_module(f"{__name__}.{name}").check for name in NAMES
 }
 
 
