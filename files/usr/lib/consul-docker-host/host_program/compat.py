@@ -84,6 +84,7 @@ LEFT = {
     "facts.processes": {"on_port_53": "health.probes.ports"},
     "listeners": dict.fromkeys(("trusted", "stranger"), "consul.account"),
     "plan": {"look": "health.survey", "make": "health.adoption", "is_changeable": "health.adoption"},
+    "quorum": {"Api": "consul.client:Client"},
     "restart_consul": dict.fromkeys(_CHECKS.split(), "consul.restart_checks"),
     "root_agent": dict.fromkeys(_COMMANDS.split(), "consul.command"),
 }

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from host_program import settings
 from host_program.cluster import archive, local, manage, snapshot, store
 from host_program.consul import quorum, secret_files
+from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.member import cluster_id
 from host_program.settings import Host, membership
@@ -114,7 +115,7 @@ def _manifest(host: Host) -> archive.Manifest:
     agent = snapshot.own_api(host)
     itself = snapshot.describe(agent)
     members = agent.items("agent/members")
-    clients = [each for each in members if each["Status"] == quorum.ALIVE and not quorum.raft_address(each)]
+    clients = [each for each in members if each["Status"] == ALIVE and not quorum.raft_address(each)]
     theirs = effective.read(host).theirs
     sources = {theirs.source(key) for key, each in theirs.values.items() if PROTECTING.fullmatch(key) and each.value}
     return archive.Manifest(

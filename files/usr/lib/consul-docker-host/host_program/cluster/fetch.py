@@ -14,7 +14,8 @@ from typing import Any
 
 from host_program.cluster import acl, manage, reach
 from host_program.cluster.join_token import BEFORE_ROTATION, NEW_ONE, JoinToken
-from host_program.consul import admin_agent, advertise, api, quorum, render
+from host_program.consul import admin_agent, advertise, api, render
+from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.settings import SET, Host
 from host_program.system import certificates
@@ -142,7 +143,7 @@ def _require_clock(path: str, began: float) -> None:
 def _require_name(host: Host, members: list[Any]) -> None:
     name = host.values["NODE_NAME"] or effective.read(host).get("node_name") or socket.gethostname()
     for each in members:
-        if each["Name"].lower() == name.lower() and each["Status"] == quorum.ALIVE:
+        if each["Name"].lower() == name.lower() and each["Status"] == ALIVE:
             raise Failure(
                 f"the member at {each['Addr']} has this host's name, {name}; choose one: {SET} NODE_NAME=NAME"
             )

@@ -6,11 +6,10 @@ import contextlib
 from typing import Any
 
 from host_program.cluster import manage
+from host_program.consul.client import KEYRING_SECONDS
 from host_program.settings import Host
 from host_program.system.output import Failure
 
-# The agent answers only after every member has answered.
-SECONDS = 60.0
 # A member that is busy answers some seconds too late, and Consul then counts it as missing.
 TRIES = 4
 
@@ -35,5 +34,5 @@ def receivers(host: Host) -> int:
 def _call(host: Host, method: str, document: object = None, *, query: str = "") -> Any:
     for _ in range(TRIES - 1):
         with contextlib.suppress(Failure):
-            return manage.call(host, method, f"operator/keyring{query}", document, seconds=SECONDS)
-    return manage.call(host, method, f"operator/keyring{query}", document, seconds=SECONDS)
+            return manage.call(host, method, f"operator/keyring{query}", document, seconds=KEYRING_SECONDS)
+    return manage.call(host, method, f"operator/keyring{query}", document, seconds=KEYRING_SECONDS)

@@ -13,6 +13,7 @@ from urllib.parse import quote
 
 from host_program.cluster import activate, local, manage, peers, preconditions, snapshot
 from host_program.consul import quorum
+from host_program.consul.client import Client
 from host_program.consul.config import effective
 from host_program.settings import Host
 from host_program.system.files import write_private
@@ -58,7 +59,7 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
     )
 
 
-def _lost_servers(agent: quorum.Api, own: str) -> list[str]:
+def _lost_servers(agent: Client, own: str) -> list[str]:
     """Return the addresses of the other servers; raise Failure unless this one is the only survivor."""
     if not own:
         raise Failure("this host is a client, and nothing is changed; run this on a surviving server")

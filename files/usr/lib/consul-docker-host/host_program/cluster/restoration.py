@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Callable
 from functools import partial
-from typing import Any
 
 from host_program.cluster import (
     acl,
@@ -25,6 +23,7 @@ from host_program.cluster import (
 )
 from host_program.cluster.archive import Backup
 from host_program.consul import api, quorum, redundancy, releases, subcommands
+from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.credentials import MANAGEMENT
 from host_program.settings import SET, Host, membership
@@ -169,11 +168,13 @@ def _create_token(host: Host) -> None:
 
     if not host.member and not is_accepted():
         with snapshot.unblocked(host, "acl/bootstrap") as agent:
-            first = _put(agent._replace(token=""), "acl/bootstrap", {releases.BOOTSTRAP_SECRET: own.token})["SecretID"]
+            first = agent._replace(token="").call("PUT", "acl/bootstrap", {releases.BOOTSTRAP_SECRET: own.token})[
+                "SecretID"
+            ]
             # An older Consul ignores that field. The snapshot replaces both tokens.
             if first != own.token:
                 wanted = {"SecretID": own.token, "Policies": [{"Name": "global-management"}]}
-                _put(agent._replace(token=first), "acl/token", wanted)
+                agent._replace(token=first).call("PUT", "acl/token", wanted)
     if not manage.wait_until(is_accepted, LEADER_SECONDS):
         raise Failure(f"Consul does not accept the management token; run {PROGRAM} leave, and restore again")
 
@@ -187,7 +188,7 @@ def _load(host: Host, backup: Backup) -> None:
         present = {each["Name"]: each["Tags"].get("id") for each in agent.items("agent/members")}
         for node in agent.items("catalog/nodes"):
             if present.get(node["Node"], node["ID"]) != node["ID"]:
-                _put(agent, "catalog/deregister", {"Node": node["Node"]})
+                agent.call("PUT", "catalog/deregister", {"Node": node["Node"]})
 
 
 def _saved(backup: Backup, name: str) -> str:
@@ -217,22 +218,11 @@ def _keep_secrets(host: Host, backup: Backup) -> None:
     rotation_record.remove(host)
 
 
-def _put(agent: quorum.Api, path: str, document: dict[str, Any]) -> Any:
-    content = api.Secret(json.dumps(document).encode())
-    status, body = api.fetch(
-        agent.host, path, method="PUT", token=agent.token, content=content, at=agent.place, seconds=manage.SECONDS
-    )
-    if status != api.OK:
-        reason = shorten(body.decode(errors="replace"))
-        raise Failure(f"Consul has not accepted PUT /v1/{path}: {reason}; see {PROGRAM} check, and then restore again")
-    return json.loads(body)
-
-
 def _report(host: Host, backup: Backup) -> None:
     agent = snapshot.own_api(host)
 
     def missing() -> list[str]:
-        alive = {each["Name"] for each in agent.items("agent/members") if each["Status"] == quorum.ALIVE}
+        alive = {each["Name"] for each in agent.items("agent/members") if each["Status"] == ALIVE}
         return sorted(backup.manifest.clients.keys() - alive)
 
     manage.wait_until(lambda: not missing(), CLIENT_SECONDS)

@@ -15,6 +15,7 @@ from host_program import state
 from host_program.cluster import acl, fetch, gossip, invitations, manage, pki, renewal, rotation_record
 from host_program.cluster.rotation_record import Rotation
 from host_program.consul import member, quorum
+from host_program.consul.api import ALIVE
 from host_program.settings import Host, membership
 from host_program.system.output import PROGRAM, Failure, say, shorten
 
@@ -101,7 +102,7 @@ def _nodes(host: Host) -> list[Node]:
     return [
         Node(
             name=each["Name"],
-            is_alive=each["Status"] == quorum.ALIVE,
+            is_alive=each["Status"] == ALIVE,
             is_server=bool(quorum.raft_address(each)),
             secrets=catalogue.get(each["Name"], {}).get(member.SECRETS_META, ""),
         )
@@ -158,7 +159,7 @@ def _require_no_stranger(host: Host) -> None:
 
     def are_all_listed() -> bool:
         count = gossip.receivers(host)
-        return count <= sum(each["Status"] == quorum.ALIVE for each in manage.call(host, "GET", "agent/members"))
+        return count <= sum(each["Status"] == ALIVE for each in manage.call(host, "GET", "agent/members"))
 
     if not are_all_listed():
         say("Waiting until an agent that has left no longer takes part in gossip.")

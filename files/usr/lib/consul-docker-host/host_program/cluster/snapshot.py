@@ -13,7 +13,8 @@ from http.client import HTTPException, HTTPResponse
 from typing import IO
 
 from host_program.cluster import manage
-from host_program.consul import access, account, admin_agent, api, discovery, quorum, subcommands
+from host_program.consul import access, account, admin_agent, api, discovery, subcommands
+from host_program.consul.client import Client
 from host_program.consul.config import effective
 from host_program.settings import SET, Host
 from host_program.system import http
@@ -38,12 +39,12 @@ def has_leader(host: Host) -> bool:
     return bool(api.ask(host, "status/leader").text())
 
 
-def own_api(host: Host) -> quorum.Api:
+def own_api(host: Host) -> Client:
     """Return the API of this host's agent with the management token, or else with the caller's."""
-    return quorum.Api(host, api.find(host) or discovery.usual(host), manage.token(host) or subcommands.token(()))
+    return Client(host, api.find(host) or discovery.usual(host), manage.token(host) or subcommands.token(()))
 
 
-def describe(agent: quorum.Api) -> api.Answer:
+def describe(agent: Client) -> api.Answer:
     """Return the agent's description of itself; raise Failure if it gives none."""
     itself = agent.read("agent/self")
     if itself.is_refused:
@@ -54,7 +55,7 @@ def describe(agent: quorum.Api) -> api.Answer:
 
 
 @contextlib.contextmanager
-def unblocked(host: Host, path: str) -> Iterator[quorum.Api]:
+def unblocked(host: Host, path: str) -> Iterator[Client]:
     """Give an API that serves /v1/PATH: that of this host's agent, or of a second one if that blocks it."""
     own = own_api(host)
     if f"/v1/{path}".startswith(tuple(access.blocked_by(own.read("agent/self"), effective.read(host)))):
@@ -64,7 +65,7 @@ def unblocked(host: Host, path: str) -> Iterator[quorum.Api]:
         yield own
 
 
-def download(agent: quorum.Api, file: IO[bytes], *, is_stale: bool) -> None:
+def download(agent: Client, file: IO[bytes], *, is_stale: bool) -> None:
     """Write a snapshot into a file; a stale one needs no leader."""
     # A follower would fetch the leader's snapshot, and Consul may reset that TLS connection before its end.
     is_local = is_stale or _catch_up(agent)
@@ -72,16 +73,13 @@ def download(agent: quorum.Api, file: IO[bytes], *, is_stale: bool) -> None:
         shutil.copyfileobj(answer, file, PART)
 
 
-def _catch_up(agent: quorum.Api) -> bool:
+def _catch_up(agent: Client) -> bool:
     """Return whether the agent is a follower that has applied every change acknowledged before this call."""
     if agent.read("agent/self").text("Stats", "raft", "state") != "Follower":
         return False
     # The transaction leaves no key, and its answer has its place in the log.
     steps = [{"KV": {"Verb": verb, "Key": f"{PROGRAM}/backup"}} for verb in ("set", "delete")]
-    content = json.dumps(steps).encode()
-    status, body = api.fetch(
-        agent.host, "txn", method="PUT", token=agent.token, content=content, at=agent.place, seconds=CATCH_UP_SECONDS
-    )
+    status, body = agent.request("PUT", "txn", json.dumps(steps).encode())
     if status != http.OK:
         return False
     index = json.loads(body)["Results"][0]["KV"]["ModifyIndex"]
@@ -93,14 +91,14 @@ def _catch_up(agent: quorum.Api) -> bool:
     return manage.wait_until(has_applied, CATCH_UP_SECONDS)
 
 
-def upload(agent: quorum.Api, file: IO[bytes], size: int) -> None:
+def upload(agent: Client, file: IO[bytes], size: int) -> None:
     """Replace the cluster's data by a snapshot."""
     with _answer(agent, "PUT", "snapshot", file, size):
         pass
 
 
 @contextlib.contextmanager
-def _answer(agent: quorum.Api, method: str, path: str, body: IO[bytes] | None, size: int) -> Iterator[HTTPResponse]:
+def _answer(agent: Client, method: str, path: str, body: IO[bytes] | None, size: int) -> Iterator[HTTPResponse]:
     host = agent.host
     headers = {"Host": host.built_in.address, "Content-Length": size, "X-Consul-Token": agent.token}
     users = account.trusted(host) if agent.token and not host.root else frozenset()

@@ -18,6 +18,7 @@ from typing import Any
 
 from host_program import state
 from host_program.consul import account, api, discovery, keyring, quorum, releases, version
+from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import EVERYWHERE, PACKAGED_UNIT, put
 from host_program.consul.config.effective import Effective
@@ -175,7 +176,7 @@ def configuration(host: Host, effective_config: Effective, directory: str, join:
 def server_addresses(host: Host) -> list[str]:
     """Return where the cluster's live servers take part in gossip."""
     members = api.ask(host, "agent/members").value
-    alive = [each for each in members if each["Status"] == quorum.ALIVE] if isinstance(members, list) else []
+    alive = [each for each in members if each["Status"] == ALIVE] if isinstance(members, list) else []
     return [with_port(each["Addr"], each["Port"]) for each in alive if quorum.raft_address(each)]
 
 

@@ -21,6 +21,8 @@ from host_program.system.http import Address, Secure, exchange
 
 OK = http.OK
 SECONDS = 3.0
+# The status of a member that gossip reaches.
+ALIVE = 1
 REFUSED = (401, 403)
 # From this status on, an answer may be of an agent that is overloaded or fails; 404 is that of another program.
 FAILING = 429

@@ -6,8 +6,9 @@ import json
 import os
 
 from host_program import state
-from host_program.consul import access, account, admin_agent, api, discovery, private_api, quorum, subcommands
+from host_program.consul import access, account, admin_agent, api, discovery, private_api, subcommands
 from host_program.consul.admin_agent import RootAgent, program, run_consul
+from host_program.consul.client import KEYRING_SECONDS, Client
 from host_program.consul.config import agent_config, effective
 from host_program.consul.credentials import MANAGEMENT
 from host_program.consul.leave import leave
@@ -43,7 +44,7 @@ def main(host: Host, arguments: list[str]) -> int:
     # By its value, because Consul's command in the agent's container cannot read the host's files.
     if token := subcommands.token(arguments) or token_of_host(host, arguments):
         os.environ["CONSUL_HTTP_TOKEN"] = token
-    caller = quorum.Api(host, place, subcommands.token(arguments))
+    caller = Client(host, place, subcommands.token(arguments))
     variables = {} if chosen else subcommands.variables(place)
     own = RootAgent("", program(host), {**variables, **os.environ}, place)
     if not name and arguments[0] != "debug":
@@ -149,7 +150,7 @@ def send_to_keyring(host: Host, agent: RootAgent, method: str, key: str = "") ->
     """Send a gossip key to every member of the cluster, or ask for their keys; return the status and the answer."""
     token = subcommands.token(())
     content = json.dumps({"Key": key}).encode() if key else b""
-    return api.fetch(host, "operator/keyring", method=method, token=token, content=content, seconds=60, at=agent.place)
+    return Client(host, agent.place, token, KEYRING_SECONDS).request(method, "operator/keyring", content)
 
 
 def share_keys(host: Host, agent: RootAgent) -> None:

@@ -8,7 +8,8 @@ from typing import Any
 from urllib.parse import quote
 
 from host_program.consul import admin_agent, blocked_units, quorum, subcommands
-from host_program.consul.api import Answer
+from host_program.consul.api import ALIVE, Answer
+from host_program.consul.client import Client
 from host_program.settings import Host
 from host_program.system import systemd
 from host_program.system.http import OK, with_port
@@ -16,14 +17,14 @@ from host_program.system.output import Failure, say, warn
 from host_program.system.process import pass_through
 
 
-def leave(api: quorum.Api, arguments: Sequence[str], stock: admin_agent.RootAgent | None) -> int:
+def leave(api: Client, arguments: Sequence[str], stock: admin_agent.RootAgent | None) -> int:
     """Leave, by Consul's own command if the agent ``stock`` accepts it; raise Failure if the quorum would be lost."""
     unit = api.host.built_in.consul_unit
     if not subcommands.has_only_api_options(arguments[1:]):
         raise Failure("consul leave takes only the options of the API, such as -token-file", subcommands.USAGE)
     itself, members = _describe(api), api.items("agent/members")
     name, own = itself.text("Config", "NodeName"), quorum.raft_address(itself.pick("Member"))
-    others = [each for each in members if each.get("Name") != name and each.get("Status") == quorum.ALIVE]
+    others = [each for each in members if each.get("Name") != name and each.get("Status") == ALIVE]
     # A token may hide members.
     is_alone = not others and str(len(members)) == itself.text("Stats", "serf_lan", "members")
     if own and not (is_alone and api.items("status/peers") in ([], [own])):
@@ -42,7 +43,7 @@ def leave(api: quorum.Api, arguments: Sequence[str], stock: admin_agent.RootAgen
     return _by_second_agent(api, name, own, others)
 
 
-def _describe(api: quorum.Api) -> Answer:
+def _describe(api: Client) -> Answer:
     itself = api.read("agent/self")
     if itself.is_refused:
         raise Failure("not leaving: the agent requires a token (ACL); set CONSUL_HTTP_TOKEN")
@@ -52,7 +53,7 @@ def _describe(api: quorum.Api) -> Answer:
     return itself
 
 
-def _by_second_agent(api: quorum.Api, name: str, own: str, others: list[Any]) -> int:
+def _by_second_agent(api: Client, name: str, own: str, others: list[Any]) -> int:
     """Remove a server from the Raft peers while it still votes, stop the agent, and mark it as left."""
     join = [with_port(each["Addr"], each["Port"]) for each in others]
     with admin_agent.running(api.host, join=join) as agent:

@@ -6,9 +6,9 @@ import re
 from collections import Counter
 from typing import Any, NamedTuple
 
+from host_program.consul.api import ALIVE
 from host_program.system.output import shorten
 
-ALIVE = 1
 NAMES_SHOWN = 3
 
 

@@ -4,45 +4,19 @@ from __future__ import annotations
 
 import socket
 import time
-from typing import Any, NamedTuple
+from typing import Any
 from urllib.parse import quote
 
 from host_program.consul import api
-from host_program.consul.api import Answer
-from host_program.settings import Host
-from host_program.system.http import Address, with_port
+from host_program.consul.api import ALIVE
+from host_program.consul.client import Client
+from host_program.system.http import with_port
 from host_program.system.output import Failure, shorten
 from host_program.system.process import patience
 
-ALIVE = 1
 # Long enough for several elections with Consul's default timing.
 SECONDS = 45.0
 PAUSE = 0.2
-
-
-class Api(NamedTuple):
-    """An agent's API, and the caller's token."""
-
-    host: Host
-    place: Address
-    token: str
-
-    def read(self, path: str) -> Answer:
-        """Return the answer to the caller's token, or to the agent's own if that one is refused or missing."""
-        answer = api.ask(self.host, path, token=self.token or None, at=self.place)
-        return api.ask(self.host, path, at=self.place) if answer.is_refused and self.token else answer
-
-    def items(self, path: str) -> list[Any]:
-        """Return the list at a path; empty if there is none."""
-        value = self.read(path).value
-        return value if isinstance(value, list) else []
-
-    def send(self, method: str, path: str, content: bytes = b"") -> tuple[int, str]:
-        """Send a change with the caller's token, and return the status and the body."""
-        status, body = api.fetch(
-            self.host, path, method=method, token=self.token, content=content, at=self.place, seconds=15
-        )
-        return status, shorten(body.decode(errors="replace"))
 
 
 def raft_address(member: Any) -> str:
@@ -51,7 +25,7 @@ def raft_address(member: Any) -> str:
     return with_port(member["Addr"], tags.get("port")) if tags.get("role") == "consul" else ""
 
 
-def require_quorum_without(caller: Api, own: str, members: list[Any]) -> None:
+def require_quorum_without(caller: Client, own: str, members: list[Any]) -> None:
     """Raise Failure unless the other voters have a quorum once the server at the address ``own`` is removed."""
     stop = f"to stop it nevertheless: systemctl stop {caller.host.built_in.consul_unit}"
     servers = caller.read("operator/raft/configuration?stale").pick("Servers")
@@ -83,7 +57,7 @@ def is_listening(address: str) -> bool:
         return False
 
 
-def remove(caller: Api, own: str) -> None:
+def remove(caller: Client, own: str) -> None:
     """Remove the server at the address ``own``, and wait until another one leads without it; raise Failure if not.
 
     The removal needs the present quorum, so the server must still run unless it was removed before.
@@ -98,7 +72,7 @@ def remove(caller: Api, own: str) -> None:
         if leader == own and not has_transferred:
             # That saves an election. Where it fails, as in an old Consul, the leader removes itself.
             has_transferred = True
-            caller.send("POST", "operator/raft/transfer-leader")
+            caller.transfer_leader()
         elif leader and own in peers:
             status, reason = caller.send("DELETE", f"operator/raft/peer?address={quote(own, safe='')}")
             if status in api.REFUSED:

@@ -12,6 +12,7 @@ import time
 from typing import Any
 
 from host_program.consul import access, admin_agent, api, outdated, quorum, releases, restart_checks
+from host_program.consul.client import Client
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.credentials import MANAGEMENT
 from host_program.consul.lock import Lock, RefusedError
@@ -190,19 +191,19 @@ class Turn:
         return self._ask("status/leader").text()
 
     def _ask(self, path: str) -> api.Answer:
-        return api.ask(self.host, path, token=self.lock.token, seconds=ASK_SECONDS)
+        return Client(self.host, token=self.lock.token, seconds=ASK_SECONDS).ask(path)
 
 
 def hand_over(host: Host, agent: api.Answer, token: str | None) -> None:
     """Let another server lead; if that fails, the others elect one after this one's stop."""
     if not releases.has(agent.text("Config", "Version"), releases.TRANSFER_LEADER):
         return
-    path = "operator/raft/transfer-leader"
-    if not f"/v1/{path}".startswith(tuple(access.running_list(agent) or ())):
-        api.fetch(host, path, method="POST", token=token, seconds=ASK_SECONDS)
+    client = Client(host, token=token, seconds=ASK_SECONDS)
+    if not releases.TRANSFER_LEADER.startswith(tuple(access.running_list(agent) or ())):
+        client.transfer_leader()
         return
     with contextlib.suppress(Failure, OSError), admin_agent.running(host) as second:
-        api.fetch(host, path, method="POST", token=token, seconds=ASK_SECONDS, at=second.socket)
+        client._replace(place=second.socket).transfer_leader()
 
 
 def cuts_off(agent: api.Answer, config: AgentConfig) -> bool:

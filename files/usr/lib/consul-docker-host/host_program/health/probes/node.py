@@ -8,6 +8,7 @@ from typing import NamedTuple
 from host_program import state
 from host_program.consul import api, maintenance
 from host_program.consul.advertise import join_addresses
+from host_program.consul.api import ALIVE
 from host_program.consul.config.effective import Effective
 from host_program.consul.maintenance import Maintenance
 from host_program.health.probes.consul import Agent
@@ -62,7 +63,7 @@ def _unreachable(host: Host, agent: Agent, config: Effective) -> tuple[str, ...]
     # The cluster has a leader, so a server that gossip knows as alive needs no connection.
     members = api.ask(host, "agent/members", at=agent.place).value
     listed = (api.Answer(api.OK, each) for each in (members if isinstance(members, list) else ()))
-    alive = {with_port(each.text("Addr"), each.pick("Port")) for each in listed if each.pick("Status") == quorum.ALIVE}
+    alive = {with_port(each.text("Addr"), each.pick("Port")) for each in listed if each.pick("Status") == ALIVE}
     return () if alive.intersection(places) or any(map(quorum.is_listening, places)) else tuple(servers)
 
 

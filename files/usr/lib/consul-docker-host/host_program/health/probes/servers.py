@@ -5,14 +5,12 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from host_program.consul import api, mixed
-from host_program.consul.api import Answer
+from host_program.consul.api import ALIVE, Answer
 from host_program.consul.redundancy import REDUNDANT, had_three
 from host_program.health.probes.consul import Agent
 from host_program.settings import Host
 from host_program.system.http import with_port
 from host_program.system.output import shorten
-
-ALIVE = 1
 
 
 class Servers(NamedTuple):
