@@ -4,6 +4,7 @@
 root=${CONSUL_DOCKER_HOST_ROOT:-}
 library=$root/usr/lib/consul-docker-host
 grep -sqx consul "$root"/proc/[0-9]*/comm || exit 0
-if [ -e "$library/host_program/consul/outdated.py" ]; then
+program=$library/host_program
+if [ -e "$program/consul/restarting" ] || [ -e "$program/consul/outdated.py" ]; then
     echo '{"action": "outdated"}' | python3 -ISB "$library" deploy 2>/dev/null || :
 fi

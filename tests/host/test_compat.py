@@ -11,8 +11,9 @@ from host_program import compat
 from tests.host.conftest import REPOSITORY, SCRIPTS
 
 
-def test_every_module_of_the_last_release_can_be_imported() -> None:
-    listed = run(["git", "ls-tree", "-r", "--name-only", f"b12270f:files/{SCRIPTS}/host_program"], cwd=REPOSITORY)
+@pytest.mark.parametrize("commit", ["b12270f", "a5ff597"])
+def test_every_module_of_a_release_can_be_imported(commit) -> None:
+    listed = run(["git", "ls-tree", "-r", "--name-only", f"{commit}:files/{SCRIPTS}/host_program"], cwd=REPOSITORY)
     names = [path.removesuffix(".py").removesuffix("__init__").replace("/", ".") for path in listed.stdout.split()]
     assert len(names) > 80
     for name in names:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from host_program import state
 from host_program.cluster import acl, store
-from host_program.consul import render
+from host_program.consul.rendering import render
 from host_program.settings import FILE, LIBRARY, load_host, membership
 from host_program.settings.membership import Member
 from host_program.system.changes import execute

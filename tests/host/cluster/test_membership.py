@@ -7,7 +7,8 @@ import pytest
 from host_program import restarts, state
 from host_program.cli import env
 from host_program.cluster import store
-from host_program.consul import render, secret_files
+from host_program.consul import secret_files
+from host_program.consul.rendering import render
 from host_program.settings import FILE, membership
 from host_program.system.output import Failure
 from tests.host.cluster.member_kit import CERTIFICATE, GOSSIP_KEY, KEY, as_member, new_host, rendering, write

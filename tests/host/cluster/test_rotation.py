@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from host_program.cli import rotate
-from host_program.consul import keyring, registrations
 from host_program.consul.config import effective
+from host_program.consul.stored import keyring, registrations
 from host_program.system.output import Failure
 from tests.host.cluster.member_kit import GOSSIP_KEY, as_member, new_host, rendering, write
 

@@ -16,10 +16,11 @@ from typing import Any
 
 import pytest
 
-from host_program.consul import access, account, admin_agent, api, command
-from host_program.consul import layers as consul_layers
+from host_program.consul import access, account, admin_agent, api
+from host_program.consul.admin import command
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective
+from host_program.consul.rendering import layers as consul_layers
 from host_program.health import checks
 from host_program.health.checks.api import check
 from host_program.settings import Host, load_host

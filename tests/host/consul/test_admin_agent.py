@@ -7,7 +7,8 @@ import os
 
 import pytest
 
-from host_program.consul import access, admin_agent, api, command, subcommands
+from host_program.consul import access, admin_agent, api
+from host_program.consul.admin import command, subcommands
 from host_program.consul.config import effective
 from host_program.settings import load_host
 from host_program.system.output import Failure

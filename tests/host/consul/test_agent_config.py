@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from host_program.consul import validation
 from host_program.consul.config import agent_config, flags
 from host_program.consul.config.agent_config import AgentConfig
+from host_program.consul.restarting import validation
 from host_program.settings import Host, load_host
 from host_program.system import json_files
 from tests.host.conftest import FakeHost

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from host_program.consul import autojoin
+from host_program.consul.rendering import autojoin
 from host_program.settings import load_host
 from tests.host.conftest import FakeHost
 

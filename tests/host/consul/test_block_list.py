@@ -7,10 +7,11 @@ import json
 import pytest
 
 from host_program import state
-from host_program.consul import access, block_list
-from host_program.consul import layers as consul_layers
+from host_program.consul import access
+from host_program.consul.admin import block_list
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config
+from host_program.consul.rendering import layers as consul_layers
 from host_program.settings import load_host
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost
 from tests.host.faults_living import LAYERS

@@ -6,7 +6,8 @@ import os
 
 import pytest
 
-from host_program.consul import admin_agent, api, command
+from host_program.consul import admin_agent, api
+from host_program.consul.admin import command
 from host_program.consul.config import effective
 from host_program.settings import load_host, membership
 

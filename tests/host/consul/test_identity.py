@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from host_program import state
-from host_program.consul import advertise, identity, quorum
+from host_program.consul import advertise, quorum
 from host_program.consul.config import effective
+from host_program.consul.stored import identity
 from host_program.containers.registrar import last_boot
 from host_program.settings import load_host
 from tests.host.cluster.member_kit import new_host, write

@@ -6,8 +6,9 @@ import time
 import pytest
 
 from host_program import state
-from host_program.consul import advertise, api, outdated
+from host_program.consul import advertise, api
 from host_program.consul.api import Answer
+from host_program.consul.restarting import outdated
 from host_program.settings import load_host
 from host_program.system import docker
 

@@ -6,7 +6,8 @@ from collections import Counter
 import pytest
 
 from host_program import state
-from host_program.consul import render, secret_files
+from host_program.consul import secret_files
+from host_program.consul.rendering import render
 from host_program.settings import load_host
 from host_program.system.changes import execute
 from tests.host.layouts import UNIT, unit

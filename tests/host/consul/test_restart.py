@@ -6,8 +6,9 @@ import time
 import pytest
 
 from host_program import restarts, state
-from host_program.consul import api, outdated, restart
+from host_program.consul import api
 from host_program.consul.api import Answer
+from host_program.consul.restarting import outdated, restart
 from host_program.settings import load_host
 from host_program.system import systemd
 from host_program.system.changes import execute

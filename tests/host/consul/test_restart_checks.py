@@ -14,9 +14,10 @@ from pathlib import Path
 import pytest
 
 from host_program import restarts, state
-from host_program.consul import api, outdated, restart_checks
+from host_program.consul import api
 from host_program.consul.config import agent_config, effective, endpoints
-from host_program.consul.restart_checks import Verdict
+from host_program.consul.restarting import outdated, restart_checks
+from host_program.consul.restarting.restart_checks import Verdict
 from host_program.settings import FILE, WAITING_RESTART, Host, load_host
 from host_program.system import sockets
 from host_program.system.output import Failure

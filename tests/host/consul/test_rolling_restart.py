@@ -7,9 +7,10 @@ from dataclasses import dataclass, field
 import pytest
 
 from host_program import restarts, state
-from host_program.consul import api, quorum, restart, restart_checks, rolling_restart, turn
+from host_program.consul import api, quorum
 from host_program.consul.config import agent_config
-from host_program.consul.turn import KEY
+from host_program.consul.restarting import restart, restart_checks, rolling_restart, turn
+from host_program.consul.restarting.turn import KEY
 from host_program.settings import load_host
 from host_program.system.changes import Change
 from host_program.system.output import Failure

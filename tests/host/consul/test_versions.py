@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from host_program import state
-from host_program.consul import releases, render, secret_files, version
+from host_program.consul import releases, secret_files, version
+from host_program.consul.rendering import render
 from host_program.settings import FILE, load_host, membership
 from host_program.system import process
 from host_program.system.changes import execute

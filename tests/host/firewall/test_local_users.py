@@ -226,7 +226,7 @@ def test_consuls_files_are_validated_where_a_unit_cannot_become_its_user(host: F
     (host.fakes / "consul").unlink()
     host.write("usr/bin/consul", "#!/bin/sh\nid -u >&2\nexit 1\n").chmod(0o755)
     validate = """python3 -ISB -c 'import sys; sys.path.insert(0, "/usr/lib/consul-docker-host")
-from host_program.consul.restart_checks import agent_config, require_safe
+from host_program.consul.restarting.restart_checks import agent_config, require_safe
 from host_program.settings import load_host
 host = load_host(""); require_safe(host, agent_config.read(host))'"""
     for prefix, user in (("", 65534), ("setpriv --bounding-set -setuid,-setgid --", 0)):

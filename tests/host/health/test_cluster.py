@@ -9,8 +9,8 @@ import time
 
 import pytest
 
-from host_program.consul import outdated
 from host_program.consul.api import Answer
+from host_program.consul.restarting import outdated
 from host_program.health import examination
 from host_program.health.probes import join
 from host_program.health.probes.servers import compare

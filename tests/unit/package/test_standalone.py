@@ -15,7 +15,8 @@ from consul_docker_host.package.render import write_tree
 from consul_docker_host.package.standalone import UnsupportedError, render_standalone, unit_word
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.verify.parsers import check_rules
-from host_program.consul import access, advertise, render
+from host_program.consul import access, advertise
+from host_program.consul.rendering import render
 from tests.unit.kit import fake_program
 
 OWN = "etc/consul-standalone"

@@ -15,7 +15,7 @@ from consul_docker_host.package.plan import Plan
 from consul_docker_host.testbed.consul_binary import VARIABLE
 from consul_docker_host.verify import validate_tree, verdict_lines
 from consul_docker_host.verify.parsers import PARSERS, Answer, Verdict, validate_consul
-from host_program.consul.render import tls_settings
+from host_program.consul.rendering.render import tls_settings
 from tests.unit.kit import ARCHIVE_KEY, RICH, copy_checkout, fake_program, path_with, plan_of
 
 # Found before the tests get a cache of their own.

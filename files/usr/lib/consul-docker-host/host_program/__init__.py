@@ -16,10 +16,12 @@ if TYPE_CHECKING:
 class _FormerNames:
     """Lets compat.py find modules that have moved; no command pays for importing it."""
 
-    @staticmethod
-    def find_spec(name: str, *_: object) -> ModuleSpec | None:
+    def __init__(self, current: set[str]) -> None:
+        self.current = current
+
+    def find_spec(self, name: str, *_: object) -> ModuleSpec | None:
         parts = name.split(".")
-        if parts[0] != __name__ or len(parts) < 2 or parts[1] in _CURRENT:
+        if parts[0] != __name__ or len(parts) < 2 or parts[1] in self.current:
             return None
         from host_program import compat  # noqa: PLC0415
 
@@ -28,4 +30,6 @@ class _FormerNames:
 
 _SUBPACKAGES = ("cli", "cluster", "consul", "containers", "dns", "firewall", "health", "settings", "system")
 _CURRENT = {*_SUBPACKAGES, "compat", "reconcile", "restarts", "state"}
-sys.meta_path.insert(0, _FormerNames)
+sys.meta_path.insert(0, _FormerNames(_CURRENT))
+# This one is asked only for what a current subpackage lacks.
+sys.meta_path.append(_FormerNames(set()))

@@ -1,4 +1,4 @@
-"""Keep the modules of release 0.1 importable by their former names, for the scripts of its deploy and of users."""
+"""Keep the modules of earlier releases importable by their former names, for scripts of their deploys and of users."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ MOVED = {
     "agent_flags": "consul.config.flags",
     "agent_place": "consul.discovery",
     "background": "system.threads",
-    "block_list": "consul.block_list",
-    "blocked_units": "consul.blocked_units",
+    "block_list": "consul.admin.block_list",
+    "blocked_units": "consul.admin.blocked_units",
     "check": "cli.check",
-    "cloud_join": "consul.autojoin",
+    "cloud_join": "consul.rendering.autojoin",
     "commands": "cli.commands",
     "config": "cli.config",
     "consul_address": "consul.advertise",
-    "consul_commands": "consul.subcommands",
-    "consul_config": "consul.render",
-    "consul_dns": "consul.dns_config",
-    "consul_layers": "consul.layers",
-    "consul_names": "consul.domains",
-    "consul_validation": "consul.validation",
+    "consul_commands": "consul.admin.subcommands",
+    "consul_config": "consul.rendering.render",
+    "consul_dns": "consul.rendering.dns_config",
+    "consul_layers": "consul.rendering.layers",
+    "consul_names": "consul.rendering.domains",
+    "consul_validation": "consul.restarting.validation",
     "consul_version": "consul.version",
     "cut_off": "firewall.firewall_block",
     "dnsmasq_effects": "health.dnsmasq_effects",
@@ -49,7 +49,7 @@ MOVED = {
     "hcl": "consul.config.hcl",
     "iptables_rules": "firewall.trace.iptables_rules",
     "json_files": "system.json_files",
-    "leaving": "consul.leave",
+    "leaving": "consul.admin.leave",
     "links": "health.checks",
     "listeners": "system.sockets",
     "local": "system.sockets",
@@ -62,18 +62,26 @@ MOVED = {
     "programs": "system.process",
     "protections": "settings.protections",
     "quorum": "consul.quorum",
-    "recursors": "consul.recursors",
+    "recursors": "consul.rendering.recursors",
     "registrar": "containers.registrar",
-    "restart_consul": "consul.restart",
+    "restart_consul": "consul.restarting.restart",
     "root_agent": "consul.admin_agent",
     "scripts": "cli.internal",
     "secret_files": "consul.secret_files",
     "shared_directory": "system.shared_directory",
-    "site_names": "consul.upstream_fallback",
+    "site_names": "consul.rendering.upstream_fallback",
     "status": "cli.status",
     "unit_files": "system.unit_files",
     "units": "system.systemd",
 }
+# Release 0.2 had these modules directly in consul/.
+GROUPED = {
+    "rendering": "render layers member storage dns_config recursors domains autojoin upstream_fallback",
+    "restarting": "restart restart_checks rolling_restart turn outdated catching_up validation",
+    "admin": "command leave block_list blocked_units subcommands maintenance instances",
+    "stored": "data keyring registrations identity",
+}
+MOVED |= {f"consul.{name}": f"consul.{group}.{name}" for group, names in GROUPED.items() for name in names.split()}
 
 # Functions and classes that have left their former module: the new module, and the new name if it differs.
 _CHECKS = "keeps_data_in_memory find_absence find_mistake find_lost_servers find_silence"
@@ -85,8 +93,8 @@ LEFT = {
     "listeners": dict.fromkeys(("trusted", "stranger"), "consul.account"),
     "plan": {"look": "health.survey", "make": "health.adoption", "is_changeable": "health.adoption"},
     "quorum": {"Api": "consul.client:Client"},
-    "restart_consul": dict.fromkeys(_CHECKS.split(), "consul.restart_checks"),
-    "root_agent": dict.fromkeys(_COMMANDS.split(), "consul.command"),
+    "restart_consul": dict.fromkeys(_CHECKS.split(), "consul.restarting.restart_checks"),
+    "root_agent": dict.fromkeys(_COMMANDS.split(), "consul.admin.command"),
 }
 
 

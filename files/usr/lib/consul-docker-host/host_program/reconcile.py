@@ -11,9 +11,9 @@ import io
 from collections.abc import Iterator
 
 from host_program import restarts, state
-from host_program.consul import render as consul_render
-from host_program.consul import restart as consul_restart
 from host_program.consul import secret_files
+from host_program.consul.rendering import render as consul_render
+from host_program.consul.restarting import restart as consul_restart
 from host_program.containers import docker_dns
 from host_program.dns import plan as dns_plan
 from host_program.firewall import firewall_block

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from host_program.consul.restart import wait_until_ready
+from host_program.consul.restarting.restart import wait_until_ready
 from host_program.reconcile import Mode, Reconciliation
 from host_program.settings import Host
 from host_program.system import changes

@@ -195,7 +195,7 @@ Run it on the surviving server, if the others are lost for good. After a
 confirmation and a copy of its data, it becomes the only server.""",
     ),
     "consul": Command(
-        target="consul.command:main",
+        target="consul.admin.command:main",
         summary="Run a Consul command that is blocked for others, such as keyring",
         parses=True,
         usage="COMMAND [ARGUMENTS]",
@@ -300,8 +300,8 @@ Removing the package leaves it on.""",
 # Commands for this package's scripts have no help, and they may change in any version.
 INTERNAL = {
     "advertise": Command("cli.internal:print_advertised_address"),
-    "block-list": Command("consul.block_list:main"),
-    "catch-up": Command("consul.catching_up:main"),
+    "block-list": Command("consul.admin.block_list:main"),
+    "catch-up": Command("consul.restarting.catching_up:main"),
     "cut-off": Command("firewall.firewall_block:main", hidden=("--first",)),
     "deploy": Command("cli.deploy:main"),
     "discard-keyring": Command("cli.consul:discard_keyring"),

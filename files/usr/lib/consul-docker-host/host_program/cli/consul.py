@@ -6,19 +6,11 @@ import contextlib
 import os
 
 from host_program import restarts, state
-from host_program.consul import (
-    advertise,
-    autojoin,
-    credentials,
-    data,
-    identity,
-    keyring,
-    private_network,
-    secret_files,
-    storage,
-)
+from host_program.consul import advertise, credentials, private_network, secret_files
 from host_program.consul.config import effective
-from host_program.consul.render import plan
+from host_program.consul.rendering import autojoin, storage
+from host_program.consul.rendering.render import plan
+from host_program.consul.stored import data, identity, keyring
 from host_program.containers.registrar import last_boot
 from host_program.settings import APPLY, Host, load_host, shell
 from host_program.system import systemd
@@ -106,7 +98,7 @@ def _reserve_ports(host: Host) -> None:
 
 def restart(host: Host, arguments: list[str]) -> int:
     """Restart Consul when its cluster allows it: --rolling after an upgrade, or --give-back before a removal."""
-    from host_program.consul import rolling_restart  # noqa: PLC0415 - a start of Consul does not need it
+    from host_program.consul.restarting import rolling_restart  # noqa: PLC0415 - a start of Consul does not need it
 
     (rolling_restart.before_removal if arguments == ["--give-back"] else rolling_restart.after_upgrade)(host)
     return 0

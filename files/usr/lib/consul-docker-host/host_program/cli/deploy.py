@@ -298,7 +298,7 @@ def revoke(agent: Agent) -> Reply:
 
 def why_outdated(agent: Agent) -> Reply:
     """Return why `apply` would restart the agent although no setting has changed."""
-    from host_program.consul import outdated  # noqa: PLC0415 - not in release 0.1
+    from host_program.consul.restarting import outdated  # noqa: PLC0415 - not in release 0.1
 
     return {"value": outdated.reasons(agent.host)}
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from host_program.cli import USAGE
-from host_program.consul.instances import Instance, Reader
+from host_program.consul.admin.instances import Instance, Reader
 from host_program.settings import Host
 from host_program.system.http import with_port
 from host_program.system.output import PROGRAM, Failure, clean, say_large_json, say_table, shorten

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program.consul import api as agent_api
-from host_program.consul import block_list, mixed
+from host_program.consul import mixed
+from host_program.consul.admin import block_list
 from host_program.consul.api import Answer
 from host_program.containers import docker_dns, podman_dns
 from host_program.dns import plan as dns_plan

@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from host_program.consul.restart import RESTART_UNIT
+from host_program.consul.restarting.restart import RESTART_UNIT
 from host_program.settings import Host
 from host_program.system import dns_client, sockets, systemd
 from host_program.system.output import PROGRAM, say

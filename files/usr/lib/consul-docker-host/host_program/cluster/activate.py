@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from host_program import restarts, state
-from host_program.consul import data, render, restart
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.consul.rendering import render
+from host_program.consul.restarting import restart
+from host_program.consul.stored import data
 from host_program.settings import Host, load_host
 from host_program.system import changes, scripts, systemd
 from host_program.system.files import locked

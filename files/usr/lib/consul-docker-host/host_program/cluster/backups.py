@@ -14,7 +14,7 @@ from host_program.cluster import archive, local, manage, snapshot, store
 from host_program.consul import quorum, secret_files
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
-from host_program.consul.member import cluster_id
+from host_program.consul.rendering.member import cluster_id
 from host_program.settings import Host, membership
 from host_program.system.files import read_bytes
 from host_program.system.http import with_port

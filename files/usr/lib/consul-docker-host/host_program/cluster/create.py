@@ -5,7 +5,7 @@ from __future__ import annotations
 import uuid
 
 from host_program.cluster import acl, activate, manage, pki, preconditions, store
-from host_program.consul import member as member_settings
+from host_program.consul.rendering import member as member_settings
 from host_program.settings import Host, membership
 from host_program.settings.membership import Member
 from host_program.system.output import PROGRAM, Failure

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from host_program.cluster import activate, fetch, peers, pki, preconditions, store
 from host_program.cluster.join_token import JoinToken
-from host_program.consul.member import cluster_id
+from host_program.consul.rendering.member import cluster_id
 from host_program.settings import Host, membership
 from host_program.settings.membership import Member
 from host_program.system.output import PROGRAM, Failure

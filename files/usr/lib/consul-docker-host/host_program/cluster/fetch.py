@@ -14,9 +14,10 @@ from typing import Any
 
 from host_program.cluster import acl, manage, reach
 from host_program.cluster.join_token import BEFORE_ROTATION, NEW_ONE, JoinToken
-from host_program.consul import admin_agent, advertise, api, render
+from host_program.consul import admin_agent, advertise, api
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
+from host_program.consul.rendering import render
 from host_program.settings import SET, Host
 from host_program.system import certificates
 from host_program.system.files import read_text, write_private

@@ -9,8 +9,10 @@ from urllib.parse import quote
 
 from host_program.cluster import acl, activate, fetch, manage, peers, store
 from host_program.cluster.join_token import BEFORE_ROTATION, JoinToken
-from host_program.consul import api, data, keyring, member, registrations
+from host_program.consul import api
 from host_program.consul.config import effective
+from host_program.consul.rendering import member
+from host_program.consul.stored import data, keyring, registrations
 from host_program.settings import UNSET, Host, membership
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, say

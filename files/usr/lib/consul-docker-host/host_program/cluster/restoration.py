@@ -22,7 +22,8 @@ from host_program.cluster import (
     store,
 )
 from host_program.cluster.archive import Backup
-from host_program.consul import api, quorum, redundancy, releases, subcommands
+from host_program.consul import api, quorum, redundancy, releases
+from host_program.consul.admin import subcommands
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.credentials import MANAGEMENT

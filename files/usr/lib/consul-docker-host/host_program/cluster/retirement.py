@@ -8,8 +8,9 @@ from collections.abc import Callable
 
 from host_program import settings, state
 from host_program.cluster import activate, local, preconditions, snapshot
-from host_program.consul import command, leave, restart
+from host_program.consul.admin import command, leave
 from host_program.consul.config import effective
+from host_program.consul.restarting import restart
 from host_program.settings import FILE, Host, membership
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say

@@ -14,8 +14,9 @@ from urllib.parse import quote
 from host_program import state
 from host_program.cluster import acl, fetch, gossip, invitations, manage, pki, renewal, rotation_record
 from host_program.cluster.rotation_record import Rotation
-from host_program.consul import member, quorum
+from host_program.consul import quorum
 from host_program.consul.api import ALIVE
+from host_program.consul.rendering import member
 from host_program.settings import Host, membership
 from host_program.system.output import PROGRAM, Failure, say, shorten
 

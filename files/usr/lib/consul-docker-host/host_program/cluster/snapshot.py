@@ -13,7 +13,8 @@ from http.client import HTTPException, HTTPResponse
 from typing import IO
 
 from host_program.cluster import manage
-from host_program.consul import access, account, admin_agent, api, discovery, subcommands
+from host_program.consul import access, account, admin_agent, api, discovery
+from host_program.consul.admin import subcommands
 from host_program.consul.client import Client
 from host_program.consul.config import effective
 from host_program.settings import SET, Host
@@ -102,7 +103,7 @@ def _answer(agent: Client, method: str, path: str, body: IO[bytes] | None, size:
     host = agent.host
     headers = {"Host": host.built_in.address, "Content-Length": size, "X-Consul-Token": agent.token}
     users = account.trusted(host) if agent.token and not host.root else frozenset()
-    with http.opened(agent.place, api.SECONDS, users=users) as link:
+    with http.opened(agent.place or discovery.usual(host), api.SECONDS, users=users) as link:
         link.settimeout(SECONDS)
         # Consul refuses a request without reading its body, and its answer says why.
         with contextlib.suppress(ConnectionError):

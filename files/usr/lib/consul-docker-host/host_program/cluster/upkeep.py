@@ -6,8 +6,9 @@ import time
 
 from host_program import state
 from host_program.cluster import acl, activate, peers, pki, store
-from host_program.consul import restart, secret_files
+from host_program.consul import secret_files
 from host_program.consul.credentials import CERTIFICATES
+from host_program.consul.restarting import restart
 from host_program.settings import Host, membership
 from host_program.system import certificates, changes
 from host_program.system.files import read_bytes, read_text

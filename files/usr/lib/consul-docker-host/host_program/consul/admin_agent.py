@@ -17,11 +17,12 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 from host_program import state
-from host_program.consul import account, api, discovery, keyring, quorum, releases, version
+from host_program.consul import account, api, discovery, quorum, releases, version
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import EVERYWHERE, PACKAGED_UNIT, put
 from host_program.consul.config.effective import Effective
+from host_program.consul.stored import keyring
 from host_program.settings import FILE, Host
 from host_program.system import docker, sockets
 from host_program.system.files import read_text

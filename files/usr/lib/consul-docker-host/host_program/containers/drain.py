@@ -7,7 +7,8 @@ from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from host_program.consul import api, maintenance
+from host_program.consul import api
+from host_program.consul.admin import maintenance
 from host_program.containers.registrar import UnansweredError, engine
 from host_program.containers.registrar.contract import CONTAINER
 from host_program.containers.registrar.forget import is_of_container

@@ -41,7 +41,7 @@ class Facts(NamedTuple):
     is_confined: bool  # AppArmor allows it none of our files, and it does not start if it may not read one
     accepts_mapped: bool  # older versions do not start with an IPv6 address in bogus-nxdomain
     has_ipv6: bool
-    uses_site_servers: bool  # see consul/upstream_fallback.py
+    uses_site_servers: bool  # see consul/rendering/upstream_fallback.py
     accepts_retry: bool = False  # from 2.88 on
 
 

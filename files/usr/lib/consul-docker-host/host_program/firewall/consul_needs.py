@@ -66,7 +66,7 @@ def settings_text(host: Host) -> str:
 
 def uses_cloud(host: Host, text: str) -> bool:
     """Return whether Consul needs the metadata service."""
-    # Before Consul starts, root asks the cloud in its place (consul/autojoin.py).
+    # Before Consul starts, root asks the cloud in its place (consul/rendering/autojoin.py).
     asks_itself = "provider=" in host.values["RETRY_JOIN"] and not state.CLOUD_SERVERS.exists(host)
     return asks_itself or _has_any(text, *CLOUD)
 

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import layers, private_api, upstream_fallback
+from host_program.consul import private_api
 from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul.rendering import layers, upstream_fallback
 from host_program.health.checks.address import conflict
 from host_program.health.probes import names
 from host_program.health.survey import ENGINES, FIREWALLS, Facts

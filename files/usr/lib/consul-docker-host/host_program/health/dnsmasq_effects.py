@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator, Sequence
 
-from host_program.consul import recursors
+from host_program.consul.rendering import recursors
 from host_program.dns import dnsmasq_conf
 from host_program.dns.dnsmasq_conf import ARGUMENTS, Option, is_within
 from host_program.health.finding import Finding, warn

@@ -53,7 +53,7 @@ KEYS = {
     "tls.defaults.cert_file": "CERT_FILE",
     "tls": "KEY_FILE",
 }
-# The parts of go-sockaddr's templates that yield our address, and that leave it out: see consul/layers.py.
+# The parts of go-sockaddr's templates that yield our address, and that leave it out: see consul/rendering/layers.py.
 OURS = re.compile(r"\{\{ GetAllInterfaces \| include \"address\" \"\^([0-9.\[\]]+)\$\"[^}]*\}\}")
 EXCLUDED = re.compile(r"\(GetAllInterfaces \| exclude \"address\" \"\^[0-9.\[\]]+\$\"\)")
 # The values that hold both the administrator's addresses and ours.

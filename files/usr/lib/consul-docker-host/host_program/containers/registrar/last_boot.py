@@ -9,7 +9,7 @@ import contextlib
 import json
 
 from host_program import state
-from host_program.consul import data
+from host_program.consul.stored import data
 from host_program.settings import Host
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Iterator
 
-from host_program.consul.instances import AT_ONCE, Reader
+from host_program.consul.admin.instances import AT_ONCE, Reader
 from host_program.containers.registrar.contract import Service, fold
 from host_program.settings import SET, Host
 from host_program.system.output import Failure, shorten

@@ -5,19 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from host_program.consul import (
-    access,
-    advertise,
-    blocked_units,
-    identity,
-    private_api,
-    private_network,
-    releases,
-    subcommands,
-    version,
-)
+from host_program.consul import access, advertise, private_api, private_network, releases, version
+from host_program.consul.admin import blocked_units, subcommands
 from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.consul.stored import identity
 from host_program.health.checks import reasons
 from host_program.health.finding import OK, STARTING, WARN, Finding, broken, ok, starting, stopping, warn
 from host_program.health.probes import Facts, join
@@ -207,7 +199,7 @@ def _away(facts: Facts) -> Finding | None:
     if not facts.consul_unit.is_live and not facts.consul_unit.is_failing:
         return None
     # Only a silent agent needs this.
-    from host_program.consul import restart_checks  # noqa: PLC0415
+    from host_program.consul.restarting import restart_checks  # noqa: PLC0415
 
     absence = restart_checks.find_absence(facts.host, facts.consul.effective.config)
     return broken(f"refuses to start: {absence}", f"{AWAY}; it then starts by itself") if absence else None

@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program import state
-from host_program.consul import recursors, releases
+from host_program.consul import releases
 from host_program.consul.config import endpoints
 from host_program.consul.config.effective import BUILT_IN
+from host_program.consul.rendering import recursors
 from host_program.health.finding import Finding, broken, ok, starting, stopping, timed_out, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.consul import dns_port

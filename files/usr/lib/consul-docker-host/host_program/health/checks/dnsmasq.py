@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from host_program.consul import recursors
+from host_program.consul.rendering import recursors
 from host_program.health import dnsmasq_effects
 from host_program.health.checks import reasons
 from host_program.health.checks.dns import nameless, settings_of

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from host_program.consul import data
 from host_program.consul.config.agent_config import without_secrets
 from host_program.consul.config.effective import Effective
+from host_program.consul.stored import data
 from host_program.health.checks import consul
 from host_program.health.checks.servers import counted
 from host_program.health.finding import STARTING, Finding, broken, ok, starting, warn

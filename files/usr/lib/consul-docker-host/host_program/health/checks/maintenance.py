@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from host_program.consul import maintenance
+from host_program.consul.admin import maintenance
 from host_program.health.finding import Finding, warn
 from host_program.health.probes import Facts
 from host_program.system.output import PROGRAM, shorten

@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
-from host_program.consul import access, upstream_fallback
+from host_program.consul import access
 from host_program.consul.config import effective, endpoints
+from host_program.consul.rendering import upstream_fallback
 from host_program.firewall.trace.result import Firewall
 from host_program.health.probes import (
     backup,

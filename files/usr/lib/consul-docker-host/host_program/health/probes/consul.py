@@ -9,24 +9,16 @@ import time
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import (
-    account,
-    api,
-    discovery,
-    domains,
-    outdated,
-    private_api,
-    releases,
-    upstream_fallback,
-    version,
-)
+from host_program.consul import account, api, discovery, private_api, releases, version
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
-from host_program.consul.layers import DNSMASQ_PORT
-from host_program.consul.validation import validate
+from host_program.consul.rendering import domains, upstream_fallback
+from host_program.consul.rendering.layers import DNSMASQ_PORT
+from host_program.consul.restarting import outdated
+from host_program.consul.restarting.validation import validate
 from host_program.health.probes import join
 from host_program.health.probes.join import JoinError
 from host_program.settings import Host

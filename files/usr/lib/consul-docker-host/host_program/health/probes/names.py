@@ -6,7 +6,7 @@ import re
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import upstream_fallback
+from host_program.consul.rendering import upstream_fallback
 from host_program.dns import blockers, dnsmasq_conf, mode, plan, resolv_conf
 from host_program.dns.dnsmasq_conf import ARGUMENTS, Option
 from host_program.dns.port53 import STUBS

@@ -6,11 +6,12 @@ import re
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import api, maintenance
+from host_program.consul import api
+from host_program.consul.admin import maintenance
+from host_program.consul.admin.maintenance import Maintenance
 from host_program.consul.advertise import join_addresses
 from host_program.consul.api import ALIVE
 from host_program.consul.config.effective import Effective
-from host_program.consul.maintenance import Maintenance
 from host_program.health.probes.consul import Agent
 from host_program.settings import Host
 from host_program.system.http import with_port

@@ -16,10 +16,11 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import access, advertise, dns_config, private_api
+from host_program.consul import access, advertise, private_api
 from host_program.consul.advertise import join_addresses
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import EVERYWHERE, LOOPBACK, AgentConfig
+from host_program.consul.rendering import dns_config
 from host_program.settings import LIBRARY, Host
 from host_program.system.files import read_text
 

@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import quote
 
-from host_program.consul import admin_agent, blocked_units, quorum, subcommands
+from host_program.consul import admin_agent, quorum
+from host_program.consul.admin import blocked_units, subcommands
 from host_program.consul.api import ALIVE, Answer
 from host_program.consul.client import Client
 from host_program.settings import Host

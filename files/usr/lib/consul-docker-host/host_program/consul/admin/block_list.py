@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from host_program.consul import access, layers, private_api
+from host_program.consul import access, private_api
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config
+from host_program.consul.rendering import layers
 from host_program.settings import APPLY, Host
 from host_program.system.output import PROGRAM, say
 

@@ -12,22 +12,11 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import (
-    account,
-    autojoin,
-    credentials,
-    domains,
-    layers,
-    member,
-    private_api,
-    releases,
-    storage,
-    upstream_fallback,
-    version,
-)
+from host_program.consul import account, credentials, private_api, releases, version
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import ABOVE, BELOW, LAYERS
 from host_program.consul.credentials import CERTIFICATES, TOKEN_KEYS, TOKENS, Credentials
+from host_program.consul.rendering import autojoin, domains, layers, member, storage, upstream_fallback
 from host_program.settings import Host, membership
 from host_program.system.changes import Change
 from host_program.system.json_files import find_fault

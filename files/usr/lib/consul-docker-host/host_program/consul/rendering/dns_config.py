@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from host_program.consul import access, recursors
+from host_program.consul import access
+from host_program.consul.rendering import recursors
 from host_program.dns import dnsmasq_conf
 from host_program.settings import Host
 

@@ -10,8 +10,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from host_program import restarts, state
-from host_program.consul import api, outdated
+from host_program.consul import api
 from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul.restarting import outdated
 from host_program.settings import APPLY, Host
 from host_program.system import systemd
 from host_program.system.changes import Change, command, remove
@@ -20,7 +21,7 @@ from host_program.system.output import PROGRAM, Failure, say, warn
 from host_program.system.process import patience, run
 
 if TYPE_CHECKING:
-    from host_program.consul.turn import Turn
+    from host_program.consul.restarting.turn import Turn
 
 SUBJECT = "consul"
 RESTART_UNIT = "consul-docker-host-restart.service"
@@ -70,7 +71,7 @@ def _for_administrator(host: Host, pending: tuple[Change, ...]) -> Iterator[Chan
         # The setting that needed the restart may have been taken back.
         yield from remove(host, SUBJECT, state.CONSUL_RESTART)
     elif systemd.is_up(inputs.unit):
-        from host_program.consul import restart_checks  # noqa: PLC0415 - most applies restart nothing
+        from host_program.consul.restarting import restart_checks  # noqa: PLC0415 - most applies restart nothing
 
         theirs = agent_config.read(host)
         if line := restart_checks.why_left_alone(host, theirs):
@@ -85,7 +86,7 @@ def _for_administrator(host: Host, pending: tuple[Change, ...]) -> Iterator[Chan
 
 def _restart(host: Host, theirs: agent_config.AgentConfig, request: Change) -> None:
     """Execute an administrator's request for a restart when the cluster allows it."""
-    from host_program.consul import restart_checks, turn  # noqa: PLC0415 - most applies restart nothing
+    from host_program.consul.restarting import restart_checks, turn  # noqa: PLC0415 - most applies restart nothing
 
     restart_checks.require_safe(host, theirs)
     (_had_leader.add if api.ask(host, "status/leader").text() else _had_leader.discard)(host.root)
@@ -103,7 +104,7 @@ def in_turn(host: Host, own: Turn, request: Callable[[], object], *, seconds: fl
 
     Raise Failure after ``seconds``; while other servers take their turns, only after ``longest``.
     """
-    from host_program.consul.turn import ANOTHER, BY_CLOCK, CATCHING_UP  # noqa: PLC0415 - the caller has imported it
+    from host_program.consul.restarting.turn import ANOTHER, BY_CLOCK, CATCHING_UP  # noqa: PLC0415 - the caller has imported it
 
     started, begin = last_start(host), time.monotonic()
     # Every turn waits a moment for autopilot's next report.
@@ -176,7 +177,7 @@ def _reload(host: Host, inputs: restarts.Inputs) -> Iterator[Change]:
 
 def schedule(host: Host) -> None:
     """Report what becomes of Consul after a step of the package manager, and start the unit that restarts it."""
-    from host_program.consul.restart_checks import Verdict, decide  # noqa: PLC0415 - most applies restart nothing
+    from host_program.consul.restarting.restart_checks import Verdict, decide  # noqa: PLC0415 - most applies restart nothing
 
     verdict, text = decide(host)
     say(f"{PROGRAM}: {text}")

@@ -12,7 +12,7 @@ import os
 import stat
 from collections.abc import Mapping
 
-from host_program.consul import data
+from host_program.consul.stored import data
 from host_program.settings import Host
 
 

@@ -9,11 +9,12 @@ import re
 from collections.abc import Mapping
 
 from host_program import state
-from host_program.consul import account, discovery, layers
+from host_program.consul import account, discovery
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.config.agent_config import LOOPBACK, AgentConfig
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
+from host_program.consul.rendering import layers
 from host_program.settings import Host, is_address
 from host_program.system import sockets
 from host_program.system.files import read_text

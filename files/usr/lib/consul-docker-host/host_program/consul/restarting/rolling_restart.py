@@ -8,8 +8,8 @@ from __future__ import annotations
 from functools import partial
 
 from host_program import restarts
-from host_program.consul import restart, restart_checks, turn
 from host_program.consul.config import agent_config, effective
+from host_program.consul.restarting import restart, restart_checks, turn
 from host_program.settings import APPLY, Host
 from host_program.system import scripts
 from host_program.system.files import read_text

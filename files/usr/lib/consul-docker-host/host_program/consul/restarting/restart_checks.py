@@ -9,12 +9,14 @@ from enum import Enum
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import api, domains, outdated, private_api
+from host_program.consul import api, private_api
 from host_program.consul.config import agent_config, effective, endpoints, flags
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.config.effective import Effective
 from host_program.consul.credentials import MANAGEMENT
-from host_program.consul.validation import validate
+from host_program.consul.rendering import domains
+from host_program.consul.restarting import outdated
+from host_program.consul.restarting.validation import validate
 from host_program.settings import APPLY, FILE, Host, is_address
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, shorten

@@ -12,8 +12,9 @@ import os
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import advertise, data
+from host_program.consul import advertise
 from host_program.consul.config.effective import Effective
+from host_program.consul.stored import data
 from host_program.settings import SET, Host
 from host_program.system.changes import execute, optional, write
 from host_program.system.files import read_text

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import json
 
-from host_program.consul import data
 from host_program.consul.config.effective import Effective
+from host_program.consul.stored import data
 from host_program.settings import Host
 from host_program.system.files import read_text
 

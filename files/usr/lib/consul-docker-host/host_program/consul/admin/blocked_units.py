@@ -10,7 +10,7 @@ import os
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from host_program.consul import subcommands
+from host_program.consul.admin import subcommands
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.unit import ENGINES, ConsulUnit
 from host_program.settings import Host

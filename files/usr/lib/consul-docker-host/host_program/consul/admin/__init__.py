@@ -1,0 +1,1 @@
+"""Run the administrator's commands against the agent."""

@@ -1,0 +1,1 @@
+"""Decide Consul's configuration, and write it below /run."""

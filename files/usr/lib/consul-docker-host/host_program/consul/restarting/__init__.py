@@ -1,0 +1,1 @@
+"""Restart Consul when it needs that, without harm to the cluster."""

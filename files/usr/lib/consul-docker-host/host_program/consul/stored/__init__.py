@@ -1,0 +1,1 @@
+"""Read and correct what Consul stores in its data directory."""
