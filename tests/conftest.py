@@ -28,7 +28,7 @@ pytest.register_assert_rewrite("tests.unit.kit", "tests.unit.shipped", "tests.pa
 pytest_plugins = ("tests.support.sequence", "tests.support.needs", "tests.support.keep")
 MARKS = (
     "slow: a unit or package test that plain ./inv test and plain pytest leave out",
-    "long: takes minutes or needs more than the bed; runs with --long",
+    "long: takes minutes or needs more than the lab; runs with --long",
     "family(name): is about distributions that install this format, deb or rpm",
     "short_form_on(*names): these distributions are enough for the short form; --long and --distro run the others",
     "only_on(*names): the test environment exists for these distributions alone",

@@ -52,6 +52,7 @@ MOVED = {
     "release.sbom": "devtools.release.sbom",
     "release.status": "devtools.release.status",
     "release.tag": "devtools.release.tag",
+    "testbed.bed": "consul_docker_host.testbed.lab",
     "release.version": "devtools.release.version",
 }
 

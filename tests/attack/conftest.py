@@ -10,18 +10,18 @@ from collections.abc import Iterator
 import docker
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import Distribution, select
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import base_image, system_recipe
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.namespace import CONTAINER, GONE
 from tests.support.containers.settled import ready_image, settled_image
-from tests.support.fixtures import bed, engine
+from tests.support.fixtures import engine, lab
 from tests.support.packages import Installer, built_package, wait_for_consul
 from tests.support.schedule import pytest_xdist_make_scheduler
 
-__all__ = ["bed", "engine", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
+__all__ = ["engine", "lab", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
 
 RESOLV_CONF = "# written by hand\nnameserver 192.0.2.53\n"
 
@@ -40,22 +40,22 @@ def installer(distribution: Distribution) -> Installer:
 
 
 @pytest.fixture(scope="session")
-def ready(bed: Bed, engine: docker.DockerClient, distribution: Distribution, installer: Installer) -> str:
+def ready(lab: Lab, engine: docker.DockerClient, distribution: Distribution, installer: Installer) -> str:
     """Give the image of a host with Consul on which all that the package depends on is installed."""
     base = base_image(engine, system_recipe(distribution))
-    return ready_image(bed, consul_image(engine, base, distribution), distribution.name, installer)
+    return ready_image(lab, consul_image(engine, base, distribution), distribution.name, installer)
 
 
 @pytest.fixture(scope="session")
-def settled(bed: Bed, ready: str, distribution: Distribution, installer: Installer) -> str:
+def settled(lab: Lab, ready: str, distribution: Distribution, installer: Installer) -> str:
     """Give the image of a host with the package that has been a cluster of one."""
-    return settled_image(bed, ready, distribution.name, installer)
+    return settled_image(lab, ready, distribution.name, installer)
 
 
 @pytest.fixture(scope="module")
-def server(bed: Bed, settled: str) -> Iterator[Host]:
+def server(lab: Lab, settled: str) -> Iterator[Host]:
     """Give a host with the package, as a cluster of one."""
-    with bed.host(settled, name="victim", resolv_conf=RESOLV_CONF) as host:
+    with lab.host(settled, name="victim", resolv_conf=RESOLV_CONF) as host:
         wait_for_consul(host)
         yield host
 

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.namespace import CONTAINER
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 
@@ -33,9 +33,9 @@ APP = "ip netns exec app"
 
 
 @pytest.fixture
-def host(bed: Bed, ready: str, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, installer: Installer) -> Iterator[Host]:
     """Give a host with the files of a Consul with a gossip key, and a container."""
-    with bed.host(ready, name="living", resolv_conf=RESOLV_CONF) as host:
+    with lab.host(ready, name="living", resolv_conf=RESOLV_CONF) as host:
         installer.bring(host)
         host.put("/etc/consul.d/consul.hcl", CONFIG.format(address=host.address()))
         host.run(f"chown consul:consul /etc/consul.d/consul.hcl\nset -e\n{CONTAINER}")

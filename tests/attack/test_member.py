@@ -48,9 +48,9 @@ class Cluster:
 
 
 @pytest.fixture(scope="module")
-def cluster(bed, settled, server, app):
+def cluster(lab, settled, server, app):
     """Give the cluster. A container follows the server's log and metrics from before the first join token."""
-    with bed.host(settled, name="client", resolv_conf=RESOLV_CONF) as client:
+    with lab.host(settled, name="client", resolv_conf=RESOLV_CONF) as client:
         for host in (server, client):
             host.run(MAKE_FRESH, seconds=SECONDS)
             host.put("/var/tmp/ask.py", (HERE / "ask.py").read_bytes())

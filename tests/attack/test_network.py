@@ -9,8 +9,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from tests.attack.conftest import RESOLV_CONF
 from tests.support.packages import ADDRESS, NAME, wait_for_consul
@@ -246,10 +246,10 @@ REJOIN = "systemctl stop consul && systemctl start consul"
 
 
 @pytest.fixture(scope="module")
-def client(bed: Bed, settled: str, server: Host) -> Iterator[Host]:
+def client(lab: Lab, settled: str, server: Host) -> Iterator[Host]:
     """Give a host in the clouds, which name the server to whoever has the credentials; Consul is real."""
     files = {SETTINGS: b"RETRY_JOIN=192.0.2.1\n"}
-    with bed.host(settled, name="client", resolv_conf=RESOLV_CONF, files=files) as host:
+    with lab.host(settled, name="client", resolv_conf=RESOLV_CONF, files=files) as host:
         put_into_cloud(host, server.address())
         yield host
 

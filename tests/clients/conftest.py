@@ -10,23 +10,23 @@ from tests.clients.hosts import DEBIAN, RECIPE, Setups, clients_image, set_up
 from tests.clients.table import PLAIN, SETUPS
 from tests.support.containers.settled import ready_image, settled_image
 from tests.support.containers.upstream import running_upstream
-from tests.support.fixtures import bed, engine
+from tests.support.fixtures import engine, lab
 from tests.support.packages import Installer, built_package
 
-__all__ = ["bed", "engine"]  # pytest finds fixtures here
+__all__ = ["engine", "lab"]  # pytest finds fixtures here
 
 
 @pytest.fixture(scope="session")
-def setups(engine, bed):
+def setups(engine, lab):
     """Give the four hosts, ready for clients."""
     plain, name = clients_image(engine), f"{DEBIAN.name}-clients"
     installer = Installer(package=built_package(DEBIAN.family), family=DEBIAN.family)
-    settled = settled_image(bed, ready_image(bed, plain, name, installer), name, installer)
+    settled = settled_image(lab, ready_image(lab, plain, name, installer), name, installer)
     with contextlib.ExitStack() as stack:
-        upstream = stack.enter_context(running_upstream(engine, bed.network, base_image(engine, RECIPE), DEBIAN.family))
+        upstream = stack.enter_context(running_upstream(engine, lab.network, base_image(engine, RECIPE), DEBIAN.family))
         hosts = [
             stack.enter_context(
-                bed.host(
+                lab.host(
                     plain if setup == PLAIN else settled, name=f"clients-{setup}", resolv_conf=upstream.resolv_conf
                 )
             )

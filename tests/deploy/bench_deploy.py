@@ -30,11 +30,11 @@ from docker.models.containers import Container
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import end_running, run
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import read_distributions
 from consul_docker_host.testbed.engine import LABEL
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import DEPENDENCIES, SSHD, base_image, derived_image, prepare, system_recipe
+from consul_docker_host.testbed.lab import Lab
 from pyinfra_deploy.data import LINKS
 from tests.support.figures import OWN, compare, counted, tell
 from tests.support.packages import NAME
@@ -133,17 +133,17 @@ def sshd_image(client: docker.DockerClient) -> str:
     return derived_image(client, base, "bench-deploy", key=INSTALL_DEPENDENCIES, change=change)
 
 
-def sshd(bed: Bed, image: str, key: str) -> Host:
+def sshd(lab: Lab, image: str, key: str) -> Host:
     """Start a host that runs sshd and nothing else."""
     script = (
         "mkdir -p -m 0700 /root/.ssh /run/sshd && cat >/root/.ssh/authorized_keys <<END\n"
         f"{key}\nEND\nexec /usr/sbin/sshd -D -e"
     )
-    container = bed.client.containers.run(
+    container = lab.client.containers.run(
         image,
         ["sh", "-c", script],
         name=f"cdh-bench-{uuid.uuid4().hex[:8]}",
-        network=bed.network.name,
+        network=lab.network.name,
         labels={LABEL: str(os.getpid())},
         init=True,
         detach=True,
@@ -157,7 +157,7 @@ def remove(container: Container) -> None:
 
 
 @contextlib.contextmanager
-def new_farm(bed: Bed, folder: Path) -> Iterator[Farm]:
+def new_farm(lab: Lab, folder: Path) -> Iterator[Farm]:
     """Give hosts for the deploy, as many for bare ssh, and last the one that writes down what is asked."""
     run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(folder / "key")])
     key = (folder / "key.pub").read_text().strip()
@@ -168,14 +168,14 @@ def new_farm(bed: Bed, folder: Path) -> Iterator[Farm]:
     keys = [key] * 2 * HOSTS + [f'command="{recorder}" {key}'.replace("$", r"\$")]
     try:
         with stage(f"starting {len(keys)} hosts"):
-            image = sshd_image(bed.client)
-            hosts = tuple(sshd(bed, image, each) for each in keys)
+            image = sshd_image(lab.client)
+            hosts = tuple(sshd(lab, image, each) for each in keys)
             addresses = tuple(host.address() for host in hosts)
         yield Farm(hosts=hosts, addresses=addresses, folder=folder)
     finally:
         # By their label, because an interruption may come before the engine has named a new one.
         with ThreadPoolExecutor(max_workers=8) as pool:
-            list(pool.map(remove, bed.client.containers.list(all=True, filters={"label": f"{LABEL}={os.getpid()}"})))
+            list(pool.map(remove, lab.client.containers.list(all=True, filters={"label": f"{LABEL}={os.getpid()}"})))
 
 
 def recorded_commands(farm: Farm) -> list[str]:
@@ -187,10 +187,10 @@ def recorded_commands(farm: Farm) -> list[str]:
 
 
 @pytest.mark.timeout(3600)
-def test_a_first_and_an_unchanged_deploy_beside_bare_ssh(bed, tmp_path_factory, rounds):
+def test_a_first_and_an_unchanged_deploy_beside_bare_ssh(lab, tmp_path_factory, rounds):
     taken = {}
     for _ in counted(rounds, "deploy"):
-        with new_farm(bed, tmp_path_factory.mktemp("farm")) as farm:
+        with new_farm(lab, tmp_path_factory.mktemp("farm")) as farm:
             for work, commands in zip(GOALS, (recorded_commands(farm), [QUESTION]), strict=True):
                 with stage(f"{work}: the deploy"):
                     taken.setdefault((work, OWN), []).append(farm.deploy(HOSTS))

@@ -15,11 +15,11 @@ from typing import Any
 
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import Family, read_distributions
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import SSHD, base_image, put_file, system_recipe
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.rpm import rpm_image
 from consul_docker_host.testbed.speed import scaled
 from tests.support.containers.settled import ready_image
@@ -42,19 +42,19 @@ systemctl restart ssh
 """
 
 
-def ssh_image(bed: Bed, name: str, *more: str) -> str:
+def ssh_image(lab: Lab, name: str, *more: str) -> str:
     """Return the image of a distribution's host with Consul, sshd and ``more``."""
     distribution = next(each for each in read_distributions() if each.name == name)
     if distribution.family is Family.RPM:
-        return consul_image(bed.client, rpm_image(bed.client, distribution, *SSHD, *more), distribution)
-    return consul_image(bed.client, base_image(bed.client, system_recipe(distribution, *SSHD, *more)), distribution)
+        return consul_image(lab.client, rpm_image(lab.client, distribution, *SSHD, *more), distribution)
+    return consul_image(lab.client, base_image(lab.client, system_recipe(distribution, *SSHD, *more)), distribution)
 
 
-def ready_ssh_image(bed: Bed, name: str) -> str:
+def ready_ssh_image(lab: Lab, name: str) -> str:
     """Return such an image on which all that the package depends on is installed."""
     family = next(distribution.family for distribution in read_distributions() if distribution.name == name)
     installer = Installer(package=built_package(family), family=family)
-    return ready_image(bed, ssh_image(bed, name), f"{name}-ssh", installer)
+    return ready_image(lab, ssh_image(lab, name), f"{name}-ssh", installer)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -171,13 +171,13 @@ def pids(host: Host) -> dict[str, str]:
 
 
 @contextlib.contextmanager
-def fleet_of(bed: Bed, folder: Path, *images: tuple[str, str]) -> Iterator[Fleet]:
+def fleet_of(lab: Lab, folder: Path, *images: tuple[str, str]) -> Iterator[Fleet]:
     """Give a fleet of booted hosts by name and image; one key opens all of them."""
     key = new_key(folder)
     with contextlib.ExitStack() as stack:
         # A boot is mostly waiting: those of a fleet go side by side.
         with ThreadPoolExecutor(max_workers=len(images)) as pool:
-            booting = [pool.submit(stack.enter_context, bed.host(image, name=name)) for name, image in images]
+            booting = [pool.submit(stack.enter_context, lab.host(image, name=name)) for name, image in images]
         hosts = [future.result() for future in booting]
         for host in hosts:
             host.run(HOST_KEY)

@@ -31,10 +31,10 @@ rm -rf /etc/{NAME} /opt/consul/*
 
 
 @pytest.fixture(scope="module")
-def fleet(bed, tmp_path_factory):
-    image = ready_ssh_image(bed, "debian-13")
+def fleet(lab, tmp_path_factory):
+    image = ready_ssh_image(lab, "debian-13")
     images = ((name, image) for name in (*sorted(SERVERS), "client"))
-    with fleet_of(bed, tmp_path_factory.mktemp("cluster"), *images) as running:
+    with fleet_of(lab, tmp_path_factory.mktemp("cluster"), *images) as running:
         # Of this inventory only group_data/ stays, with the options of ssh.
         running.write({"cdh_join": []}).unlink()
         *servers, client = running.addresses.values()

@@ -33,10 +33,10 @@ PINS = "cat /etc/apt/preferences.d/consul.pref /etc/dnf/dnf.conf 2>/dev/null || 
 
 
 @pytest.fixture(scope="module")
-def fleet(bed, tmp_path_factory):
+def fleet(lab, tmp_path_factory):
     folder = tmp_path_factory.mktemp("versions")
-    images = (("server", ready_ssh_image(bed, "debian-13")), ("client-rpm", ready_ssh_image(bed, "rpm-12")))
-    with fleet_of(bed, folder, *images) as running:
+    images = (("server", ready_ssh_image(lab, "debian-13")), ("client-rpm", ready_ssh_image(lab, "rpm-12")))
+    with fleet_of(lab, folder, *images) as running:
         deb, rpm = running.hosts
         deb.run("mkdir /srv/consul")
         rpm.run(f"rm -r {CONSUL_REPOSITORY}")

@@ -40,9 +40,9 @@ server.shell(commands=[room_command(1), install_command("deb", ["consul-docker-h
 
 
 @pytest.fixture(scope="module")
-def fleet(bed, tmp_path_factory):
-    images = [("server", ready_ssh_image(bed, "debian-13")), ("client-rpm", ready_ssh_image(bed, "rpm-12"))]
-    with fleet_of(bed, tmp_path_factory.mktemp("fleet"), *images) as running:
+def fleet(lab, tmp_path_factory):
+    images = [("server", ready_ssh_image(lab, "debian-13")), ("client-rpm", ready_ssh_image(lab, "rpm-12"))]
+    with fleet_of(lab, tmp_path_factory.mktemp("fleet"), *images) as running:
         running.write()
         changes(running, "deploy")
         yield running

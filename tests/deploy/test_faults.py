@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from tests.deploy.kit import NO_ANSWER, Fleet, fleet_of, of, ready_ssh_image, ssh_image, trouble
 
@@ -16,12 +16,12 @@ NAMES = ("server", "client-good", "client-full", "client-dies")
 
 
 @pytest.fixture(scope="module")
-def faulty(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
+def faulty(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
     """Give a fleet of hosts that are about to have trouble."""
-    ready, plain = ready_ssh_image(bed, "debian-12"), ssh_image(bed, "debian-12")
+    ready, plain = ready_ssh_image(lab, "debian-12"), ssh_image(lab, "debian-12")
     # The one that dies is to be met at an installation that takes its time.
     images = [(name, plain if name == "client-dies" else ready) for name in NAMES]
-    with fleet_of(bed, tmp_path_factory.mktemp("faulty"), *images) as running:
+    with fleet_of(lab, tmp_path_factory.mktemp("faulty"), *images) as running:
         yield running
 
 
@@ -33,7 +33,7 @@ def report(faulty: Fleet) -> dict[str, Any]:
     faulty.write()
     inventory = faulty.folder / "fleet.py"
     wrong = {"ssh_hostname": server.address(), "ssh_key": "", "ssh_password": "no", "ssh_look_for_keys": False}
-    # The last address of the bed's network is nobody's.
+    # The last address of the lab's network is nobody's.
     nobody = {"ssh_hostname": server.address().rpartition(".")[0] + ".254"}
     inventory.write_text(
         inventory.read_text() + f"clients += [('client-wrong', {wrong!r}), ('client-gone', {nobody!r})]\n"
@@ -103,7 +103,7 @@ def test_a_wrong_join_stops_the_deploy_at_the_first_client(faulty: Fleet) -> Non
     faulty.write({"cdh_patience": round(scaled(40))})
     repaired = faulty.report("deploy", "--limit=server,client-good,client-full")
     assert repaired["ok"], trouble(repaired)
-    # The last address of the bed's network is nobody's.
+    # The last address of the lab's network is nobody's.
     nobody = good.address().rpartition(".")[0] + ".254"
     faulty.write({"cdh_patience": 20}, client_good={"cdh_join": [nobody]}, client_full={"cdh_join": [nobody]})
     result = faulty.inv("deploy", "--limit=server,client-good,client-full")

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Family
+from consul_docker_host.testbed.lab import Lab
 from tests.deploy.kit import fleet_of, ready_ssh_image, trouble
 from tests.support.flavour import built_in, flavoured, needs_site
 from tests.support.packages import built_package
@@ -18,13 +18,13 @@ from tests.support.packages import built_package
 pytestmark = pytest.mark.long
 
 
-def test_a_fleet_gets_it(bed: Bed, tmp_path: Path) -> None:
+def test_a_fleet_gets_it(lab: Lab, tmp_path: Path) -> None:
     package = flavoured(built_package(Family.DEB), tmp_path / "checkout", "deb")
     values = built_in(package, tmp_path / "deb")
     if needs_site(values):
         pytest.skip("the package expects certificates or tokens, which only the site has")
-    image = ready_ssh_image(bed, "debian-12")
-    with fleet_of(bed, tmp_path, ("server", image), ("client", image)) as fleet:
+    image = ready_ssh_image(lab, "debian-12")
+    with fleet_of(lab, tmp_path, ("server", image), ("client", image)) as fleet:
         fleet.write({"cdh_packages": str(package.parent), "cdh_package_name": package.name.partition("_")[0]})
         report = fleet.report("deploy")
         assert report["ok"], trouble(report)

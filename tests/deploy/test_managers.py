@@ -44,14 +44,14 @@ LOCKS = {
 
 
 @pytest.fixture(scope="module")
-def with_zypper(bed):
+def with_zypper(lab):
     """Give the image of a host with apt, dnf and zypper."""
-    return ssh_image(bed, "rpm-12", "zypper")
+    return ssh_image(lab, "rpm-12", "zypper")
 
 
 @pytest.mark.parametrize("manager", LOCKS)
-def test_installation_and_removal_wait_for_another_package_manager(bed, with_zypper, manager):
-    with temporary_container(bed.client, with_zypper) as container:
+def test_installation_and_removal_wait_for_another_package_manager(lab, with_zypper, manager):
+    with temporary_container(lab.client, with_zypper) as container:
         host = Host(container=container, name=manager)
         if manager == "apt":
             host.run(SMALL_DEB)
@@ -72,8 +72,8 @@ def test_installation_and_removal_wait_for_another_package_manager(bed, with_zyp
                 assert bool(version) is (words[0] == "install.sh"), (lock, words)
 
 
-def test_a_host_with_zypper_alone_is_deployed_from_a_file_and_from_a_repository(bed, with_zypper, tmp_path):
-    with fleet_of(bed, tmp_path, ("server", with_zypper)) as fleet:
+def test_a_host_with_zypper_alone_is_deployed_from_a_file_and_from_a_repository(lab, with_zypper, tmp_path):
+    with fleet_of(lab, tmp_path, ("server", with_zypper)) as fleet:
         host = fleet.server
         host.run(f"{WITHOUT_DNF} && rpm --erase --force-debian consul")
         assert host.output(script.command("consul.sh")).split() == ["asked", "offered"]

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.lab import Lab
 from tests.deploy.kit import Fleet, fleet_of, pids, ready_ssh_image, trouble
 from tests.support.packages import ADDRESS
 
@@ -23,10 +23,10 @@ retry_join = ["{address}"]
 
 
 @pytest.fixture(scope="module")
-def fleet(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
+def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
     """Give a server whose administrator has set Consul up, and a client with nothing of ours."""
-    image = ready_ssh_image(bed, "debian-12")
-    with fleet_of(bed, tmp_path_factory.mktemp("open"), ("server", image), ("client", image)) as running:
+    image = ready_ssh_image(lab, "debian-12")
+    with fleet_of(lab, tmp_path_factory.mktemp("open"), ("server", image), ("client", image)) as running:
         server = running.server
         server.put("/etc/consul.d/consul.hcl", SITE.format(address=server.address()))
         server.run("systemctl enable --now consul")

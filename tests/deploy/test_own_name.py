@@ -7,9 +7,9 @@ from tests.deploy.kit import changes, fleet_of, ready_ssh_image, rebuilt
 OWN = '[package]\nname = "acme-host"\nversion = "1.0.0"\n'
 
 
-def test_it_replaces_ours_and_is_removed(bed, tmp_path):
-    images = [("server", ready_ssh_image(bed, "debian-13")), ("client-rpm", ready_ssh_image(bed, "rpm-12"))]
-    with fleet_of(bed, tmp_path, *images) as fleet:
+def test_it_replaces_ours_and_is_removed(lab, tmp_path):
+    images = [("server", ready_ssh_image(lab, "debian-13")), ("client-rpm", ready_ssh_image(lab, "rpm-12"))]
+    with fleet_of(lab, tmp_path, *images) as fleet:
         fleet.write()
         changes(fleet, "deploy")
         fleet.write({"cdh_packages": str(rebuilt(tmp_path / "own", OWN)), "cdh_package_name": "acme-host"})

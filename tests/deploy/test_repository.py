@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from pyinfra_deploy.repository import KEY_FILES, source_file
 from tests.deploy.kit import Fleet, changes, fleet_of, install_by_hand, of, ready_ssh_image, rebuilt, trouble
 from tests.repository.client import Client
@@ -23,10 +23,10 @@ FAMILIES = {"server": Family.DEB, "client-rpm": Family.RPM}
 
 
 @pytest.fixture(scope="module")
-def fleet(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
+def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
     """Give a server that apt manages and a client that dnf manages, whose dependencies are there."""
-    images = [("server", ready_ssh_image(bed, "debian-13")), ("client-rpm", ready_ssh_image(bed, "rpm-12"))]
-    with fleet_of(bed, tmp_path_factory.mktemp("fleet"), *images) as running:
+    images = [("server", ready_ssh_image(lab, "debian-13")), ("client-rpm", ready_ssh_image(lab, "rpm-12"))]
+    with fleet_of(lab, tmp_path_factory.mktemp("fleet"), *images) as running:
         # What apt says is of our archive alone: no other can be reached.
         running.server.run("rm -rf /etc/apt/sources.list /etc/apt/sources.list.d/* /var/lib/apt/lists/*")
         yield running

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from consul_docker_host.core.run import Result, run
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from pyinfra_deploy.facts import APPLIED
 from pyinfra_deploy.lock import KEY, SECONDS
@@ -33,10 +33,10 @@ TOKENS = ("agent", "dns", "services")
 
 
 @pytest.fixture(scope="module")
-def fleet(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
+def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
     """Give three servers and a client, with nothing of ours on them but what it depends on."""
-    image = ready_ssh_image(bed, "debian-12")
-    with fleet_of(bed, tmp_path_factory.mktemp("servers"), *((name, image) for name in NAMES)) as running:
+    image = ready_ssh_image(lab, "debian-12")
+    with fleet_of(lab, tmp_path_factory.mktemp("servers"), *((name, image) for name in NAMES)) as running:
         yield running
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from pyinfra_deploy.lock import KEY
 from tests.deploy.kit import DEPLOY_SECONDS, USER, Fleet, fleet_of, of, ready_ssh_image, trouble
@@ -37,11 +37,11 @@ def marked(word: str) -> dict[str, str]:
 
 
 @pytest.fixture(scope="module")
-def fleet(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
+def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
     """Give a server and a client."""
-    image = ready_ssh_image(bed, "debian-12")
+    image = ready_ssh_image(lab, "debian-12")
     folder = tmp_path_factory.mktemp("ways")
-    with fleet_of(bed, folder, ("server", image), ("client", image)) as running:
+    with fleet_of(lab, folder, ("server", image), ("client", image)) as running:
         yield running
 
 

@@ -86,11 +86,11 @@ def measure(host, count, rounds):
     return found
 
 
-def test_growth_with_containers(bed, settled, upstream, rounds):
+def test_growth_with_containers(lab, settled, upstream, rounds):
     found = []
     for count in (FEW, MANY):
         with contextlib.ExitStack() as stack, stage(f"a host with {count:,} containers"):
-            host = stack.enter_context(bed.host(settled, name="grown", resolv_conf=upstream.resolv_conf))
+            host = stack.enter_context(lab.host(settled, name="grown", resolv_conf=upstream.resolv_conf))
             wait_for_consul(host)
             found.append(measure(host, count, rounds))
     few, many = found

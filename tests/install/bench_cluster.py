@@ -58,11 +58,11 @@ def with_bare_agents(*hosts):
     return [seconds_of(host, BARE) for host in hosts]
 
 
-def test_init_and_join(bed, settled, upstream, rounds):
+def test_init_and_join(lab, settled, upstream, rounds):
     ours, bare = [], []
     for number in range(1, rounds + 1):
         say(f"\nround {number} of {rounds}: booting three hosts")
-        with fresh_hosts(bed, settled, upstream, *COMMANDS) as hosts:
+        with fresh_hosts(lab, settled, upstream, *COMMANDS) as hosts:
             for name, measure, taken in (
                 ("the commands", with_commands, ours),
                 ("bare agents", with_bare_agents, bare),

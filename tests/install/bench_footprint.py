@@ -18,11 +18,11 @@ from typing import NamedTuple, TypeVar
 import pytest
 
 from consul_docker_host.core.report import say
-from consul_docker_host.testbed.bed import is_booted
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.engine import LABEL
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import UNCONFINED
+from consul_docker_host.testbed.lab import is_booted
 from tests.install.deb_kit import Deb
 from tests.install.fallback_kit import GUARD_TABLE
 from tests.install.release_kit import REGISTRAR, wait_for_upgrade
@@ -112,7 +112,7 @@ def wait_until_idle(host: Host) -> None:
 
 
 @pytest.fixture(scope="module")
-def start(bases, bed, distribution, upstream, installer) -> Iterator[Callable[[str], Host]]:
+def start(bases, lab, distribution, upstream, installer) -> Iterator[Callable[[str], Host]]:
     """Give a function that boots a host without the package."""
 
     def prepare(host: Host) -> None:
@@ -121,10 +121,10 @@ def start(bases, bed, distribution, upstream, installer) -> Iterator[Callable[[s
         host.run(WITHOUT_LISTS)
 
     say("\npreparing the image")
-    base, key = consul_image(bed.client, bases.docker_host(), distribution), [*PACKAGES, *installer.requirements()]
-    image = committed_image(bed, base, f"{distribution.name}-docker-{READY}", key=key, change=prepare)
+    base, key = consul_image(lab.client, bases.docker_host(), distribution), [*PACKAGES, *installer.requirements()]
+    image = committed_image(lab, base, f"{distribution.name}-docker-{READY}", key=key, change=prepare)
     with contextlib.ExitStack() as stack:
-        yield lambda name: stack.enter_context(bed.host(image, name=name, resolv_conf=upstream.resolv_conf))
+        yield lambda name: stack.enter_context(lab.host(image, name=name, resolv_conf=upstream.resolv_conf))
 
 
 @pytest.fixture(scope="module")

@@ -15,10 +15,10 @@ import pytest
 
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import run
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
+from consul_docker_host.testbed.lab import Lab
 from tests.install.rpm_kit import is_settled
 from tests.support.containers.upstream import Upstream
 from tests.support.figures import counted, tell
@@ -56,10 +56,10 @@ def bare(distribution: Distribution, tmp_path_factory: pytest.TempPathFactory) -
 
 @pytest.fixture(scope="module")
 def host(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, bare: Path
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, bare: Path
 ) -> Iterator[Host]:
     """Give a host with Consul and all that ours depends on, and both packages at hand."""
-    with bed.host(ready, name=f"{distribution.name}-bench", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-bench", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         put_file(host.container, f"/var/tmp/{bare.name}", bare)
         yield host

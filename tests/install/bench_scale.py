@@ -188,14 +188,14 @@ def sizing_rows(few, many):
         yield f"{clients:,}", "", f"{memory:,.0f} MiB", f"{seconds:.0f} s", "*extrapolated*"
 
 
-def test_clusters_of_two_sizes(request, bed, settled, upstream):
+def test_clusters_of_two_sizes(request, lab, settled, upstream):
     results = []
     for count in (FEW, request.config.getoption("hosts")):
         with contextlib.ExitStack() as stack:
             with stage(f"making three servers, and {count} clients"):
-                servers = stack.enter_context(fresh_hosts(bed, settled, upstream, "one", "two", "three"))
+                servers = stack.enter_context(fresh_hosts(lab, settled, upstream, "one", "two", "three"))
                 form(servers)
-                clients = stack.enter_context(light_clients(bed, settled, count, token(servers[0])))
+                clients = stack.enter_context(light_clients(lab, settled, count, token(servers[0])))
             results.append(measure(servers, clients))
     tabulate(
         ("", *(f"{each.clients} clients" for each in results)),

@@ -50,8 +50,8 @@ COMMANDS = {
 }
 
 
-def test_all_services(rounds, bed, settled, upstream):
-    with bed.host(settled, name="server", resolv_conf=upstream.resolv_conf) as host:
+def test_all_services(rounds, lab, settled, upstream):
+    with lab.host(settled, name="server", resolv_conf=upstream.resolv_conf) as host:
         host.run([NAME, "set", "CONSUL_ACCESS=full"], seconds=120)
         wait_for_consul(host)
         host.run(["python3", "-c", FILL], seconds=300)

@@ -210,10 +210,10 @@ def measure(site, chosen, rounds):
 
 
 @contextmanager
-def own_site(bed, upstream, settled, installer):
+def own_site(lab, upstream, settled, installer):
     with (
-        members.fresh_hosts(bed, application.settled_with(bed, "docker", installer), upstream, *NAMES[:3]) as first,
-        members.fresh_hosts(bed, settled, upstream, *NAMES[3:]) as others,
+        members.fresh_hosts(lab, application.settled_with(lab, "docker", installer), upstream, *NAMES[:3]) as first,
+        members.fresh_hosts(lab, settled, upstream, *NAMES[3:]) as others,
     ):
         site = Site(*first, *others)
         members.form(site.servers, [site.client, site.consumer])
@@ -221,12 +221,12 @@ def own_site(bed, upstream, settled, installer):
 
 
 @contextmanager
-def peer_site(bed, ready, installer, registrator):
-    image = ready_image(bed, application.engine_image(bed, "docker"), application.RECIPES["docker"].name, installer)
+def peer_site(lab, ready, installer, registrator):
+    image = ready_image(lab, application.engine_image(lab, "docker"), application.RECIPES["docker"].name, installer)
     with ExitStack() as stack:
         hosts = (
             stack.enter_context(
-                bed.host(image if name in NAMES[:3] else ready, name=name, resolv_conf=article.RESOLV_CONF)
+                lab.host(image if name in NAMES[:3] else ready, name=name, resolv_conf=article.RESOLV_CONF)
             )
             for name in NAMES
         )
@@ -266,13 +266,13 @@ def report(results, delays, names):
             tell(what + whose, value, goal if is_own else "")
 
 
-def test_failed_requests(request, rounds, bed, installer):
+def test_failed_requests(request, rounds, lab, installer):
     fixture = request.getfixturevalue
     chosen = events(installer, fixture("old"))
     results, delays = {}, {}
-    with stage(OWN), own_site(bed, fixture("upstream"), fixture("settled"), installer) as site:
+    with stage(OWN), own_site(lab, fixture("upstream"), fixture("settled"), installer) as site:
         results[OWN], delays[OWN] = measure(site, chosen, rounds), site.delays
-    with stage(PEER), peer_site(bed, fixture("ready"), installer, fixture("registrator")) as site:
+    with stage(PEER), peer_site(lab, fixture("ready"), installer, fixture("registrator")) as site:
         without_package = {event: steps for event, steps in chosen.items() if "package" not in event}
         results[PEER], delays[PEER] = measure(site, without_package, rounds), site.delays
     report(results, delays, chosen)

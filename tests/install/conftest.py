@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from consul_docker_host.testbed.bases import Bases
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.conftest import leave_out
 from tests.support.containers.settled import ready_image, settled_image
 from tests.support.containers.upstream import Upstream, running_upstream
-from tests.support.fixtures import bed, engine
+from tests.support.fixtures import engine, lab
 from tests.support.packages import Installer, built_package, wait_for_consul
 from tests.support.programs.registrator import standin_program
 from tests.support.schedule import pytest_xdist_make_scheduler
@@ -29,7 +29,7 @@ from tests.support.variants import earlier_version
 if TYPE_CHECKING:
     import docker
 
-__all__ = ["bed", "engine", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
+__all__ = ["engine", "lab", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
 
 HERE = Path(__file__).resolve().parent
 
@@ -75,9 +75,9 @@ def consul_base(engine: docker.DockerClient, distribution: Distribution, base: s
 
 
 @pytest.fixture(scope="session")
-def upstream(engine: docker.DockerClient, bed: Bed, distribution: Distribution, base: str) -> Iterator[Upstream]:
+def upstream(engine: docker.DockerClient, lab: Lab, distribution: Distribution, base: str) -> Iterator[Upstream]:
     """Give the site's name server."""
-    with running_upstream(engine, bed.network, base, distribution.family) as running:
+    with running_upstream(engine, lab.network, base, distribution.family) as running:
         yield running
 
 
@@ -111,26 +111,26 @@ def installer(package: Path, distribution: Distribution) -> Installer:
 
 
 @pytest.fixture(scope="session")
-def ready_base(bed: Bed, base: str, distribution: Distribution, installer: Installer) -> str:
+def ready_base(lab: Lab, base: str, distribution: Distribution, installer: Installer) -> str:
     """Give the image of a host without Consul on which all that the package depends on is installed."""
-    return ready_image(bed, base, f"{distribution.name}-alone", installer)
+    return ready_image(lab, base, f"{distribution.name}-alone", installer)
 
 
 @pytest.fixture(scope="session")
-def ready(bed: Bed, consul_base: str, distribution: Distribution, installer: Installer) -> str:
+def ready(lab: Lab, consul_base: str, distribution: Distribution, installer: Installer) -> str:
     """Give the image of a host with Consul on which all that the package depends on is installed."""
-    return ready_image(bed, consul_base, distribution.name, installer)
+    return ready_image(lab, consul_base, distribution.name, installer)
 
 
 @pytest.fixture(scope="session")
-def settled(bed: Bed, ready: str, distribution: Distribution, installer: Installer) -> str:
+def settled(lab: Lab, ready: str, distribution: Distribution, installer: Installer) -> str:
     """Give the image of a host with the package that has been a cluster of one."""
-    return settled_image(bed, ready, distribution.name, installer)
+    return settled_image(lab, ready, distribution.name, installer)
 
 
 @pytest.fixture(scope="module")
-def server(bed: Bed, settled: str, upstream: Upstream, distribution: Distribution) -> Iterator[Host]:
+def server(lab: Lab, settled: str, upstream: Upstream, distribution: Distribution) -> Iterator[Host]:
     """Give the host that the article promises: Consul as a cluster of one, our package, a hand-written resolv.conf."""
-    with bed.host(settled, name=distribution.name, resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(settled, name=distribution.name, resolv_conf=upstream.resolv_conf) as host:
         wait_for_consul(host)
         yield host

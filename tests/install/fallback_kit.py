@@ -6,8 +6,8 @@ import contextlib
 import json
 from collections.abc import Iterator
 
-from consul_docker_host.testbed.bed import is_booted
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import is_booted
 from consul_docker_host.testbed.speed import scaled
 from tests.support.containers.namespace import CONTAINER, NEIGHBOUR
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS

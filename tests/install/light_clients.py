@@ -49,7 +49,7 @@ def room_for_neighbours(count):
 
 
 @contextlib.contextmanager
-def light_clients(bed, image, count, token):
+def light_clients(lab, image, count, token):
     """Give hosts that are not started yet; each joins with the token when its container starts."""
     hosts = []
 
@@ -60,12 +60,12 @@ def light_clients(bed, image, count, token):
     try:
         for number in range(count):
             name = f"client-{number}"
-            container = bed.client.containers.create(
+            container = lab.client.containers.create(
                 image,
                 ["sh", "-ec", START, "start", JOIN],
                 name=f"cdh-{name}-{uuid.uuid4().hex[:8]}",
                 hostname=name,
-                network=bed.network.name,
+                network=lab.network.name,
                 labels={LABEL: str(os.getpid())},
                 cap_add=["NET_ADMIN"],
                 tmpfs={"/run": ""},

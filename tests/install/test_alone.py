@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, BLOCKS, DIG, NAME, NEXT, Installer
@@ -21,10 +21,10 @@ APT_UTILS = "debconf: delaying package configuration, since apt-utils is not ins
 
 @pytest.fixture(scope="module")
 def host(
-    bed: Bed, ready_base: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, ready_base: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host without Consul. The dependencies are there, so that what the install prints is the package's own."""
-    with bed.host(ready_base, name=f"{distribution.name}-alone", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready_base, name=f"{distribution.name}-alone", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         yield host
 

@@ -36,11 +36,11 @@ RANDOM_PORT = re.compile(r":3\d{4}\b")
 
 
 @pytest.fixture(scope="module")
-def hosts(bed, settled, upstream, installer):
-    image = application.settled_with(bed, "docker", installer)
+def hosts(lab, settled, upstream, installer):
+    image = application.settled_with(lab, "docker", installer)
     with (
-        members.fresh_hosts(bed, image, upstream, "host-1", "host-2") as (first, second),
-        bed.host(settled, name="visitor", resolv_conf=upstream.resolv_conf) as visitor,
+        members.fresh_hosts(lab, image, upstream, "host-1", "host-2") as (first, second),
+        lab.host(settled, name="visitor", resolv_conf=upstream.resolv_conf) as visitor,
     ):
         members.form([first], [second])
         busybox = Path(str(shutil.which("busybox"))).read_bytes()

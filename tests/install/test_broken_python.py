@@ -33,9 +33,9 @@ SHORT = ("is missing", "fails")
 
 
 @pytest.fixture(scope="module")
-def second_upstream(bed, base, distribution):
+def second_upstream(lab, base, distribution):
     names = dict.fromkeys((BEFORE, AFTER), THEIR_ADDRESS)
-    with running_upstream(bed.client, bed.network, base, distribution.family, names) as running:
+    with running_upstream(lab.client, lab.network, base, distribution.family, names) as running:
         yield running
 
 
@@ -48,9 +48,9 @@ def replace_resolv_conf(host, upstream):
 @pytest.fixture(
     scope="module", params=[name if name in SHORT else pytest.param(name, marks=pytest.mark.long) for name in FAULTS]
 )
-def rebooted(request, bed, settled, second_upstream, upstream):
+def rebooted(request, lab, settled, second_upstream, upstream):
     """Give a server after a reboot with a broken Python. Before it, it had a container and another name server."""
-    with bed.host(settled, name="rebooted", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(settled, name="rebooted", resolv_conf=upstream.resolv_conf) as host:
         connect(host)
         replace_resolv_conf(host, second_upstream)
         host.run(f"echo NODE_NAME=applied >>{SETTINGS} && {NAME} apply")
@@ -93,7 +93,7 @@ def test_flushed_rules_come_back(rebooted):
 
 
 @pytest.fixture(scope="module")
-def sealed(bed, ready, installer):
+def sealed(lab, ready, installer):
     """Give an image on which the package was installed without systemd, and whose Python fails."""
 
     def bake(container):
@@ -108,14 +108,14 @@ def sealed(bed, ready, installer):
         root.run((ROOT / "packaging/images/seal.sh").read_text(encoding="utf-8").replace(" /etc/hostname", ""))
         break_python(root, "fails")
 
-    with temporary_image(bed.client, ready, "sealed", bake) as image:
+    with temporary_image(lab.client, ready, "sealed", bake) as image:
         yield image
 
 
 @pytest.fixture
-def fresh(bed, sealed, upstream):
+def fresh(lab, sealed, upstream):
     """Give a host at its first boot."""
-    with bed.host(sealed, name="fresh", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(sealed, name="fresh", resolv_conf=upstream.resolv_conf) as host:
         yield host
 
 

@@ -17,11 +17,11 @@ from docker.models.containers import Container
 
 from consul_docker_host.snippets.cloudinit import APPEND, NO_URL
 from consul_docker_host.testbed.bases import Bases
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import prepare, put_file, temporary_image
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
@@ -76,10 +76,10 @@ def image(engine: docker.DockerClient, bases: Bases, distribution: Distribution,
 
 
 @contextlib.contextmanager
-def first_boot(bed: Bed, image: str, upstream: Upstream, user_data: bytes, name: str) -> Iterator[Host]:
+def first_boot(lab: Lab, image: str, upstream: Upstream, user_data: bytes, name: str) -> Iterator[Host]:
     """Give a host whose first boot has ended."""
     begin = time.monotonic()
-    with bed.host(image, name=name, resolv_conf=upstream.resolv_conf, files=seed(name, user_data)) as host:
+    with lab.host(image, name=name, resolv_conf=upstream.resolv_conf, files=seed(name, user_data)) as host:
         host.run("cloud-init status --wait", check=False, seconds=FIRST_BOOT_SECONDS)
         print(f"{name}: from power on to cloud-init's end {time.monotonic() - begin:.1f} s")
         yield host
@@ -107,29 +107,29 @@ def is_installed(host: Host) -> bool:
     return host.run("dpkg-query --show consul-docker-host", check=False).returncode == 0
 
 
-def test_the_files_in_inline_make_the_host(bed: Bed, image: str, upstream: Upstream) -> None:
+def test_the_files_in_inline_make_the_host(lab: Lab, image: str, upstream: Upstream) -> None:
     user_data = archive(snippet("inline.yaml"), settings(SERVER_SETTINGS))
-    with first_boot(bed, image, upstream, user_data, "inline") as host:
+    with first_boot(lab, image, upstream, user_data, "inline") as host:
         assert_ready(host)
         assert not is_installed(host)
         assert host.file(SETTINGS).text == SERVER_SETTINGS, "the user's own is kept"
 
 
 @pytest.mark.long
-def test_the_deb_of_a_web_server_makes_the_host(bed: Bed, image: str, upstream: Upstream) -> None:
+def test_the_deb_of_a_web_server_makes_the_host(lab: Lab, image: str, upstream: Upstream) -> None:
     """The user's settings are there before the package, whose own version of them gives way."""
     user_data = archive(snippet("package.yaml"), settings(SERVER_SETTINGS))
-    with first_boot(bed, image, upstream, user_data, "fetched") as host:
+    with first_boot(lab, image, upstream, user_data, "fetched") as host:
         assert_ready(host)
         assert is_installed(host)
         assert host.file(SETTINGS).text == SERVER_SETTINGS
 
 
 @pytest.mark.long
-def test_a_deb_with_another_digest_is_not_installed(bed: Bed, image: str, upstream: Upstream) -> None:
+def test_a_deb_with_another_digest_is_not_installed(lab: Lab, image: str, upstream: Upstream) -> None:
     text = re.sub(r"(DEB_SHA256=)[0-9a-f]{64}", rf"\g<1>{'0' * 64}", snippet("package.yaml"))
     own = {"runcmd": ["touch /run/own"]}
-    with first_boot(bed, image, upstream, archive(own, text), "digest") as host:
+    with first_boot(lab, image, upstream, archive(own, text), "digest") as host:
         assert not is_installed(host)
         assert host.file("/run/own").exists
         assert "status: error" in host.run("cloud-init status --long", check=False).output
@@ -139,18 +139,18 @@ def test_a_deb_with_another_digest_is_not_installed(bed: Bed, image: str, upstre
 
 
 @pytest.mark.long
-def test_the_package_of_a_repository_makes_the_host(bed: Bed, image: str, upstream: Upstream) -> None:
+def test_the_package_of_a_repository_makes_the_host(lab: Lab, image: str, upstream: Upstream) -> None:
     """The settings are there before the package, and are its conffile's name: nobody is asked."""
     wanted = {"package_update": True, "packages": [NAME]}
-    with first_boot(bed, image, upstream, archive(wanted, settings(SERVER_SETTINGS)), "package") as host:
+    with first_boot(lab, image, upstream, archive(wanted, settings(SERVER_SETTINGS)), "package") as host:
         assert_ready(host)
         assert "ROLE=server" in host.file(SETTINGS).text
 
 
-def test_a_wrong_value_is_told_by_cloud_init_and_by_the_check(bed: Bed, image: str, upstream: Upstream) -> None:
+def test_a_wrong_value_is_told_by_cloud_init_and_by_the_check(lab: Lab, image: str, upstream: Upstream) -> None:
     text = snippet("inline.yaml")
     own = {"merge_how": APPEND, "runcmd": ["touch /run/own"]}
-    with first_boot(bed, image, upstream, archive(text, settings("ROLE=sever\n"), own), "wrong") as host:
+    with first_boot(lab, image, upstream, archive(text, settings("ROLE=sever\n"), own), "wrong") as host:
         assert host.file("/run/own").exists, "what the user asked for after ours is done all the same"
         assert "status: error" in host.run("cloud-init status --long", check=False).output
         output = host.run([NAME, "check"], check=False).output

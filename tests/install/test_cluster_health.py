@@ -23,8 +23,8 @@ DAY = 86400
 
 
 @pytest.fixture(scope="module")
-def hosts(bed, settled, upstream):
-    with fresh_hosts(bed, settled, upstream, "one", "two", "three", "client") as made:
+def hosts(lab, settled, upstream):
+    with fresh_hosts(lab, settled, upstream, "one", "two", "three", "client") as made:
         form(made[:3], made[3:])
         yield made
 

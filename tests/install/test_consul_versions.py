@@ -24,8 +24,8 @@ Path("/usr/bin/consul.new").write_bytes(Path("/usr/bin/consul").read_bytes().rep
 
 
 @pytest.fixture(scope="module")
-def hosts(bed, settled, upstream):
-    with fresh_hosts(bed, settled, upstream, "server", "client") as made:
+def hosts(lab, settled, upstream):
+    with fresh_hosts(lab, settled, upstream, "server", "client") as made:
         yield made
 
 

@@ -8,7 +8,7 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
-from consul_docker_host.testbed.bed import reboot
+from consul_docker_host.testbed.lab import reboot
 from tests.support import members
 from tests.support.packages import DIG, NAME
 
@@ -17,8 +17,8 @@ NODE_ID = "/opt/consul/node-id"
 
 
 @pytest.fixture(scope="module")
-def cluster(bed, settled, upstream):
-    with members.fresh_hosts(bed, settled, upstream, "server", "original", "template") as hosts:
+def cluster(lab, settled, upstream):
+    with members.fresh_hosts(lab, settled, upstream, "server", "original", "template") as hosts:
         members.form(hosts[:1], hosts[1:2])
         hosts[1].run("consul services register -name shop -port 80")
         hosts[0].wait_until(f"{DIG} shop.service.consul | grep .", 30)
@@ -26,15 +26,15 @@ def cluster(bed, settled, upstream):
 
 
 @pytest.fixture
-def copies(bed, upstream):
+def copies(lab, upstream):
     @contextmanager
     def copies(host, *names):
         """Boot copies of the disk of a running host, with its machine ID."""
         image = host.container.commit()
         with ExitStack() as stack:
-            stack.callback(bed.client.images.remove, image.id, force=True)
+            stack.callback(lab.client.images.remove, image.id, force=True)
             yield [
-                stack.enter_context(bed.host(image.id, name=name, resolv_conf=upstream.resolv_conf)) for name in names
+                stack.enter_context(lab.host(image.id, name=name, resolv_conf=upstream.resolv_conf)) for name in names
             ]
 
     return copies

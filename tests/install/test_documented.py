@@ -16,9 +16,9 @@ import pytest
 
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.bases import Bases
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import execute, put_file, temporary_container
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import is_within
 from tests.support.containers.upstream import Upstream
 from tests.support.containers.with_docker import load_images
@@ -105,19 +105,19 @@ def image(bases: Bases) -> str:
 
 
 @pytest.fixture(scope="session")
-def archive(bed: Bed, image: str) -> Iterator[ConsulArchive]:
+def archive(lab: Lab, image: str) -> Iterator[ConsulArchive]:
     """Give the archive of Consul, at this machine's address in the network of the hosts."""
-    with temporary_container(bed.client, image) as container:
+    with temporary_container(lab.client, image) as container:
         _, codename, _ = execute(container, ["sh", "-c", '. /etc/os-release; printf %s "$VERSION_CODENAME"'])
-    bed.network.reload()
-    with consul_archive(bed.network.attrs["IPAM"]["Config"][0]["Gateway"], codename.decode()) as running:
+    lab.network.reload()
+    with consul_archive(lab.network.attrs["IPAM"]["Config"][0]["Gateway"], codename.decode()) as running:
         yield running
 
 
 @pytest.fixture(scope="module", params=PAGES)
 def reader(
     request: pytest.FixtureRequest,
-    bed: Bed,
+    lab: Lab,
     image: str,
     archive: ConsulArchive,
     upstream: Upstream,
@@ -128,8 +128,8 @@ def reader(
     file = re.findall(r"dist/(\S+\.deb)", page.read_text(encoding="utf-8"))[0]
     script = archive.trusted_by((DIST / "install.sh").read_text(encoding="utf-8"))
     with (
-        bed.host(image, name="host-1", resolv_conf=upstream.resolv_conf) as first,
-        bed.host(image, name="host-2", resolv_conf=upstream.resolv_conf) as second,
+        lab.host(image, name="host-1", resolv_conf=upstream.resolv_conf) as first,
+        lab.host(image, name="host-2", resolv_conf=upstream.resolv_conf) as second,
     ):
         hosts = (first, second)
         for host in hosts:

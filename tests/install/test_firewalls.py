@@ -12,9 +12,9 @@ from collections.abc import Iterator
 import pytest
 
 from consul_docker_host.testbed.bases import Bases
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.settled import ready_image
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, DNS_ANSWERS, NAME, Installer
@@ -104,12 +104,12 @@ FIREWALLS = {
 
 @pytest.fixture(scope="module")
 def host(
-    bases: Bases, bed: Bed, upstream: Upstream, distribution: Distribution, installer: Installer
+    bases: Bases, lab: Lab, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host with the package, with three firewalls at hand, and with a container on a bridge of its own name."""
     base = bases.host("firewalld", "iptables", "ufw")
-    image = ready_image(bed, base, f"{distribution.name}-firewalls", installer)
-    with bed.host(image, name=f"{distribution.name}-firewalls", resolv_conf=upstream.resolv_conf) as host:
+    image = ready_image(lab, base, f"{distribution.name}-firewalls", installer)
+    with lab.host(image, name=f"{distribution.name}-firewalls", resolv_conf=upstream.resolv_conf) as host:
         host.run(CONTAINER)
         host.put("/usr/local/bin/docker", DOCKER, mode=0o755)
         installer.install(host)

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import reboot
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import execute, temporary_container
+from consul_docker_host.testbed.lab import reboot
 from tests.support.containers.upstream import running_upstream
 from tests.support.first_boot.archives import NAME as ARCHIVES
 from tests.support.first_boot.archives import NAMES, make_archives
@@ -33,21 +33,21 @@ IS_INSTALLED = {Family.DEB: f"dpkg-query --status {NAME} | grep -q 'ok installed
 
 
 @pytest.fixture(scope="module")
-def cloud(bed, bases, base, distribution, registrator, tmp_path_factory) -> Iterator[Cloud]:
+def cloud(lab, bases, base, distribution, registrator, tmp_path_factory) -> Iterator[Cloud]:
     image = cloud_image(bases)
-    with temporary_container(bed.client, image) as container:
+    with temporary_container(lab.client, image) as container:
         assert execute(container, ["sh", "-c", PROGRAMS])[1] == b""
         suite = execute(container, ["sh", "-c", '. /etc/os-release; printf %s "$VERSION_CODENAME"'])[1].decode()
     folder, has_rpm = tmp_path_factory.mktemp("archives"), distribution.family is Family.RPM
     archives = make_archives(folder, suite=suite, has_rpm=has_rpm, registrator=registrator)
-    bed.network.reload()
-    gateway = bed.network.attrs["IPAM"]["Config"][0]["Gateway"]
+    lab.network.reload()
+    gateway = lab.network.attrs["IPAM"]["Config"][0]["Gateway"]
     with (
         serving(archives.served, gateway),
-        running_upstream(bed.client, bed.network, base, distribution.family, dict.fromkeys(NAMES, gateway)) as upstream,
-        bed.host(base, name="neighbour") as neighbour,
+        running_upstream(lab.client, lab.network, base, distribution.family, dict.fromkeys(NAMES, gateway)) as upstream,
+        lab.host(base, name="neighbour") as neighbour,
     ):
-        yield Cloud(bed=bed, image=image, upstream=upstream, archives=archives, neighbour=neighbour)
+        yield Cloud(lab=lab, image=image, upstream=upstream, archives=archives, neighbour=neighbour)
 
 
 def assert_works(cloud: Cloud, host: Host) -> None:

@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.namespace import CONTAINER, IN_IT
 from tests.support.containers.upstream import Upstream
 from tests.support.flavour import DEFAULTS_PATH, cluster_of_one, flavoured
@@ -42,7 +42,7 @@ class Flavour:
 
 @pytest.fixture(scope="module")
 def flavour(
-    bed: Bed,
+    lab: Lab,
     ready: str,
     upstream: Upstream,
     distribution: Distribution,
@@ -52,14 +52,14 @@ def flavour(
     """Give a host with the package, as a cluster of one; what only a site has, such as tokens, is left out."""
     folder = tmp_path_factory.mktemp("site") / "checkout"
     package = flavoured(package, folder, "rpm" if distribution.family is Family.RPM else "deb")
-    with bed.host(ready, name="flavour", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="flavour", resolv_conf=upstream.resolv_conf) as host:
         # As on a new host, where dnsmasq comes with the package; test_living_names has those where it ran before.
         host.run("systemctl disable --now dnsmasq")
         Installer(package=package, family=distribution.family).install(host)
         values = json.loads(host.file(DEFAULTS_PATH).text)
         if values["consul_unit"] != "consul.service":
             pytest.skip(
-                'consul.run = "container": the agent needs Docker, which this bed lacks; see vm/test_agent_container'
+                'consul.run = "container": the agent needs Docker, which this lab lacks; see vm/test_agent_container'
             )
         installed = Flavour(host=host, values=values)
         if key := installed.built_in("GOSSIP_KEY_FILE"):

@@ -19,10 +19,10 @@ REGISTERED = "consul catalog services | grep -qx nginx"
 
 
 @pytest.fixture
-def host(bases, bed, distribution, upstream, installer, registrator):
+def host(bases, lab, distribution, upstream, installer, registrator):
     """Give a server with the first release, Docker and Registrator's image."""
-    image = consul_image(bed.client, bases.docker_host(), distribution)
-    with bed.host(image, name="former-registrator", resolv_conf=upstream.resolv_conf) as host:
+    image = consul_image(lab.client, bases.docker_host(), distribution)
+    with lab.host(image, name="former-registrator", resolv_conf=upstream.resolv_conf) as host:
         Deb(host).apt("install", "bind9-dnsutils", "curl", "docker.io", "dnsmasq", "nftables")
         load_images(host)
         host.put("/var/tmp/registrator.tar", registrator_tar(registrator))

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 
 import pytest
 
-from consul_docker_host.testbed.bed import reboot
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import reboot
 from tests.install.deb_kit import Deb
 from tests.install.fallback_kit import assert_check_passes
 from tests.install.release_kit import (
@@ -38,8 +38,8 @@ class Upgrade:
 
 
 @pytest.fixture(scope="module", params=RELEASES)
-def upgrade(request, bed, ready, upstream, distribution, installer):
-    with bed.host(ready, name=f"{distribution.name}-{request.param}", resolv_conf=upstream.resolv_conf) as host:
+def upgrade(request, lab, ready, upstream, distribution, installer):
+    with lab.host(ready, name=f"{distribution.name}-{request.param}", resolv_conf=upstream.resolv_conf) as host:
         install_release(host, request.param, distribution.family)
         host.run(CONFIGURE)
         host.run(["systemctl", "mask", "--now", FORMER_REGISTRAR if request.param == FIRST else REGISTRAR])
@@ -80,9 +80,9 @@ def test_a_removal_undoes_what_the_release_has_changed(upgrade, installer, upstr
 
 
 @pytest.mark.family("rpm")
-def test_the_settings_are_kept_where_rpm_calls_posttrans_as_for_an_installation(bed, ready, upstream, installer):
+def test_the_settings_are_kept_where_rpm_calls_posttrans_as_for_an_installation(lab, ready, upstream, installer):
     """Older versions of rpm do: https://github.com/rpm-software-management/rpm/pull/2176."""
-    with bed.host(ready, name="older-rpm", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="older-rpm", resolv_conf=upstream.resolv_conf) as host:
         install_release(host, FIRST, Family.RPM)
         settings = host.file(SETTINGS).text + "DATACENTER=eu-1\n"
         host.put(SETTINGS, settings)

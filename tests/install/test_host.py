@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, Installer, wait_for_consul
@@ -17,10 +17,10 @@ from tests.support.packages import ADDRESS, DIG, Installer, wait_for_consul
 
 @pytest.fixture(scope="module")
 def server(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host on which the package was installed a moment ago: what needs a new boot is a fault."""
-    with bed.host(ready, name=distribution.name, resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=distribution.name, resolv_conf=upstream.resolv_conf) as host:
         installer.install(host)
         installer.become_server(host)
         yield host

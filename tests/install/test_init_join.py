@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from consul_docker_host.testbed.bed import reboot
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import reboot
 from tests.install import init_kit as kit
 from tests.install.init_kit import INPUT, kill, processes, refusal, secrets
 from tests.install.test_secrets import SAMPLER
@@ -38,8 +38,8 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def site(bed, settled, upstream):
-    with fresh_hosts(bed, settled, upstream, "first", "client", "second") as made:
+def site(lab, settled, upstream):
+    with fresh_hosts(lab, settled, upstream, "first", "client", "second") as made:
         # The HTTPS port shows the client's certificate.
         made[1].put("/etc/consul.d/https.json", '{"ports": {"https": 8501}}')
         yield Site(*made)

@@ -16,10 +16,10 @@ from tests.support.tested import DIST
 pytestmark = [pytest.mark.family("rpm"), pytest.mark.long]
 
 
-def test_one_command_installs_consul_and_the_package_and_can_be_repeated(bed, base, upstream, installer, distribution):
+def test_one_command_installs_consul_and_the_package_and_can_be_repeated(lab, base, upstream, installer, distribution):
     if distribution.manager:
         pytest.skip("HashiCorp has no repository for zypper")
-    with bed.host(consul_repository(bed.client, base), name="installed", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(consul_repository(lab.client, base), name="installed", resolv_conf=upstream.resolv_conf) as host:
         host.run("rm /usr/bin/apt-get; ln -s /bin/false /usr/local/bin/docker")
         put_file(host.container, f"/root/{installer.package.name}", installer.package)
         put_file(host.container, "/root/install.sh", DIST / "install.sh")

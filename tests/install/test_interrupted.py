@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.testbed import tree
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.install.deb_kit import Deb
 from tests.install.kit import FILL, assert_late_writers_leave_nothing
 from tests.install.step_kit import Interruption, choose, scripts
@@ -23,10 +23,10 @@ MOMENTS, LONG_MOMENTS = 2, 50
 
 @pytest.fixture(scope="module")
 def host(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, old: Path
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, old: Path
 ) -> Iterator[Host]:
     """Give a host with all that the package depends on, and both versions at hand."""
-    with bed.host(ready, name=f"{distribution.name}-killed", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-killed", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         Deb(host).put(old)
         yield host

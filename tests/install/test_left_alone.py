@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed, reboot
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab, reboot
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, Installer
 
@@ -45,11 +45,11 @@ def runner(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture(scope="module")
 def host(
-    runner: str, bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    runner: str, lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host on which Consul runs in this way."""
     unit, user, command = RUNNERS[runner]
-    with bed.host(ready, name=f"{distribution.name}-left-alone", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-left-alone", resolv_conf=upstream.resolv_conf) as host:
         host.put("/usr/local/bin/start-consul", f"#!/bin/sh\nexec {AGENT}\n", mode=0o755)
         host.put(f"/etc/systemd/system/{unit}.service", UNIT.format(user=user, command=command))
         host.run(f"useradd --system demo; mkdir /srv/consul; chown {user} /srv/consul")
@@ -95,10 +95,10 @@ def test_a_purge_leaves_consul_as_it_was(host: Host, runner: str, installer: Ins
 
 
 def test_an_agent_in_a_network_of_its_own_is_not_this_hosts(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> None:
     """A container of somebody else's runs it; the host's own Consul starts beside it."""
-    with bed.host(ready, name=f"{distribution.name}-boxed", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-boxed", resolv_conf=upstream.resolv_conf) as host:
         host.run("systemd-run --unit=boxed --property=PrivateNetwork=yes /usr/bin/consul agent -dev")
         host.wait_until("pgrep -x consul", 10)
         installer.install(host)
@@ -108,10 +108,10 @@ def test_an_agent_in_a_network_of_its_own_is_not_this_hosts(
 
 
 def test_an_agent_in_a_container_whose_api_is_published_keeps_its_port(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> None:
     """Docker listens for it at every address. An agent of the host's own would take the port at its next restart."""
-    with bed.host(ready, name=f"{distribution.name}-published", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-published", resolv_conf=upstream.resolv_conf) as host:
         host.run("systemd-run --unit=boxed --property=PrivateNetwork=yes /usr/bin/consul agent -dev")
         host.run("systemd-run --unit=published python3 -m http.server 8500")
         host.wait_until("pgrep -x consul && ss -Hlnt 'sport = :8500' | grep -q :8500", 10)
@@ -128,10 +128,10 @@ LEASES = "dhcp-range=10.9.9.10,10.9.9.99\n"
 
 
 def test_another_registrator_and_a_standby_of_dhcp_stay_what_they_are(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> None:
     """Registrator's IDs are those of ours, and by default it registers a container only once."""
-    with bed.host(ready, name="registered", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="registered", resolv_conf=upstream.resolv_conf) as host:
         host.put("/etc/systemd/system/consul.service", UNIT.format(user="consul", command=AGENT))
         host.run("systemctl disable --now dnsmasq; mkdir /srv/consul; chown consul /srv/consul")
         host.put("/etc/dnsmasq.d/lan.conf", LEASES)

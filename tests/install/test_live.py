@@ -11,9 +11,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import is_within
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer, wait_for_consul
@@ -37,9 +37,9 @@ MILLISECONDS = "begin=$(date +%s%N); {line}; echo $((($(date +%s%N) - begin) / 1
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give a cluster of one whose Consul is enabled, so that it outlives the package."""
-    with bed.host(ready, name=f"{distribution.name}-live", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-live", resolv_conf=upstream.resolv_conf) as host:
         host.put("/usr/local/bin/docker", DOCKER, mode=0o755)
         installer.install(host)
         host.run(f"echo REGISTRATOR_ENGINE=image >>/etc/default/{NAME}")

@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed, reboot
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab, reboot
 from tests.install.test_living_names import INSTALL, UNBOUND, neighbours
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
@@ -206,9 +206,9 @@ def assert_works(host: Host, commands: tuple[str, ...], when: str) -> None:
     "living", [pytest.param(living, id=name.replace(" ", "-"), marks=living.marks) for name, living in HOSTS.items()]
 )
 def test_what_worked_works_after_each_step(
-    bed: Bed, neighbours: str, upstream: Upstream, installer: Installer, living: Living
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, living: Living
 ) -> None:
-    with bed.host(neighbours, name="living", resolv_conf=living.resolv_conf) as host:
+    with lab.host(neighbours, name="living", resolv_conf=living.resolv_conf) as host:
         installer.bring(host)
         put_files(host, living.files, upstream)
         host.run(living.setup, seconds=120)
@@ -233,10 +233,10 @@ SCRIPT = "#!/bin/sh\nexec consul agent -config-dir=/etc/consul.d\n"
 
 @pytest.mark.long
 def test_the_remedy_for_a_consul_that_a_script_starts_outlives_boots_and_the_package(
-    bed: Bed, ready: str, upstream: Upstream, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
     works = (MEMBERS.format("consul"), OUTSIDE_WORKS)
-    with bed.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         host.put("/usr/local/bin/run-consul", SCRIPT, mode=0o755)
         unit = UNIT.format(group="consul", command="/usr/local/bin/run-consul")

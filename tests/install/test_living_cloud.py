@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.install.deb_kit import Deb
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer
@@ -48,11 +48,11 @@ def assert_joined(host: Host, when: str) -> None:
 
 
 def test_a_client_joins_with_the_clouds_help_through_install_upgrade_and_purge(
-    bed: Bed, ready: str, upstream: Upstream, installer: Installer, old: Path
+    lab: Lab, ready: str, upstream: Upstream, installer: Installer, old: Path
 ) -> None:
     with (
-        bed.host(ready, name="server", resolv_conf=upstream.resolv_conf) as server,
-        bed.host(ready, name="client", resolv_conf=upstream.resolv_conf) as client,
+        lab.host(ready, name="server", resolv_conf=upstream.resolv_conf) as server,
+        lab.host(ready, name="client", resolv_conf=upstream.resolv_conf) as client,
     ):
         start_consul(server, SERVER)
         put_into_cloud(client, server.address())

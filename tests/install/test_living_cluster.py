@@ -15,9 +15,9 @@ from threading import Event, Thread
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from tests.support.packages import ADDRESS, NAME, Installer
 
@@ -117,10 +117,10 @@ class Cluster:
 
 
 @pytest.fixture(scope="module")
-def cluster(bed: Bed, ready: str, distribution: Distribution, installer: Installer) -> Iterator[Cluster]:
+def cluster(lab: Lab, ready: str, distribution: Distribution, installer: Installer) -> Iterator[Cluster]:
     """Give a cluster of three servers and two clients that its administrator set up."""
     with contextlib.ExitStack() as stack:
-        hosts = {name: stack.enter_context(bed.host(ready, name=name)) for name in (*SERVERS, *CLIENTS)}
+        hosts = {name: stack.enter_context(lab.host(ready, name=name)) for name in (*SERVERS, *CLIENTS)}
         first = hosts[SERVERS[0]].address()
         for name, host in hosts.items():
             installer.bring(host)

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from consul_docker_host.core.run import Result
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer
 
@@ -228,10 +228,10 @@ def layout(request: pytest.FixtureRequest) -> Layout:
 
 @pytest.fixture
 def host(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, layout: Layout
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, layout: Layout
 ) -> Iterator[Host]:
     """Give a host with Consul at work, set up by somebody else, and the package at hand."""
-    with bed.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         set_up(host, layout)
         yield host
@@ -261,12 +261,12 @@ MEMBERS = "consul members -http-addr=127.0.0.1:8500 | grep -c ' alive '"
 
 @pytest.mark.long
 def test_a_client_that_was_joined_by_hand_stays_in_its_cluster(
-    bed: Bed, ready: str, upstream: Upstream, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
     resolv_conf = upstream.resolv_conf
     with (
-        bed.host(ready, name="living", resolv_conf=resolv_conf) as server,
-        bed.host(ready, name="client", resolv_conf=resolv_conf) as client,
+        lab.host(ready, name="living", resolv_conf=resolv_conf) as server,
+        lab.host(ready, name="client", resolv_conf=resolv_conf) as client,
     ):
         set_up(server, LAYOUTS["hashicorp"])
         installer.bring(client)

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 import docker
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import is_within
 from tests.install.test_living_names import INSTALL, with_downloads
 from tests.support.containers.upstream import NAME as OUTSIDE
@@ -86,9 +86,9 @@ def assert_found(host: Host, when: str, *, is_new: bool = True) -> None:
 
 @pytest.mark.parametrize("living", HOSTS.values(), ids=[name.replace(" ", "-") for name in HOSTS])
 def test_a_container_finds_names_as_before(
-    bed: Bed, image: str, upstream: Upstream, installer: Installer, living: Living
+    lab: Lab, image: str, upstream: Upstream, installer: Installer, living: Living
 ) -> None:
-    with bed.host(image, name="living", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(image, name="living", resolv_conf=upstream.resolv_conf) as host:
         host.run("systemctl disable --now dnsmasq")
         host.run(DOCKER)
         host.run(living.setup.replace("{upstream}", upstream.address), seconds=120)
@@ -115,10 +115,10 @@ def test_a_container_finds_names_as_before(
 
 
 def test_a_container_of_a_docker_that_came_later_finds_names_as_well(
-    bed: Bed, image: str, upstream: Upstream, installer: Installer
+    lab: Lab, image: str, upstream: Upstream, installer: Installer
 ) -> None:
     """The host's programs may use Consul's names by then, so it keeps our address, and containers copy it."""
-    with bed.host(image, name="later", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(image, name="later", resolv_conf=upstream.resolv_conf) as host:
         host.run("systemctl disable --now dnsmasq")
         host.run(f"{INSTALL} ufw; ufw --force enable", seconds=120)
         installer.install(host)

@@ -11,9 +11,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from tests.install.test_living_names import OUTSIDE, READY_SECONDS, assert_answers
 from tests.support.containers import upstream
@@ -46,9 +46,9 @@ OURS = {f"{DIG} {upstream.NAME} @{ADDRESS}": upstream.ADDRESS, f"{DIG} printer.l
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, ready: str, distribution: Distribution, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give the host with the package, as a cluster of one."""
-    with bed.host(ready, name="living", resolv_conf=f"search lan\nnameserver {SITE}\n") as host:
+    with lab.host(ready, name="living", resolv_conf=f"search lan\nnameserver {SITE}\n") as host:
         host.run(f"systemctl disable --now dnsmasq; ip address add {SITE}/32 dev lo; {SERVER}")
         host.run(f"printf '{NAMES}' >/etc/hosts")
         host.put("/etc/environment", ENVIRONMENT)

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.install.deb_kit import Deb
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer
@@ -34,9 +34,9 @@ WantedBy=multi-user.target
 
 
 @pytest.fixture
-def host(bed: Bed, ready: str, upstream: Upstream, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, upstream: Upstream, installer: Installer) -> Iterator[Host]:
     """Give a host with the package at hand, and with Consul's files, but nothing running."""
-    with bed.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         yield host
 

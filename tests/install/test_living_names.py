@@ -14,9 +14,9 @@ from dataclasses import dataclass, field
 import docker
 import pytest
 
-from consul_docker_host.testbed.bed import Bed, reboot
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import derived_image, prepare
+from consul_docker_host.testbed.lab import Lab, reboot
 from tests.install.test_launcher import network_settings
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
@@ -106,7 +106,7 @@ HOSTS = {
         ours={"router.lan": "10.9.9.9", upstream.NAME: upstream.ADDRESS},
     ),
     "dnsmasq with servers in a file of its own": Living(
-        # dnsmasq never reads a file of servers from 1970, which is the time of files that the bed writes.
+        # dnsmasq never reads a file of servers from 1970, which is the time of files that the lab writes.
         setup="touch /etc/resolv.dnsmasq; systemctl restart dnsmasq",
         files={
             "/etc/dnsmasq.d/site.conf": "resolv-file=/etc/resolv.dnsmasq\n",
@@ -214,11 +214,11 @@ def neighbours(engine: docker.DockerClient, ready: str) -> str:
 
 @contextlib.contextmanager
 def living_host(
-    bed: Bed, image: str, name: str, site: Upstream, living: Living, *, files: Mapping[str, bytes] | None = None
+    lab: Lab, image: str, name: str, site: Upstream, living: Living, *, files: Mapping[str, bytes] | None = None
 ) -> Iterator[Host]:
     """Give a host that was set up before the package came; ``files`` are there before it boots."""
     resolv_conf = living.resolv_conf.replace("{upstream}", site.address)
-    with bed.host(image, name=name, resolv_conf=resolv_conf, files=files) as host:
+    with lab.host(image, name=name, resolv_conf=resolv_conf, files=files) as host:
         for path, text in living.files.items():
             host.run(f"mkdir -p {path.rpartition('/')[0]}")
             host.put(path, text.replace("{upstream}", site.address) if "{{" not in text else filled(text, site))
@@ -249,9 +249,9 @@ SHORT = {"a stock dnsmasq that serves the LAN"}
     ],
 )
 def test_what_answered_before_answers_after(
-    bed: Bed, neighbours: str, upstream: Upstream, installer: Installer, living: Living
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, living: Living
 ) -> None:
-    with living_host(bed, neighbours, "living", upstream, living) as host:
+    with living_host(lab, neighbours, "living", upstream, living) as host:
         assert_answers(host, living.answers, "before")
         before = host.file("/etc/resolv.conf").text
         installer.install(host)
@@ -272,10 +272,10 @@ def test_what_answered_before_answers_after(
 
 
 def test_the_sites_servers_answer_consuls_names_until_the_agent_has_joined(
-    bed: Bed, neighbours: str, upstream: Upstream, installer: Installer
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     question = f"{DIG} consul.service.consul @{ADDRESS}"
-    with living_host(bed, neighbours, "joins", upstream, HOSTS["a site whose server forwards Consul's names"]) as host:
+    with living_host(lab, neighbours, "joins", upstream, HOSTS["a site whose server forwards Consul's names"]) as host:
         installer.install(host)
         assert_answers(host, {question: "10.8.8.1"}, "before it has joined")
         assert "the site's name servers answer Consul's names" in host.run([NAME, "plan"]).stdout
@@ -302,10 +302,10 @@ WantedBy=multi-user.target
 
 @pytest.mark.long
 def test_a_stopped_dnsmasq_leaves_a_host_the_servers_that_it_asked_in_turn(
-    bed: Bed, ready: str, upstream: Upstream, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Ours is the only one while dnsmasq runs, because any of them may be asked."""
-    with bed.host(ready, name="alone", resolv_conf=f"options rotate\n{upstream.resolv_conf}") as host:
+    with lab.host(ready, name="alone", resolv_conf=f"options rotate\n{upstream.resolv_conf}") as host:
         count = "[ $(grep -c ^nameserver /etc/resolv.conf) = {} ]"
         installer.install(host)
         host.wait_until(count.format(1), READY_SECONDS)
@@ -335,7 +335,7 @@ LISTENING = "ss -Hlun 'sport = :53'"
 
 @pytest.mark.long
 def test_a_server_at_every_address_starts_again_after_a_pause(
-    bed: Bed, neighbours: str, upstream: Upstream, installer: Installer
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """It does not start at all beside a dnsmasq that has taken one of its addresses meanwhile."""
     living = Living(
@@ -344,7 +344,7 @@ def test_a_server_at_every_address_starts_again_after_a_pause(
         resolv_conf="nameserver 127.0.0.1\n",
         answers={OUTSIDE: OUTSIDE_ADDRESS},
     )
-    with living_host(bed, neighbours, "pauses", upstream, living) as host:
+    with living_host(lab, neighbours, "pauses", upstream, living) as host:
         installer.install(host)
         host.run("systemctl stop unbound; sleep 4")
         assert host.output(LISTENING) == ""
@@ -356,10 +356,10 @@ def test_a_server_at_every_address_starts_again_after_a_pause(
 
 @pytest.mark.long
 def test_a_purge_ends_a_dnsmasq_that_came_with_the_package_unless_it_is_used(
-    bed: Bed, ready: str, upstream: Upstream, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Debian enables it, and without our arguments it answers the whole network."""
-    with bed.host(ready, name="came", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="came", resolv_conf=upstream.resolv_conf) as host:
         host.run("systemctl disable --now dnsmasq")
         for files, state in (("", "disabled"), ("host-record=router.lan,10.9.9.9\n", "enabled")):
             installer.install(host)
@@ -376,7 +376,7 @@ def test_a_purge_ends_a_dnsmasq_that_came_with_the_package_unless_it_is_used(
 
 @pytest.mark.long
 def test_a_dnsmasq_that_could_not_start_does_not_begin_to_serve_the_network(
-    bed: Bed, neighbours: str, upstream: Upstream, installer: Installer
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Debian enables it wherever it is installed, and beside another name server it fails at each boot."""
     living = Living(
@@ -386,7 +386,7 @@ def test_a_dnsmasq_that_could_not_start_does_not_begin_to_serve_the_network(
         answers={f"{DIG} {OUTSIDE_NAME} @127.0.0.1": OUTSIDE_ADDRESS},
     )
     files = {"/etc/dnsmasq.d/broken.conf": b"no such key\n"}
-    with living_host(bed, neighbours, "fails", upstream, living, files=files) as host:
+    with living_host(lab, neighbours, "fails", upstream, living, files=files) as host:
         assert host.run("systemctl is-failed dnsmasq").stdout.strip() == "failed"
         installer.install(host)
         assert_answers(host, living.answers | {f"{DIG} {OUTSIDE_NAME} @{ADDRESS}": OUTSIDE_ADDRESS}, "afterwards")
@@ -409,10 +409,10 @@ LESS = {
 
 @pytest.mark.long
 def test_a_host_that_asks_the_site_is_not_led_to_a_dnsmasq_that_answers_less(
-    bed: Bed, ready: str, upstream: Upstream, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
     """The site's outside name has an address that dnsmasq counts as private."""
-    with bed.host(ready, name="less", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="less", resolv_conf=upstream.resolv_conf) as host:
         host.put(SITE, "stop-dns-rebind\n")
         host.run("systemctl restart dnsmasq")
         outside = {OUTSIDE: OUTSIDE_ADDRESS}
@@ -451,14 +451,14 @@ FROM = f"ip netns exec lan dig +short +time=1 +tries=1 -b {{}} {OUTSIDE_NAME} @1
 
 
 def test_a_dnsmasq_at_every_address_beside_another_server_answers_no_stranger(
-    bed: Bed, neighbours: str, upstream: Upstream, installer: Installer
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Alone it answers only the networks of its host, and the others would use it to flood somebody else."""
     living = Living(
         setup=f"{OUTSIDERS}systemctl restart dnsmasq",
         answers={OUTSIDE: OUTSIDE_ADDRESS},
     )
-    with living_host(bed, neighbours, "strangers", upstream, living) as host:
+    with living_host(lab, neighbours, "strangers", upstream, living) as host:
         host.wait_until(FROM.format("10.44.0.2"), READY_SECONDS, what="a neighbour is answered before")
         assert host.run(FROM.format("203.0.113.7"), check=False).returncode != 0
         host.put("/etc/unbound/unbound.conf.d/site.conf", UNBOUND.format(upstream=upstream.address))
@@ -475,7 +475,7 @@ def test_a_dnsmasq_at_every_address_beside_another_server_answers_no_stranger(
 
 @pytest.mark.long
 def test_a_bind_at_each_address_goes_on_and_the_remedy_gives_us_ours(
-    bed: Bed, neighbours: str, upstream: Upstream, installer: Installer
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Unless it is told otherwise, it takes every address of its host, also one that appears later."""
     options = "/etc/bind/named.conf.options"
@@ -487,7 +487,7 @@ def test_a_bind_at_each_address_goes_on_and_the_remedy_gives_us_ours(
         answers={OUTSIDE: OUTSIDE_ADDRESS, f"{DIG} {OUTSIDE_NAME} @{{host}}": OUTSIDE_ADDRESS},
     )
     ours = {f"{DIG} {OUTSIDE_NAME} @{ADDRESS}": OUTSIDE_ADDRESS}
-    with living_host(bed, neighbours, "bind", upstream, living) as host:
+    with living_host(lab, neighbours, "bind", upstream, living) as host:
         assert_answers(host, living.answers, "before")
         installer.install(host)
         assert_answers(host, living.answers | ours, "after the install")

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 import docker
 import pytest
 
-from consul_docker_host.testbed.bed import Bed, reboot
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab, reboot
 from tests.install.test_living_names import INSTALL, UNBOUND, with_downloads
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
@@ -39,7 +39,7 @@ bind_addr = "{address}"
 retry_join = ["{address}"]
 performance { raft_multiplier = 1 }
 """
-# An archive with packages of these names, which apt prefers to those that the bed hides.
+# An archive with packages of these names, which apt prefers to those that the lab hides.
 OFFERED = ("consul", "docker.io")
 ARCHIVE = f"""
 mkdir -p /srv/archive && cd /srv/archive
@@ -63,11 +63,11 @@ FIRST_ADDRESS = "hostname -I | cut -d ' ' -f 1"
 
 @pytest.fixture(scope="module")
 def host(
-    engine: docker.DockerClient, bed: Bed, consul_base: str, upstream: Upstream, installer: Installer
+    engine: docker.DockerClient, lab: Lab, consul_base: str, upstream: Upstream, installer: Installer
 ) -> Iterator[Host]:
     """Give the host before the package, on which nothing is installed that the package depends on."""
     image = with_downloads(engine, consul_base, "living-packages", ["unbound"])
-    with bed.host(image, name="living", resolv_conf="nameserver 127.0.0.1\n") as host:
+    with lab.host(image, name="living", resolv_conf="nameserver 127.0.0.1\n") as host:
         installer.bring(host)
         host.run(f"{BY_HAND}{ARCHIVE}", seconds=60)
         host.run("mkdir -p /etc/unbound/unbound.conf.d")

@@ -11,9 +11,9 @@ import jsonschema
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import is_within, scaled
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer
@@ -28,9 +28,9 @@ WRAPPER = "#!/bin/sh\nexec /usr/bin/consul agent -config-dir=/etc/consul.d\n"
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give a host with a server of its administrator, on which the package is installed."""
-    with bed.host(ready, name=f"{distribution.name}-reports", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-reports", resolv_conf=upstream.resolv_conf) as host:
         configure(host, SERVER)
         host.wait_until("curl --silent --fail http://127.0.0.1:8500/v1/status/leader | grep -q :", 60)
         installer.install(host)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import docker
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
+from consul_docker_host.testbed.lab import Lab
 from tests.install.test_living_names import (
     INSTALL,
     OUTSIDE,
@@ -93,10 +93,10 @@ def owners(engine: docker.DockerClient, ready: str) -> str:
 
 @pytest.mark.parametrize("living", HOSTS.values(), ids=[name.replace(" ", "-") for name in HOSTS])
 def test_names_are_found_beside_the_package_and_after_it(
-    bed: Bed, owners: str, upstream: Upstream, installer: Installer, living: Living
+    lab: Lab, owners: str, upstream: Upstream, installer: Installer, living: Living
 ) -> None:
     consul = "getent hosts consul.service.consul | cut -d ' ' -f 1"
-    with living_host(bed, owners, "owned", upstream, living) as host:
+    with living_host(lab, owners, "owned", upstream, living) as host:
         assert_answers(host, living.answers, "before")
         host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
         installer.install(host)
@@ -112,7 +112,7 @@ def test_names_are_found_beside_the_package_and_after_it(
 
 
 def test_programs_that_ask_resolved_keep_their_names_where_dnsmasq_answers_less(
-    bed: Bed, owners: str, upstream: Upstream, installer: Installer
+    lab: Lab, owners: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Beside a file of the administrator's, resolved asks the servers there unless a file of its own names others."""
     living = Living(
@@ -121,7 +121,7 @@ def test_programs_that_ask_resolved_keep_their_names_where_dnsmasq_answers_less(
         files={"/etc/dnsmasq.d/site.conf": "stop-dns-rebind\n"},
         answers={OUTSIDE: OUTSIDE_ADDRESS, "grep -c '^hosts:.* resolve ' /etc/nsswitch.conf": "1"},
     )
-    with living_host(bed, owners, "asked", upstream, living) as host:
+    with living_host(lab, owners, "asked", upstream, living) as host:
         assert_answers(host, living.answers, "before")
         installer.install(host)
         assert_answers(host, living.answers, "after the install")
@@ -132,7 +132,7 @@ def test_programs_that_ask_resolved_keep_their_names_where_dnsmasq_answers_less(
 
 
 def test_a_site_server_that_programs_ask_before_resolved_is_named_and_the_remedy_helps(
-    bed: Bed, owners: str, upstream: Upstream, installer: Installer
+    lab: Lab, owners: str, upstream: Upstream, installer: Installer
 ) -> None:
     """It denies Consul's names, as a public server does."""
     living = Living(
@@ -141,7 +141,7 @@ def test_a_site_server_that_programs_ask_before_resolved_is_named_and_the_remedy
         "echo DNS=198.51.100.1 >>/etc/systemd/resolved.conf; systemctl restart systemd-resolved",
         answers={},
     )
-    with living_host(bed, owners, "direct", upstream, living) as host:
+    with living_host(lab, owners, "direct", upstream, living) as host:
         host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
         installer.install(host)
         wait_for_consul(host)

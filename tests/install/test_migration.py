@@ -8,10 +8,10 @@ from collections.abc import Iterator
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
+from consul_docker_host.testbed.lab import Lab
 from tests.support.cluster import links
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
@@ -30,9 +30,9 @@ KEY = f"http://{ADDRESS}:8500/v1/kv/before"
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give a host as the article describes it, with a Consul that has data."""
-    with bed.host(ready, name=f"{distribution.name}-hand-made", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-hand-made", resolv_conf=upstream.resolv_conf) as host:
         put_file(host.container, "/root/consul-docker-host_0.2.0_all.deb", installer.package)
         host.run(f"ip link add dummy0 type bridge && ip address add {ADDRESS}/32 dev dummy0 && ip link set dummy0 up")
         for path, text in FILES.items():

@@ -8,9 +8,9 @@ import pytest
 
 from consul_docker_host.core.run import Result
 from consul_docker_host.testbed import tree
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer, wait_for_consul
@@ -32,9 +32,9 @@ ENVIRONMENT = "CONSUL_HTTP_ADDR=169.254.1.1:8500\nCONSUL_RPC_ADDR=169.254.1.1:84
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give a host with the article's files, written by hand, and dnsmasq at work on them."""
-    with bed.host(ready, name=f"{distribution.name}-by-hand", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-by-hand", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         host.run(f"ip link add dummy0 type bridge && ip address add {ADDRESS}/32 dev dummy0 && ip link set dummy0 up")
         host.run("mkdir -p /etc/consul.d /etc/systemd/network")

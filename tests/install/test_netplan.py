@@ -6,8 +6,8 @@ import docker
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.bed import Bed, reboot
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab, reboot
 from tests.install.deb_kit import Deb
 from tests.install.test_living_names import INSTALL, with_downloads
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
@@ -67,8 +67,8 @@ def assert_resolves(host: Host, address: str, when: str) -> None:
         host.wait_until(query, 30, what=f"{when}: {name} resolves")
 
 
-def test_foreign_addresses_and_routes_of_the_uplink_stay(bed, image, upstream, installer):
-    with bed.host(image, name="floating", resolv_conf=upstream.resolv_conf) as host:
+def test_foreign_addresses_and_routes_of_the_uplink_stay(lab, image, upstream, installer):
+    with lab.host(image, name="floating", resolv_conf=upstream.resolv_conf) as host:
         host.run(f"{INSTALL} {RESOLVED}", seconds=120)
         host.run(USE_RESOLVED.format(upstream=upstream.address))
         use_netplan(host)
@@ -129,9 +129,9 @@ def assert_works(host: Host, when: str) -> None:
 
 @pytest.mark.long
 def test_an_interface_of_netplans_keeps_its_address(
-    bed: Bed, image: str, upstream: Upstream, installer: Installer
+    lab: Lab, image: str, upstream: Upstream, installer: Installer
 ) -> None:
-    with bed.host(image, name="netplan", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(image, name="netplan", resolv_conf=upstream.resolv_conf) as host:
         use_netplan(host, OWN_LINK)
         host.wait_until(HAS_OWN, 30)
         installer.install(host)

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, Installer
 
@@ -36,10 +36,10 @@ MACAddress=02:00:a9:fe:01:01
 
 @pytest.fixture(scope="module")
 def host(
-    bed: Bed, consul_base: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, consul_base: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host whose uplink is networkd's, with the package installed."""
-    with bed.host(consul_base, name=f"{distribution.name}-networkd", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(consul_base, name=f"{distribution.name}-networkd", resolv_conf=upstream.resolv_conf) as host:
         gateway = host.output("ip -4 route show default | cut -d' ' -f3")
         host.put("/etc/systemd/network/50-uplink.network", UPLINK.format(address=host.address(), gateway=gateway))
         host.put("/etc/systemd/network/95-consul-docker-host.netdev", LINK)

@@ -14,11 +14,11 @@ import pytest
 
 from consul_docker_host.core import run
 from consul_docker_host.testbed.bases import Bases
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
+from consul_docker_host.testbed.lab import Lab
 from tests.install.native import native_command
 from tests.support.containers.publishing import IMAGE, Publishing, publishing
 from tests.support.containers.settled import ready_image
@@ -127,12 +127,12 @@ ip route add default via 10.1.2.1
 
 @pytest.fixture(scope="module")
 def host(
-    bases: Bases, bed: Bed, upstream: Upstream, distribution: Distribution, installer: Installer
+    bases: Bases, lab: Lab, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host on which Nomad ran before the package came."""
     base = bases.host("containernetworking-plugins", "iptables")
-    image = ready_image(bed, consul_image(bed.client, base, distribution), f"{distribution.name}-nomad", installer)
-    with bed.host(image, name=f"{distribution.name}-nomad", resolv_conf=upstream.resolv_conf) as host:
+    image = ready_image(lab, consul_image(lab.client, base, distribution), f"{distribution.name}-nomad", installer)
+    with lab.host(image, name=f"{distribution.name}-nomad", resolv_conf=upstream.resolv_conf) as host:
         put_file(host.container, "/usr/bin/nomad", nomad_program(), mode=0o755)
         host.run("mkdir /etc/nomad.d")
         host.put("/usr/local/bin/docker", "#!/bin/sh\nexit 0\n", mode=0o755)

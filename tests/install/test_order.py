@@ -10,10 +10,10 @@ import pytest
 
 from consul_docker_host.core.run import Result
 from consul_docker_host.testbed import tree
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import temporary_container
+from consul_docker_host.testbed.lab import Lab
 from tests.install.deb_kit import Deb
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer, wait_for_consul
@@ -50,10 +50,10 @@ def own_words(said: Result) -> list[str]:
 
 @pytest.fixture(scope="module")
 def denied(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a booted host whose policy-rc.d forbids to start anything."""
-    with bed.host(ready, name=f"{distribution.name}-order", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-order", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         host.put("/usr/sbin/policy-rc.d", DENY, mode=0o755)
         yield host

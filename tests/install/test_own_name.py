@@ -118,8 +118,8 @@ def test_it_replaces_ours_without_apt_or_dnf_and_is_removed(server, node, own, d
 
 @pytest.mark.long
 @pytest.mark.parametrize("commit", RELEASES)
-def test_it_replaces_a_release_that_knows_of_no_successor(bed, ready, upstream, own, distribution, commit):
-    with bed.host(ready, name=f"{distribution.name}-{commit}", resolv_conf=upstream.resolv_conf) as host:
+def test_it_replaces_a_release_that_knows_of_no_successor(lab, ready, upstream, own, distribution, commit):
+    with lab.host(ready, name=f"{distribution.name}-{commit}", resolv_conf=upstream.resolv_conf) as host:
         install_release(host, commit, distribution.family)
         own[0].become_server(host)
         host.run(f"mkdir -p {STATE} && touch {STATE}/sample")

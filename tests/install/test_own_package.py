@@ -157,12 +157,12 @@ def test_the_examples_of_a_new_project_pass(project, distribution):
 
 
 @pytest.fixture
-def listeners(bed, base):
+def listeners(lab, base):
     """Give a TCP and a UDP socket at one port of this machine, which a container with a network does reach."""
-    address = bed.network.attrs["IPAM"]["Config"][0]["Gateway"]
+    address = lab.network.attrs["IPAM"]["Config"][0]["Gateway"]
     with socket.create_server((address, 0)) as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
         udp.bind(tcp.getsockname())
-        with temporary_container(bed.client, base, network_mode=bed.network.name) as container:
+        with temporary_container(lab.client, base, network_mode=lab.network.name) as container:
             execute(container, ["bash", "-c", f": >/dev/tcp/{address}/{tcp.getsockname()[1]}"])
         tcp.settimeout(5)
         tcp.accept()[0].close()

@@ -31,8 +31,8 @@ tls { defaults { ca_file = "/etc/consul.d/consul-agent-ca.pem", verify_outgoing 
 CA = "/etc/consul.d/consul-agent-ca.pem"
 
 
-def test_private_apis_stay_private_through_the_restart_and_get_their_containers(bed, ready, upstream, installer):
-    with two_hosts(bed, ready, upstream, "private") as cluster:
+def test_private_apis_stay_private_through_the_restart_and_get_their_containers(lab, ready, upstream, installer):
+    with two_hosts(lab, ready, upstream, "private") as cluster:
         server, client = cluster.hosts
         server.run("cd /etc/consul.d && consul tls ca create && consul tls cert create -server")
         client.put(CA, server.file(CA).text)

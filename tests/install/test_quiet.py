@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.install.bench_install import INSTALL
 from tests.install.rpm_kit import is_settled
 from tests.support.containers.upstream import Upstream
@@ -34,9 +34,9 @@ MOST_QUESTIONS = 2
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give a host with Consul and all that the package depends on, where root's packets are counted."""
-    with bed.host(ready, name=f"{distribution.name}-quiet", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-quiet", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         host.put("/srv/counter", COUNTER)
         host.run("nft -f /srv/counter")

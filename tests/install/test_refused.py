@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from consul_docker_host.testbed import tree
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution, Family
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, INSTALL_SECONDS, NAME, Installer
 
@@ -18,9 +18,9 @@ ROUTE = f"ip route replace 198.51.100.0/24 via {ADDRESS} dev up0 onlink"
 
 
 def test_a_host_with_a_gateway_of_this_address_does_not_get_the_package(
-    bed: Bed, ready_base: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, ready_base: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> None:
-    with bed.host(ready_base, name=f"{distribution.name}-refused", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready_base, name=f"{distribution.name}-refused", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         host.run(f"{NEIGHBOUR} && {ROUTE}")
         before = host.tree()

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.cluster import FOLDER, GOSSIP, Cluster, configure, give, gossip_key, links, two_hosts
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, SERVER_SETTINGS
@@ -84,9 +84,9 @@ FAULTS = {
 
 
 @pytest.fixture(scope="module")
-def cluster(bed: Bed, settled: str, upstream: Upstream, distribution: Distribution) -> Iterator[Cluster]:
+def cluster(lab: Lab, settled: str, upstream: Upstream, distribution: Distribution) -> Iterator[Cluster]:
     """Give a server and a client, which share a gossip key."""
-    with two_hosts(bed, settled, upstream, distribution.name) as made:
+    with two_hosts(lab, settled, upstream, distribution.name) as made:
         key = gossip_key(made)
         roles = (SERVER_SETTINGS, f"RETRY_JOIN={made.server.address()}\n")
         for host, role in zip(made.hosts, roles, strict=True):

@@ -41,8 +41,8 @@ REPLACE_PROGRAM = "cp -p /usr/bin/consul /usr/bin/consul.new && mv /usr/bin/cons
 
 
 @pytest.fixture(scope="module")
-def hosts(bed, settled, upstream):
-    with fresh_hosts(bed, settled, upstream, "one", "two", "three", "client") as made:
+def hosts(lab, settled, upstream):
+    with fresh_hosts(lab, settled, upstream, "one", "two", "three", "client") as made:
         form(made[:3], made[3:])
         yield made
 
@@ -257,9 +257,9 @@ def test_a_lone_server_works_after_its_address_has_changed(server):
 
 
 @pytest.mark.long
-def test_servers_without_acls_take_turns_as_well(bed, settled, upstream, capsys):
+def test_servers_without_acls_take_turns_as_well(lab, settled, upstream, capsys):
     """They have Consul's default timing, block the handover's endpoint, and remove a server that starts slowly."""
-    with fresh_hosts(bed, settled, upstream, "open-1", "open-2", "open-3") as servers:
+    with fresh_hosts(lab, settled, upstream, "open-1", "open-2", "open-3") as servers:
         lines = ["ROLE=server", "BOOTSTRAP_EXPECT=3", f"RETRY_JOIN={','.join(host.address() for host in servers)}"]
         at_once(servers, lambda host: host.run([NAME, "set", *lines], seconds=SECONDS))
         servers[0].wait_until(lambda: len(voters(servers[0])) == 3, 90)

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.testbed import tree
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.install.kit import ENVIRONMENT, STARTED, assert_late_writers_leave_nothing, assert_nothing_runs
 from tests.install.rpm_kit import Rpm, is_settled
 from tests.support.containers import upstream
@@ -23,9 +23,9 @@ CYCLES = 20
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
+def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give a host on which all that the package depends on is installed already."""
-    with bed.host(ready, name=f"{distribution.name}-cycles", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-cycles", resolv_conf=upstream.resolv_conf) as host:
         host.put("/etc/environment", ENVIRONMENT)
         installer.bring(host)
         yield host

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 import pytest
 
 from consul_docker_host.testbed import tree
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
+from consul_docker_host.testbed.lab import Lab
 from tests.install.kit import FILL
 from tests.install.rpm_kit import Rpm, is_settled
 from tests.install.step_kit import Interruption, choose, scripts, spread
@@ -34,7 +34,7 @@ NEXT_SECOND = "sleep 1"
 
 @pytest.fixture(scope="module")
 def host(
-    bed: Bed,
+    lab: Lab,
     ready_base: str,
     upstream: Upstream,
     distribution: Distribution,
@@ -43,7 +43,7 @@ def host(
 ) -> Iterator[Host]:
     """Give a host without Consul, which takes its time to end, and with two versions at hand."""
     earlier = build_variant(tmp_path_factory.mktemp("earlier"), "rpm", settings='[package]\nversion = "0.0.9"')
-    with bed.host(ready_base, name=f"{distribution.name}-killed", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready_base, name=f"{distribution.name}-killed", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         put_file(host.container, EARLIER, earlier)
         yield host

@@ -8,11 +8,11 @@ import docker
 import pytest
 from docker.models.containers import Container
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul import consul_repository
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import prepare, put_file, temporary_image
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY
 from tests.install.kit import STARTED, assert_nothing_runs
 from tests.install.rpm_kit import Rpm, is_settled
@@ -42,11 +42,11 @@ def repository(engine: docker.DockerClient, base: str) -> str:
 
 @pytest.fixture(scope="module")
 def host(
-    bed: Bed, repository: str, upstream: Upstream, distribution: Distribution, installer: Installer
+    lab: Lab, repository: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> Iterator[Host]:
     """Give a host without Consul."""
-    ready = ready_image(bed, repository, f"{distribution.name}-repository", installer)
-    with bed.host(ready, name=f"{distribution.name}-late", resolv_conf=upstream.resolv_conf) as host:
+    ready = ready_image(lab, repository, f"{distribution.name}-repository", installer)
+    with lab.host(ready, name=f"{distribution.name}-late", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         yield host
 
@@ -132,8 +132,8 @@ def baked(engine: docker.DockerClient, repository: str, installer: Installer) ->
         yield tag
 
 
-def test_an_image_with_the_package_boots_right(bed: Bed, baked: str, upstream: Upstream) -> None:
-    with bed.host(baked, name="rpm-image", resolv_conf=upstream.resolv_conf) as booted:
+def test_an_image_with_the_package_boots_right(lab: Lab, baked: str, upstream: Upstream) -> None:
+    with lab.host(baked, name="rpm-image", resolv_conf=upstream.resolv_conf) as booted:
         booted.wait_until(lambda: is_settled(booted) and is_consul_ours(booted), 40)
         assert booted.failed_units() == ""
         # dnsmasq may read its servers a moment after it has begun to answer.

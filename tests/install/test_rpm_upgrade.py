@@ -9,10 +9,10 @@ import pytest
 
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.testbed import tree
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
+from consul_docker_host.testbed.lab import Lab
 from tests.install.kit import ENVIRONMENT
 from tests.install.rpm_kit import Rpm, is_settled
 from tests.support.containers.upstream import Upstream
@@ -46,7 +46,7 @@ def with_other_files(work: Workspace) -> None:
 
 @pytest.fixture(scope="module")
 def host(
-    bed: Bed,
+    lab: Lab,
     ready: str,
     upstream: Upstream,
     distribution: Distribution,
@@ -62,7 +62,7 @@ def host(
         change=with_other_files,
     )
     even_earlier = build_variant(tmp_path_factory.mktemp("even-earlier"), "rpm", settings=LEGACY)
-    with bed.host(ready, name=f"{distribution.name}-upgrade", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name=f"{distribution.name}-upgrade", resolv_conf=upstream.resolv_conf) as host:
         host.put("/etc/environment", ENVIRONMENT)
         installer.bring(host)
         put_file(host.container, EARLIER, earlier)

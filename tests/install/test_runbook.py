@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from consul_docker_host.testbed.bed import is_booted
+from consul_docker_host.testbed.lab import is_booted
 from tests.install.runbook_kit import (
     API,
     BACKUP,
@@ -35,8 +35,8 @@ sed -n 's/.*"SecretID": "\\(.*\\)".*/\\1/p' /root/bootstrap.json >/root/manageme
 
 
 @pytest.fixture(scope="module")
-def hosts(bed, settled, upstream):
-    with fresh_hosts(bed, settled, upstream, "server-1", "server-2", "server-3", "new", "client") as made:
+def hosts(lab, settled, upstream):
+    with fresh_hosts(lab, settled, upstream, "server-1", "server-2", "server-3", "new", "client") as made:
         yield Hosts(made)
 
 
@@ -225,9 +225,9 @@ def test_a_cluster_without_acls_is_backed_up_recovered_and_restored(hosts):
 
 
 @pytest.fixture
-def strangers(bed, settled, upstream):
+def strangers(lab, settled, upstream):
     """Give two further hosts: a cluster without a gossip key draws in any agent at the address of a failed member."""
-    with fresh_hosts(bed, settled, upstream, "by-hand", "its-heir") as made:
+    with fresh_hosts(lab, settled, upstream, "by-hand", "its-heir") as made:
         yield Hosts(made)
 
 

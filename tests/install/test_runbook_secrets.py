@@ -34,8 +34,8 @@ LEAKED = "/root/leaked.token"
 
 
 @pytest.fixture(scope="module")
-def hosts(bed, settled, upstream):
-    with fresh_hosts(bed, settled, upstream, "server-1", "server-2", "server-3", "client", "web-3") as made:
+def hosts(lab, settled, upstream):
+    with fresh_hosts(lab, settled, upstream, "server-1", "server-2", "server-3", "client", "web-3") as made:
         yield Hosts(made)
 
 

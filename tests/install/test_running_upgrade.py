@@ -55,8 +55,8 @@ def starts_of_consul(host):
 
 
 @pytest.fixture(scope="module")
-def upgrade(bed, ready, upstream, distribution, installer):
-    with bed.host(ready, name="running-upgrade", resolv_conf=upstream.resolv_conf) as host:
+def upgrade(lab, ready, upstream, distribution, installer):
+    with lab.host(ready, name="running-upgrade", resolv_conf=upstream.resolv_conf) as host:
         install_release(host, SECOND, distribution.family)
         host.run(CONFIGURE)
         connect(host)

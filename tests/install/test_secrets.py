@@ -13,9 +13,9 @@ from collections.abc import Iterator
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.distributions import Distribution
+from consul_docker_host.testbed.lab import Lab
 from host_program.consul import releases
 from tests.support.cluster import (
     API,
@@ -65,9 +65,9 @@ while True:
 
 
 @pytest.fixture(scope="module")
-def cluster(bed: Bed, settled: str, upstream: Upstream, distribution: Distribution) -> Iterator[Cluster]:
+def cluster(lab: Lab, settled: str, upstream: Upstream, distribution: Distribution) -> Iterator[Cluster]:
     """Give a server and a client to be; Consul is stopped, has no data, and gets its settings by the tests."""
-    with two_hosts(bed, settled, upstream, distribution.name) as made:
+    with two_hosts(lab, settled, upstream, distribution.name) as made:
         for host in made.hosts:
             host.run(
                 f"mkdir -m 0750 {FOLDER} && chgrp consul {FOLDER} && systemctl stop consul && rm -rf /opt/consul/*"

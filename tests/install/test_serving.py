@@ -37,15 +37,15 @@ def services_of(*names):
 
 
 @pytest.fixture(scope="module")
-def hosts(bed, settled, upstream, installer):
+def hosts(lab, settled, upstream, installer):
     with ExitStack() as stack:
 
         def fresh(image, *names):
-            return stack.enter_context(members.fresh_hosts(bed, image, upstream, *names))
+            return stack.enter_context(members.fresh_hosts(lab, image, upstream, *names))
 
         *servers, consumer = fresh(settled, "second", "third", "consumer")
-        server, client = fresh(application.settled_with(bed, "docker", installer), "server", "client")
-        (podman,) = fresh(application.settled_with(bed, "podman", installer), "podman")
+        server, client = fresh(application.settled_with(lab, "docker", installer), "server", "client")
+        (podman,) = fresh(application.settled_with(lab, "podman", installer), "podman")
         application.set_up_podman(podman)
         members.form([*servers, server], [client, podman, consumer])
         for host in (server, client, podman):

@@ -11,7 +11,7 @@ import posixpath
 import pytest
 
 from consul_docker_host.snippets.standalone import standalone_snippet
-from consul_docker_host.testbed.bed import reboot
+from consul_docker_host.testbed.lab import reboot
 from tests.install.test_first_boot import cloud  # noqa: F401 - a fixture
 from tests.support.first_boot.registry import APP
 from tests.support.first_boot.scenario import RUN, assert_host, wait_for_name
@@ -94,13 +94,13 @@ def test_the_package_takes_over_the_node_with_its_containers(cloud, installer, t
 
 
 @pytest.mark.only_on("rpm-12")
-def test_a_plain_resolv_conf_and_auto_join_without_access_to_the_metadata(bed, ready, upstream, installer, tmp_path):
+def test_a_plain_resolv_conf_and_auto_join_without_access_to_the_metadata(lab, ready, upstream, installer, tmp_path):
     work = copy_checkout(tmp_path / "checkout")
     plan, family = plan_of(work, "[registrator]\nenabled = false\n"), installer.package.suffix[1:]
     joining = {"RETRY_JOIN": "provider=aws tag_key=consul tag_value=server", "DATACENTER": "west"}
     with (
-        bed.host(ready, name="server", resolv_conf=upstream.resolv_conf) as server,
-        bed.host(ready, name="client", resolv_conf=upstream.resolv_conf) as client,
+        lab.host(ready, name="server", resolv_conf=upstream.resolv_conf) as server,
+        lab.host(ready, name="client", resolv_conf=upstream.resolv_conf) as client,
     ):
         text = standalone_snippet(plan, work, family, SERVER)
         assert set_up(server, text).returncode != 0, "Consul does not start without its key"

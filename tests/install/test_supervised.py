@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import docker
 import pytest
 
-from consul_docker_host.testbed.bed import Bed, reboot
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab, reboot
 from tests.install.test_living_names import INSTALL, with_downloads
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
@@ -29,10 +29,10 @@ PROCESS = "pgrep -x consul"
 
 
 @pytest.fixture(scope="module")
-def host(engine: docker.DockerClient, bed: Bed, ready: str, upstream: Upstream, installer: Installer) -> Iterator[Host]:
+def host(engine: docker.DockerClient, lab: Lab, ready: str, upstream: Upstream, installer: Installer) -> Iterator[Host]:
     """Give a host with the package on which supervisord ran Consul before."""
     image = with_downloads(engine, ready, "supervised", ("supervisor",))
-    with bed.host(image, name="supervised", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(image, name="supervised", resolv_conf=upstream.resolv_conf) as host:
         host.run(f"{INSTALL} supervisor; mkdir /srv/consul /srv/conf; chown consul /srv/consul", seconds=120)
         host.put("/etc/supervisor/conf.d/consul.conf", PROGRAM)
         host.run("supervisorctl update")

@@ -6,9 +6,9 @@ import pytest
 
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.settings.host_values import host_values, settings_text
-from consul_docker_host.testbed.bed import reboot
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import temporary_image
+from consul_docker_host.testbed.lab import reboot
 from tests.support.members import DIRECTORY, SECONDS, findings, init, token, voters
 from tests.support.packages import ADDRESS, DIG, NAME
 
@@ -25,7 +25,7 @@ STORE = "systemd-run --unit=store python3 -m http.server --bind 127.0.0.1 --dire
 
 
 @pytest.fixture(scope="module")
-def boot(bed, settled, upstream):
+def boot(lab, settled, upstream):
     """Give a function that boots a host from a sealed image, whose settings name a token file."""
 
     def bake(container):
@@ -33,8 +33,8 @@ def boot(bed, settled, upstream):
         root.put(SETTINGS, f"JOIN_TOKEN_FILE={FILE}\n")
         root.run(SEAL)
 
-    with temporary_image(bed.client, settled, "unattended", bake) as image:
-        yield lambda name, files=None: bed.host(image, name=name, resolv_conf=upstream.resolv_conf, files=files)
+    with temporary_image(lab.client, settled, "unattended", bake) as image:
+        yield lambda name, files=None: lab.host(image, name=name, resolv_conf=upstream.resolv_conf, files=files)
 
 
 @pytest.fixture(scope="module")

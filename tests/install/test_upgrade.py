@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.install.deb_kit import Deb
 from tests.support.containers.settled import settled_image
 from tests.support.containers.upstream import Upstream
@@ -22,12 +22,12 @@ EDITED = "/etc/dnsmasq.d/consul.conf"
 
 @pytest.fixture(scope="module")
 def host(
-    bed: Bed, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, old: Path
+    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, old: Path
 ) -> Iterator[Host]:
     """Give a cluster of one on which the earlier version is at work."""
     earlier = Installer(package=old, family=distribution.family)
-    image = settled_image(bed, ready, f"{distribution.name}-earlier", earlier)
-    with bed.host(image, name=f"{distribution.name}-versions", resolv_conf=upstream.resolv_conf) as host:
+    image = settled_image(lab, ready, f"{distribution.name}-earlier", earlier)
+    with lab.host(image, name=f"{distribution.name}-versions", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         wait_for_consul(host)
         yield host

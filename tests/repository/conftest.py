@@ -9,15 +9,15 @@ from pathlib import Path
 import docker
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
+from consul_docker_host.testbed.lab import Lab
 from tests.repository.client import Client, client_image
 from tests.repository.site import Site, make_keys, published_site
-from tests.support.fixtures import bed, engine
+from tests.support.fixtures import engine, lab
 from tests.support.schedule import pytest_xdist_make_scheduler
 from tests.support.selection import leave_out_by_marks, parametrize_distribution
 
-__all__ = ["bed", "engine", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
+__all__ = ["engine", "lab", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
 
 Change = Callable[[Path], None]
 
@@ -43,9 +43,9 @@ def image(engine: docker.DockerClient, distribution: Distribution) -> str:
 
 
 @pytest.fixture(scope="module")
-def client(bed: Bed, image: str, distribution: Distribution) -> Iterator[Client]:
+def client(lab: Lab, image: str, distribution: Distribution) -> Iterator[Client]:
     """Give a client that the stories of one file share, in their order."""
-    with bed.host(image, name=f"{distribution.name}-client") as host:
+    with lab.host(image, name=f"{distribution.name}-client") as host:
         yield Client(host)
 
 

@@ -43,11 +43,11 @@ def packages_in(tree, family):
 
 
 @pytest.mark.parametrize("commit", RELEASES)
-def test_a_client_of_the_release_upgrades_and_can_go_back(bed, image, distribution, commit, tmp_path):
+def test_a_client_of_the_release_upgrades_and_can_go_back(lab, image, distribution, commit, tmp_path):
     family, released = distribution.family, RELEASES[commit]
     before, after = publish_both(commit, family, tmp_path)
     assert set() < packages_in(before, family) < packages_in(after, family)
-    with bed.host(image, name=f"{distribution.name}-{commit}-client") as host:
+    with lab.host(image, name=f"{distribution.name}-{commit}-client") as host:
         client = Client(host)
         client.serve(before)
         if family is Family.DEB:

@@ -8,9 +8,9 @@ import docker
 import pytest
 from docker.models.containers import Container
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.images import derived_image, prepare
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.rpm import rpm_image
 from tests.repository.client import RPM_CHANGES, Client
 from tests.repository.site import OLD_VERSION, Site
@@ -22,7 +22,7 @@ ZYPPER = "zypper --non-interactive"
 
 
 @pytest.fixture(scope="module")
-def zypper_client(bed: Bed, engine: docker.DockerClient, distribution: Distribution) -> Iterator[Client]:
+def zypper_client(lab: Lab, engine: docker.DockerClient, distribution: Distribution) -> Iterator[Client]:
     """Give a host that has zypper beside dnf."""
 
     def change(container: Container) -> None:
@@ -30,7 +30,7 @@ def zypper_client(bed: Bed, engine: docker.DockerClient, distribution: Distribut
             prepare(container, line)
 
     image = derived_image(engine, rpm_image(engine, distribution, "zypper"), "zypper", key=RPM_CHANGES, change=change)
-    with bed.host(image, name=f"{distribution.name}-zypper") as host:
+    with lab.host(image, name=f"{distribution.name}-zypper") as host:
         yield Client(host)
 
 

@@ -8,17 +8,17 @@ from consul_docker_host.testbed.images import base_image
 from consul_docker_host.testbed.smoke import DEB, RPM, WITH_DOCKER
 from consul_docker_host.testbed.with_docker import with_engine
 from tests.deploy.kit import ssh_image
-from tests.support.fixtures import bed, engine
+from tests.support.fixtures import engine, lab
 from tests.support.schedule import pytest_xdist_make_scheduler
 
-__all__ = ["bed", "engine", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
+__all__ = ["engine", "lab", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
 
 
-def image_of(bed, distribution):
+def image_of(lab, distribution):
     """Return the image of a host with Consul and sshd, and without our dependencies; Debian's also runs Docker."""
     if distribution.family is Family.RPM:
-        return ssh_image(bed, distribution.name)
-    return with_engine(bed.client, consul_image(bed.client, base_image(bed.client, WITH_DOCKER), distribution))
+        return ssh_image(lab, distribution.name)
+    return with_engine(lab.client, consul_image(lab.client, base_image(lab.client, WITH_DOCKER), distribution))
 
 
 @pytest.fixture(scope="module", params=[DEB, RPM], ids=lambda distribution: distribution.name)

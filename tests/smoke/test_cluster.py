@@ -15,9 +15,9 @@ SERVICE = "web.service.consul"
 
 
 @pytest.fixture(scope="module")
-def fleet(bed, tmp_path_factory):
-    images = ("server", image_of(bed, RPM)), ("client", image_of(bed, DEB))
-    with fleet_of(bed, tmp_path_factory.mktemp("fleet"), *images) as running:
+def fleet(lab, tmp_path_factory):
+    images = ("server", image_of(lab, RPM)), ("client", image_of(lab, DEB))
+    with fleet_of(lab, tmp_path_factory.mktemp("fleet"), *images) as running:
         yield running
 
 

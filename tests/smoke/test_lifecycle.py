@@ -16,11 +16,11 @@ LATER = "999.0.0"
 
 
 @pytest.fixture(scope="module")
-def host(bed, distribution):
-    image = image_of(bed, distribution)
+def host(lab, distribution):
+    image = image_of(lab, distribution)
     with (
-        upstream.running_upstream(bed.client, bed.network, image, distribution.family) as site,
-        bed.host(image, name=distribution.name, resolv_conf=site.resolv_conf) as host,
+        upstream.running_upstream(lab.client, lab.network, image, distribution.family) as site,
+        lab.host(image, name=distribution.name, resolv_conf=site.resolv_conf) as host,
     ):
         host.run("cp /etc/resolv.conf /root/resolv.conf.before")
         yield host

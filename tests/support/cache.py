@@ -1,4 +1,4 @@
-"""What the test beds would use of the cache today, as JSON for `./inv cache`; with --prune, former images are removed.
+"""What the test labs would use of the cache today, as JSON for `./inv cache`; with --prune, former images are removed.
 
 `devtools/runner/cache.py` starts it as a program, because the builder does not import the tests.
 """

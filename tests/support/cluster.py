@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME
 
@@ -47,11 +47,11 @@ class Cluster:
 
 
 @contextmanager
-def two_hosts(bed: Bed, image: str, upstream: Upstream, name: str) -> Iterator[Cluster]:
+def two_hosts(lab: Lab, image: str, upstream: Upstream, name: str) -> Iterator[Cluster]:
     """Give two hosts of one image, NAME-s and NAME-c, which have no secrets yet."""
     with (
-        bed.host(image, name=f"{name}-s", resolv_conf=upstream.resolv_conf) as server,
-        bed.host(image, name=f"{name}-c", resolv_conf=upstream.resolv_conf) as client,
+        lab.host(image, name=f"{name}-s", resolv_conf=upstream.resolv_conf) as server,
+        lab.host(image, name=f"{name}-c", resolv_conf=upstream.resolv_conf) as client,
     ):
         yield Cluster(server=server, client=client)
 

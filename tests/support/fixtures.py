@@ -9,8 +9,8 @@ import docker
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.testbed.bed import Bed, allow_many_hosts, test_network
 from consul_docker_host.testbed.engine import running_engine
+from consul_docker_host.testbed.lab import Lab, allow_many_hosts, test_network
 from devtools.runner.results import needs_reason
 from tests.support.keep import kept_if_failed
 
@@ -27,8 +27,8 @@ def engine() -> Iterator[docker.DockerClient]:
 
 
 @pytest.fixture(scope="session")
-def bed(engine: docker.DockerClient) -> Iterator[Bed]:
+def lab(engine: docker.DockerClient) -> Iterator[Lab]:
     """Give the network of this process, and hosts in it."""
     allow_many_hosts()
     with test_network(engine) as network:
-        yield Bed(client=engine, network=network, around=kept_if_failed)
+        yield Lab(client=engine, network=network, around=kept_if_failed)

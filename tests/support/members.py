@@ -17,10 +17,10 @@ systemctl kill --signal=KILL consul; systemctl stop consul; rm -rf /opt/consul/*
 
 
 @contextmanager
-def fresh_hosts(bed, settled, upstream, *names):
+def fresh_hosts(lab, settled, upstream, *names):
     """Give a host with the package for each name."""
     with ExitStack() as stack:
-        hosts = [stack.enter_context(bed.host(settled, name=name, resolv_conf=upstream.resolv_conf)) for name in names]
+        hosts = [stack.enter_context(lab.host(settled, name=name, resolv_conf=upstream.resolv_conf)) for name in names]
         for host in hosts:
             host.run(MAKE_FRESH, seconds=SECONDS)
         yield hosts

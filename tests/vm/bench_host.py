@@ -16,7 +16,7 @@ from tests.support.figures import OWN, compare, tell
 from tests.support.machines.guest import COUNTED
 from tests.support.machines.hosts import Uplink, ifupdown
 from tests.support.machines.lan import address_of
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = pytest.mark.timeout(3600)
 SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
@@ -34,10 +34,10 @@ WANTS = "/etc/systemd/system/multi-user.target.wants/consul.service"
 MULTI_USER = "systemctl show --property ActiveEnterTimestampMonotonic --value multi-user.target"
 
 
-def test_time_to_multi_user(bed: Bed, rounds: int) -> None:
+def test_time_to_multi_user(lab: Lab, rounds: int) -> None:
     """Compare boots with and without the package on images that have Consul, dnsmasq and Docker enabled."""
-    with_package = bed.plan("with", 7, distribution="debian-12", uplink=ifupdown(7), is_baked=True, settings=SERVER)
-    without = bed.plan(
+    with_package = lab.plan("with", 7, distribution="debian-12", uplink=ifupdown(7), is_baked=True, settings=SERVER)
+    without = lab.plan(
         "without",
         BARE_NUMBER,
         distribution="debian-12",
@@ -48,7 +48,7 @@ def test_time_to_multi_user(bed: Bed, rounds: int) -> None:
             files={"/etc/consul.d/agent.json": BARE_AGENT}, links={WANTS: "/usr/lib/systemd/system/consul.service"}
         ),
     )
-    ours, bare = (bed.guest(replace(plan, accelerator=COUNTED)) for plan in (with_package, without))
+    ours, bare = (lab.guest(replace(plan, accelerator=COUNTED)) for plan in (with_package, without))
     taken: dict[str, list[float]] = {guest.name: [] for guest in (ours, bare)}
     for number in range(rounds + 1):
         for guest in (ours, bare):

@@ -59,7 +59,7 @@ def boot(guests: Sequence[Guest]) -> None:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Bed:
+class Lab:
     """Where guests are made: a network of their own, and the folder that keeps their disks and consoles."""
 
     lan: Lan
@@ -116,6 +116,6 @@ def lan() -> Iterator[Lan]:
 
 
 @pytest.fixture(scope="module")
-def bed(lan: Lan, package: Path, registrator: Path | None) -> Iterator[Bed]:
+def lab(lan: Lan, package: Path, registrator: Path | None) -> Iterator[Lab]:
     with contextlib.ExitStack() as stack:
-        yield Bed(lan=lan, folder=lan.folder, stack=stack, package=package, registrator=registrator)
+        yield Lab(lan=lan, folder=lan.folder, stack=stack, package=package, registrator=registrator)

@@ -30,7 +30,7 @@ from tests.support.machines.hosts import (
 from tests.support.machines.lan import OUTSIDE_ADDRESS, OUTSIDE_NAME
 from tests.support.packages import ADDRESS, NAME
 from tests.unit.kit import copy_checkout, inv
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.timeout(1500), pytest.mark.long, pytest.mark.sequence]
 # The host renders the keys of the version in the tag.
@@ -63,10 +63,10 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def pair(bed: Bed) -> Pair:
+def pair(lab: Lab) -> Pair:
     """Give two hosts with the package, Docker, and no Consul in any form."""
-    a = bed.guest(bed.plan("host-a", 2, distribution="debian-12", uplink=ifupdown(2)))
-    b = bed.guest(bed.plan("host-b", 3, distribution="debian-13", uplink=networkd(3)))
+    a = lab.guest(lab.plan("host-a", 2, distribution="debian-12", uplink=ifupdown(2)))
+    b = lab.guest(lab.plan("host-b", 3, distribution="debian-13", uplink=networkd(3)))
 
     def prepare(guest: Guest) -> None:
         assert guest.wait_for_boot() == "running", guest.report()

@@ -30,7 +30,7 @@ from tests.support.machines.hosts import (
 )
 from tests.support.machines.lan import NETWORK, OUTSIDE_ADDRESS, OUTSIDE_NAME, Lan, address_of
 from tests.support.packages import ADDRESS
-from tests.vm.conftest import Bed, boot
+from tests.vm.conftest import Lab, boot
 
 # The first test of a file waits for its machines.
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200), pytest.mark.sequence]
@@ -53,13 +53,13 @@ def settle(guests: Sequence[Guest]) -> None:
 
 
 @pytest.fixture(scope="module")
-def pair(bed: Bed) -> Pair:
+def pair(lab: Lab) -> Pair:
     """Give the two hosts, made from images with the package in them: B joins A without a hand."""
     server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
-    a = bed.plan("host-a", 2, distribution="debian-12", uplink=ifupdown(2), is_baked=True, settings=server)
+    a = lab.plan("host-a", 2, distribution="debian-12", uplink=ifupdown(2), is_baked=True, settings=server)
     joins = {"RETRY_JOIN": address_of(a.number)}
-    b = bed.plan("host-b", 3, distribution="debian-13", uplink=networkd(3), is_baked=True, settings=joins)
-    return Pair(*bed.resumed("article", a, b, settle=settle))
+    b = lab.plan("host-b", 3, distribution="debian-13", uplink=networkd(3), is_baked=True, settings=joins)
+    return Pair(*lab.resumed("article", a, b, settle=settle))
 
 
 @pytest.fixture

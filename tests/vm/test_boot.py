@@ -27,7 +27,7 @@ from tests.support.machines.hosts import (
 from tests.support.machines.lan import OUTSIDE_ADDRESS, OUTSIDE_NAME, PRIVATE_ADDRESS, PRIVATE_NAME
 from tests.support.packages import ADDRESS, NAME
 from tests.support.variants import OLD_UNIT, earlier_version
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 # The first test of a file waits for its machines.
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200), pytest.mark.sequence]
@@ -56,12 +56,12 @@ DAMAGES = {
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Guest:
-    """Give the machine, booted once without the package: what fails here is the bed's fault."""
-    plan = bed.plan("alone", 1, distribution="debian-12", uplink=ifupdown(1), has_package=False)
-    (guest,) = bed.resumed("alone", plan)
+def host(lab: Lab) -> Guest:
+    """Give the machine, booted once without the package: what fails here is the lab's fault."""
+    plan = lab.plan("alone", 1, distribution="debian-12", uplink=ifupdown(1), has_package=False)
+    (guest,) = lab.resumed("alone", plan)
     assert guest.complaints() == []
-    guest.put(PACKAGE_PATH, bed.package.read_bytes())
+    guest.put(PACKAGE_PATH, lab.package.read_bytes())
     return guest
 
 

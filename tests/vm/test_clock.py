@@ -26,7 +26,7 @@ from tests.support.machines.hosts import (
 )
 from tests.support.machines.lan import OUTSIDE_ADDRESS, OUTSIDE_NAME, Lan
 from tests.support.packages import NAME, SERVER_SETTINGS
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.timeout(1200), pytest.mark.long, pytest.mark.sequence]
 NUMBER = 7
@@ -35,17 +35,17 @@ MOVED = "192.0.2.20"
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Guest:
+def host(lab: Lab) -> Guest:
     """Give a machine with Consul, without the package and without Docker, whose start takes half of the boot."""
     without_docker = Uplink(
         files={},
         links={f"/etc/systemd/system/{name}": "/dev/null" for name in ("docker.service", "containerd.service")},
     )
-    plan = bed.plan(
+    plan = lab.plan(
         "clock", NUMBER, distribution="debian-12", uplink=networkd(NUMBER), more=without_docker, has_package=False
     )
-    (guest,) = bed.resumed("clock", plan)
-    guest.put(PACKAGE_PATH, bed.package.read_bytes())
+    (guest,) = lab.resumed("clock", plan)
+    guest.put(PACKAGE_PATH, lab.package.read_bytes())
     install_consul(guest)
     return guest
 

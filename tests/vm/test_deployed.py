@@ -33,7 +33,7 @@ from tests.support.machines.hosts import (
     wait_for_registrator,
 )
 from tests.support.packages import ADDRESS
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.sequence]
 
@@ -86,7 +86,7 @@ def prepare(guest: Guest) -> None:
 
 
 @pytest.fixture(scope="module")
-def fleet(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Fleet:
+def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Fleet:
     folder = tmp_path_factory.mktemp("ops")
     key = new_key(folder)
     wanted = (("server", 2, "debian-12", ifupdown(2)), ("one", 3, "debian-13", networkd(3)))
@@ -95,7 +95,7 @@ def fleet(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Fleet:
         port, devices = way_in(number)
         more = with_ops(uplink, key)
         guests.append(
-            bed.guest(bed.plan(name, number, distribution=distribution, uplink=uplink, more=more, devices=devices))
+            lab.guest(lab.plan(name, number, distribution=distribution, uplink=uplink, more=more, devices=devices))
         )
         hosts[name] = {"ssh_hostname": "127.0.0.1", "ssh_port": port}
     write_inventory(
@@ -103,7 +103,7 @@ def fleet(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Fleet:
         servers={"server": hosts.pop("server")},
         clients=hosts,
         shared={"cdh_join": [guests[0].address], "cdh_patience": 180},
-        packages=bed.package.parent,
+        packages=lab.package.parent,
     )
     with ThreadPoolExecutor(max_workers=len(guests)) as pool:
         list(pool.map(prepare, guests))

@@ -21,7 +21,7 @@ from tests.support.machines.hosts import (
 )
 from tests.support.machines.lan import METADATA, NETWORK, OUTSIDE_ADDRESS, OUTSIDE_NAME, ROUTER, Lan
 from tests.support.packages import ADDRESS
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.timeout(1200), pytest.mark.long]
 CONSUL = "consul.service.consul"
@@ -41,11 +41,11 @@ DuplicateAddressDetection=ipv4
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Guest:
+def host(lab: Lab) -> Guest:
     """Give a cluster of one with a waiting container, after a first boot that needed no hand."""
     server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
-    guest = bed.guest(
-        bed.plan("faulty", 5, distribution="debian-13", uplink=networkd(5), is_baked=True, settings=server)
+    guest = lab.guest(
+        lab.plan("faulty", 5, distribution="debian-13", uplink=networkd(5), is_baked=True, settings=server)
     )
     assert guest.wait_for_boot() == "running", guest.report()
     load_images(guest)

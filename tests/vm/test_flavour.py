@@ -10,22 +10,22 @@ import pytest
 from tests.support.flavour import built_in, cluster_of_one, flavoured
 from tests.support.machines.guest import Guest
 from tests.support.machines.hosts import ask_check, ifupdown, load_images, wait_for_registrator
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200), pytest.mark.sequence]
 BY_ITSELF = {"GOSSIP_KEY_FILE": ""}
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, tmp_path_factory: pytest.TempPathFactory) -> Guest:
+def host(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Guest:
     """Give the machine after its first boot."""
     folder = tmp_path_factory.mktemp("flavour")
-    package = flavoured(bed.package, folder / "checkout", "deb")
+    package = flavoured(lab.package, folder / "checkout", "deb")
     values = built_in(package, folder / "deb")
     if values["consul_unit"] != "consul.service":
         pytest.skip('consul.run = "container": the disk lacks the agent\'s image; see test_agent_container')
     settings = cluster_of_one(values) | BY_ITSELF
-    own = Bed(lan=bed.lan, folder=bed.folder, stack=bed.stack, package=package, registrator=bed.registrator)
+    own = Lab(lan=lab.lan, folder=lab.folder, stack=lab.stack, package=package, registrator=lab.registrator)
     plan = own.plan("flavour", 1, distribution="debian-13", uplink=ifupdown(1), is_baked=True, settings=settings)
     guest = own.guest(plan)
     assert guest.wait_for_boot() == "running", guest.report()

@@ -20,7 +20,7 @@ from tests.support.machines.guest import Guest
 from tests.support.machines.hosts import SETTINGS_PATH, ifupdown, wait_for_leader
 from tests.support.machines.lan import NETWORK
 from tests.support.packages import ADDRESS
-from tests.vm.conftest import Bed, boot
+from tests.vm.conftest import Lab, boot
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]  # the first test of a machine waits for its boot
 NUMBER = 7
@@ -171,13 +171,13 @@ def settle(guests: Sequence[Guest]) -> None:
 
 
 @pytest.fixture(scope="module", params=["debian-12", "debian-13"])
-def host(request: pytest.FixtureRequest, bed: Bed) -> Iterator[Guest]:
+def host(request: pytest.FixtureRequest, lab: Lab) -> Iterator[Guest]:
     """Give a cluster of one with all ways to it, whose guard nobody restores."""
     server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
     name = f"ways-{request.param.rpartition('-')[2]}"
     with contextlib.ExitStack() as stack:
         # The other kernel's machine is switched on when this one is off.
-        own = dataclasses.replace(bed, stack=stack)
+        own = dataclasses.replace(lab, stack=stack)
         plan = own.plan(
             name, NUMBER, distribution=request.param, uplink=ifupdown(NUMBER), is_baked=True, settings=server
         )
@@ -233,14 +233,14 @@ def test_a_setting_that_names_the_vrf_lets_its_containers_in(host: Guest, guarde
     assert ask(host, seconds=10) == guarded | {way: OPEN}
 
 
-def test_the_address_is_closed_from_the_shutdown_to_the_end_of_the_next_boot(host: Guest, bed: Bed) -> None:
+def test_the_address_is_closed_from_the_shutdown_to_the_end_of_the_next_boot(host: Guest, lab: Lab) -> None:
     """A neighbour with a route to the address asks all the time.
 
     The kernel may refuse connections before the guard is there and after it has gone, when no program listens.
     """
 
     def ask_outside(seconds: float) -> set[str]:
-        return bed.lan.answers(NUMBER, ADDRESS, source=f"{NETWORK}.66", name="consul.service.consul", seconds=seconds)
+        return lab.lan.answers(NUMBER, ADDRESS, source=f"{NETWORK}.66", name="consul.service.consul", seconds=seconds)
 
     host.run(f"{GUARD} down")
     assert ask_outside(10) >= {"tcp 8500", "udp 53"}

@@ -22,7 +22,7 @@ from tests.support.machines.hosts import (
 )
 from tests.support.machines.lan import NETWORK, OUTSIDE_ADDRESS, OUTSIDE_NAME, Lan
 from tests.support.packages import ADDRESS
-from tests.vm.conftest import Bed, boot
+from tests.vm.conftest import Lab, boot
 
 pytestmark = [pytest.mark.timeout(1200), pytest.mark.sequence]  # the first test of a file waits for its machine
 SERVICE = "webservice.service.consul"
@@ -41,11 +41,11 @@ def settle(guests: Sequence[Guest]) -> None:
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Guest:
+def host(lab: Lab) -> Guest:
     """Give the host, made from an image with the package in it."""
     settings = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
-    plan = bed.plan("host", 3, distribution="debian-13", uplink=networkd(3), is_baked=True, settings=settings)
-    (guest,) = bed.resumed("host", plan, settle=settle)
+    plan = lab.plan("host", 3, distribution="debian-13", uplink=networkd(3), is_baked=True, settings=settings)
+    (guest,) = lab.resumed("host", plan, settle=settle)
     return guest
 
 

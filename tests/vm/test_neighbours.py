@@ -25,7 +25,7 @@ from tests.support.machines.hosts import (
 )
 from tests.support.machines.lan import OUTSIDE_ADDRESS, OUTSIDE_NAME
 from tests.support.packages import ADDRESS, NAME
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.timeout(1200), pytest.mark.long, pytest.mark.sequence]
 NUMBER = 6
@@ -40,10 +40,10 @@ OWN_LINK = {
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Guest:
+def host(lab: Lab) -> Guest:
     """Give a cluster of one on a machine that had a dummy0 before, with a waiting container."""
-    guest = bed.guest(
-        bed.plan("neighbour", NUMBER, distribution="debian-13", uplink=networkd(NUMBER), more=Uplink(files=OWN_LINK))
+    guest = lab.guest(
+        lab.plan("neighbour", NUMBER, distribution="debian-13", uplink=networkd(NUMBER), more=Uplink(files=OWN_LINK))
     )
     assert guest.wait_for_boot() == "running", guest.report()
     assert guest.output(ADDRESSES) == OWN

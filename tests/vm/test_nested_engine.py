@@ -45,11 +45,11 @@ def code():
 
 
 @pytest.fixture(scope="module")
-def runner(bed):
+def runner(lab):
     """Give a machine with Docker and cgroup v2."""
     more = Uplink(files={**code(), "/etc/docker/daemon.json": json.dumps(WITHOUT_NETWORK)})
-    plan = bed.plan("runner", 1, distribution="debian-13", uplink=ifupdown(1), has_package=False, more=more)
-    guest = bed.guest(replace(plan, accelerator=ONE_PROCESSOR, kernel_arguments=LEAN))
+    plan = lab.plan("runner", 1, distribution="debian-13", uplink=ifupdown(1), has_package=False, more=more)
+    guest = lab.guest(replace(plan, accelerator=ONE_PROCESSOR, kernel_arguments=LEAN))
     guest.wait_for_boot()
     assert guest.service("docker").is_active, guest.report()
     assert guest.output("stat --file-system --format %T /sys/fs/cgroup") == "cgroup2fs"

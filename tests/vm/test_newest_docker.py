@@ -16,7 +16,7 @@ from tests.support.containers.publishing import SETTINGS
 from tests.support.machines.guest import Guest
 from tests.support.machines.hosts import Uplink, ask_check, ifupdown, wait_for_leader, wait_for_registrator
 from tests.support.programs.docker_release import PROGRAMS, VERSION, docker_folder
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
@@ -30,14 +30,14 @@ FILES = {
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Iterator[Guest]:
+def host(lab: Lab) -> Iterator[Guest]:
     """Give a server whose package was installed before the first boot."""
     more = Uplink(files=FILES)
-    plan = bed.plan(
+    plan = lab.plan(
         "newest", 6, distribution="debian-13", uplink=ifupdown(6), is_baked=True, settings=SERVER, more=more
     )
     programs = {f"/usr/local/bin/{name}": docker_folder() / name for name in PROGRAMS}
-    guest = bed.guest(replace(plan, files={**plan.files, **programs}))
+    guest = lab.guest(replace(plan, files={**plan.files, **programs}))
     assert guest.wait_for_boot() == "running", guest.report()
     wait_for_leader(guest)
     yield guest

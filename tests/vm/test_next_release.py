@@ -22,7 +22,7 @@ from tests.support.machines.hosts import (
     wait_for_registrator,
 )
 from tests.support.packages import ADDRESS, NAME
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.sequence]
 CONSUL = "consul.service.consul"
@@ -30,10 +30,10 @@ SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Iterator[Guest]:
+def host(lab: Lab) -> Iterator[Guest]:
     """Give a server whose package was installed before the first boot."""
-    plan = bed.plan("next", 5, distribution="debian-forky", uplink=ifupdown(5), is_baked=True, settings=SERVER)
-    guest = bed.guest(plan)
+    plan = lab.plan("next", 5, distribution="debian-forky", uplink=ifupdown(5), is_baked=True, settings=SERVER)
+    guest = lab.guest(plan)
     assert guest.wait_for_boot() == "running", guest.report()
     wait_for_leader(guest)
     yield guest

@@ -31,12 +31,12 @@ WEB = f"docker run --detach --restart always --name {{0}} --label SERVICE_NAME={
 
 
 @pytest.fixture(scope="module")
-def guests(bed):
+def guests(lab):
     plans = [
-        bed.plan(name, number, distribution="debian-13", uplink=ifupdown(number), is_baked=True, settings=settings)
+        lab.plan(name, number, distribution="debian-13", uplink=ifupdown(number), is_baked=True, settings=settings)
         for name, number, settings in zip(("first", "second"), (2, 3), SETTINGS, strict=True)
     ]
-    both = [bed.guest(plan) for plan in plans]
+    both = [lab.guest(plan) for plan in plans]
     boot(both)
     return both
 

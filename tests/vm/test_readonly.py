@@ -21,7 +21,7 @@ from tests.support.machines.guest import Guest
 from tests.support.machines.hosts import configure, install_consul, networkd, wait_for_leader
 from tests.support.packages import ADDRESS, NAME
 from tests.unit.kit import copy_checkout
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200), pytest.mark.sequence]
 
@@ -36,9 +36,9 @@ def plan(tmp_path_factory: pytest.TempPathFactory) -> Plan:
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Guest:
+def host(lab: Lab) -> Guest:
     """Give a machine with Consul, Docker and dnsmasq from its image and without the package."""
-    guest = bed.guest(bed.plan("readonly", 1, distribution="debian-13", uplink=networkd(1)))
+    guest = lab.guest(lab.plan("readonly", 1, distribution="debian-13", uplink=networkd(1)))
     assert guest.wait_for_boot() == "running", guest.report()
     install_consul(guest)
     return guest

@@ -25,7 +25,7 @@ from tests.support.machines.hosts import (
     wait_for_registrator,
 )
 from tests.support.packages import ADDRESS, NAME
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.sequence]
 CONTAINER = f"{NAME}-registrator"
@@ -51,9 +51,9 @@ UNTIL_EQUAL = "begin=$(date +%s%N); until sh /var/tmp/equal {address} >/dev/null
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Guest:
+def host(lab: Lab) -> Guest:
     """Give the machine, with Registrator at work; a hundred containers take more memory than the others need."""
-    guest = bed.guest(bed.plan("host-r", 4, distribution="debian-13", uplink=ifupdown(4), memory="3072"))
+    guest = lab.guest(lab.plan("host-r", 4, distribution="debian-13", uplink=ifupdown(4), memory="3072"))
     assert guest.wait_for_boot() == "running", guest.report()
     guest.put("/var/tmp/equal", EQUAL)
     guest.put("/var/tmp/answered", ANSWERED)

@@ -37,7 +37,7 @@ from tests.support.machines.lan import (
 )
 from tests.support.machines.musl import IMAGE, load_musl
 from tests.support.packages import ADDRESS, NAME
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]  # the first test of a file waits for its machine
 NUMBER = 4
@@ -114,10 +114,10 @@ def owner(request: pytest.FixtureRequest) -> Owner:
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, owner: Owner) -> Iterator[Guest]:
+def host(lab: Lab, owner: Owner) -> Iterator[Guest]:
     """Give the machine with its owner of resolv.conf, Consul and images, without the package."""
-    bed.lan.lease, bed.lan.resolver = 40, ROUTER
-    guest = bed.guest(bed.plan(f"owner-{next(_numbers)}", NUMBER, distribution=owner.distribution, uplink=owner.uplink))
+    lab.lan.lease, lab.lan.resolver = 40, ROUTER
+    guest = lab.guest(lab.plan(f"owner-{next(_numbers)}", NUMBER, distribution=owner.distribution, uplink=owner.uplink))
     assert guest.wait_for_boot() == "running", guest.report()
     if owner.prepare:
         guest.run(owner.prepare, seconds=INSTALL_SECONDS)

@@ -21,7 +21,7 @@ from tests.support.machines.hosts import (
 )
 from tests.support.machines.selinux import LOG, enforcing
 from tests.support.packages import ADDRESS, NAME
-from tests.vm.conftest import Bed
+from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.sequence]
 CONSUL = "consul.service.consul"
@@ -43,10 +43,10 @@ def settle(guests: Sequence[Guest]) -> None:
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed) -> Guest:
+def host(lab: Lab) -> Guest:
     """Give a server on which nothing of the package was ever labelled by hand."""
-    plan = bed.plan("selinux", 7, distribution="debian-13", uplink=ifupdown(7), settings=SERVER)
-    (guest,) = bed.resumed("selinux", enforcing(plan), settle=settle)
+    plan = lab.plan("selinux", 7, distribution="debian-13", uplink=ifupdown(7), settings=SERVER)
+    (guest,) = lab.resumed("selinux", enforcing(plan), settle=settle)
     return guest
 
 

@@ -29,9 +29,9 @@ from consul_docker_host.core.invocation import IS_INSTALLED, PACKAGE
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import follow
 from consul_docker_host.testbed import speed
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.engine import answering, own_engine, running_engine
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.lab import Lab
 
 HERE = Path(__file__).absolute().parent
 PLUGIN = "consul_docker_host.acceptance.plugin"
@@ -74,12 +74,12 @@ def run_checks(
         image = host_image(client, subject, consul)
         speed.slowness()  # measured once: the processes of pytest inherit it
     # Without a network, nothing that the settings name can be contacted.
-    bed = Bed(client=client, network=client.networks.get("none"))
+    lab = Lab(client=client, network=client.networks.get("none"))
     with contextlib.ExitStack() as stack:
 
         def boot(name: str) -> Host:
             with stage("booting a host"):
-                return stack.enter_context(bed.host(image, name=name, resolv_conf=RESOLV_CONF))
+                return stack.enter_context(lab.host(image, name=name, resolv_conf=RESOLV_CONF))
 
         hosts = [boot("host")]
         of_consul = {"consul_version": consul.version, "limits": limits_of(subject.settings, consul.version)}

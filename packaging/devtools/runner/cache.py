@@ -1,6 +1,6 @@
 """What the user's cache contains, and which of it no current recipe refers to.
 
-Each part of the cache belongs to a module, its owner, which is asked for what it would use today; the test beds answer
+Each part of the cache belongs to a module, its owner, which is asked for what it would use today; the test labs answer
 through a program, since nothing here imports the tests. What has a key of its own but depends on what was built, such
 as a disk with the package in it, is outdated once others of its kind have been used for a day and it has not.
 """
@@ -33,7 +33,7 @@ from devtools import lint
 DAY = 86400.0
 # A temporary directory that is unchanged for this long, and that no process uses, is left from a run that was killed.
 DEAD_SECONDS = 3600.0
-BED_SECONDS = 120.0
+LAB_SECONDS = 120.0
 # NAME-KEY, with what may follow the key: an epoch, a suffix.
 KEYED = re.compile(r"(?P<family>.+)-(?P<key>[0-9a-f]{12,16})(?P<rest>[-.].*)?$")
 # These are never pruned here: they are small, or Docker or their owner prunes them.
@@ -82,8 +82,8 @@ class EngineImage:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Beds:
-    """What the test beds answered."""
+class Labs:
+    """What the test labs answered."""
 
     answers: Mapping[str, Answer]
     images: tuple[EngineImage, ...]
@@ -107,8 +107,8 @@ def builder_answers(work: Workspace) -> dict[str, Answer]:
     }
 
 
-def ask_beds(work: Workspace, *arguments: str, seconds: float = BED_SECONDS) -> Beds:
-    """Return what the test beds would use today; their modules are asked in a process of their own."""
+def ask_labs(work: Workspace, *arguments: str, seconds: float = LAB_SECONDS) -> Labs:
+    """Return what the test labs would use today; their modules are asked in a process of their own."""
     paths = os.pathsep.join((str(work.packaging), str(work.root)))
     argv = [sys.executable, "-m", "tests.support.cache", *arguments]
     answered = json.loads(run(argv, cwd=work.root, env={"PYTHONPATH": paths}, timeout=seconds).stdout)
@@ -120,7 +120,7 @@ def ask_beds(work: Workspace, *arguments: str, seconds: float = BED_SECONDS) -> 
         EngineImage(tag=image["tag"], size=image["size"], used=image["used"], state=State(image["state"]))
         for image in answered["images"]
     ]
-    return Beds(answers=answers, images=tuple(images))
+    return Labs(answers=answers, images=tuple(images))
 
 
 def entries_of(cache: Path, answers: Mapping[str, Answer], *, now: float) -> list[Entry]:
@@ -208,19 +208,19 @@ def size_of(path: Path) -> int:
 def show(work: Workspace, *, prune: bool) -> None:
     """Print what the cache contains; with ``prune`` remove what is outdated, unless a process uses it."""
     cache = cache_path()
-    beds = ask_beds(work)
+    labs = ask_labs(work)
     now = time.time()
-    entries = entries_of(cache, builder_answers(work) | dict(beds.answers), now=now)
+    entries = entries_of(cache, builder_answers(work) | dict(labs.answers), now=now)
     rows = [
         (entry.state, size_text(entry.size), age_text(now - entry.used), name_of(entry, cache)) for entry in entries
     ]
     rows += [
-        (image.state, size_text(image.size), age_text(now - image.used), f"image {image.tag}") for image in beds.images
+        (image.state, size_text(image.size), age_text(now - image.used), f"image {image.tag}") for image in labs.images
     ]
     for line in table(("state", "size", "last use", "name"), rows):
         say(line)
     outdated = [entry for entry in entries if entry.state is State.outdated]
-    images = [image for image in beds.images if image.state is State.outdated]
+    images = [image for image in labs.images if image.state is State.outdated]
     say(f"{cache}: {size_text(sum_of(entries))}; outdated: {summary(outdated, images)}")
     if prune:
         prune_all(work, cache, outdated, images)
@@ -271,7 +271,7 @@ def prune_all(work: Workspace, cache: Path, outdated: Sequence[Entry], images: S
             say(f"removed {name_of(entry, cache)}")
     if images:
         before = {image.tag for image in images}
-        left = {image.tag for image in ask_beds(work, "--prune", seconds=BED_SECONDS * 10).images}
+        left = {image.tag for image in ask_labs(work, "--prune", seconds=LAB_SECONDS * 10).images}
         for tag in sorted(before):
             say(f"kept image {tag}: it is in use" if tag in left else f"removed image {tag}")
     say(f"freed {size_text(freed)}")

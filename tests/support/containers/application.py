@@ -8,10 +8,10 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from consul_docker_host.testbed.bed import is_booted
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import select
 from consul_docker_host.testbed.images import base_image, system_recipe
+from consul_docker_host.testbed.lab import is_booted
 from consul_docker_host.testbed.speed import scaled
 from consul_docker_host.testbed.with_docker import with_engine
 from tests.support.containers.publishing import LIMITS
@@ -47,15 +47,15 @@ GUIDE = Path(__file__).parents[3] / "docs/guides/application.md"
 SHUTDOWN_SECONDS = 120
 
 
-def engine_image(bed, engine):
+def engine_image(lab, engine):
     """Return the image of a host with Consul and a container engine."""
-    return consul_image(bed.client, with_engine(bed.client, base_image(bed.client, RECIPES[engine])), DEBIAN)
+    return consul_image(lab.client, with_engine(lab.client, base_image(lab.client, RECIPES[engine])), DEBIAN)
 
 
-def settled_with(bed, engine, installer):
+def settled_with(lab, engine, installer):
     """Return the same with the package."""
     name = RECIPES[engine].name
-    return settled_image(bed, ready_image(bed, engine_image(bed, engine), name, installer), name, installer)
+    return settled_image(lab, ready_image(lab, engine_image(lab, engine), name, installer), name, installer)
 
 
 def set_up_podman(host):

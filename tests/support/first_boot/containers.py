@@ -15,10 +15,10 @@ from docker.models.containers import Container
 
 from consul_docker_host.core.run import network_environment
 from consul_docker_host.testbed.bases import Bases
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import derived_image, prepare
+from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.with_docker import with_engine
 from tests.support.containers.upstream import Upstream
 from tests.support.first_boot.archives import Archives
@@ -70,7 +70,7 @@ def bridges_for_dummies(user_data: str) -> dict[str, bytes]:
 class Cloud:
     """Starts machines; ``neighbour`` is another one in their network."""
 
-    bed: Bed
+    lab: Lab
     image: str
     upstream: Upstream
     archives: Archives
@@ -86,7 +86,7 @@ class Cloud:
             "/etc/systemd/network/10-uplink.network": UPLINK.format(self.upstream.address).encode(),
         }
         resolv_conf = self.upstream.resolv_conf
-        with self.bed.host(self.image, name=name, resolv_conf=resolv_conf, files=files, seconds=240) as host:
+        with self.lab.host(self.image, name=name, resolv_conf=resolv_conf, files=files, seconds=240) as host:
             yield host
 
     def answers(self, host: Host, target: str) -> set[str]:

@@ -28,7 +28,7 @@ ROOM = "vm"  # of the cache
 SIZE = "6G"  # sparse
 SYSTEM = (
     *("systemd-sysv", "dbus", "udev", "kmod", "ifupdown", "isc-dhcp-client", "iproute2", "procps", "netbase"),
-    # The cloud kernel knows the dummy link type, which is what this bed is for.
+    # The cloud kernel knows the dummy link type, which is what this lab is for.
     *("linux-image-cloud-amd64", "initramfs-tools", "qemu-guest-agent"),
     *("dnsmasq", "nftables", "python3", "jq", "curl", "ca-certificates"),
     # Docker does not start without apparmor's program where the kernel has AppArmor on.

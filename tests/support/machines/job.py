@@ -7,9 +7,9 @@ import json
 import sys
 from pathlib import Path
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.engine import running_engine
 from consul_docker_host.testbed.images import import_tar
+from consul_docker_host.testbed.lab import Lab
 
 IMAGE = "systemd:latest"
 QUESTIONS = {
@@ -23,6 +23,6 @@ if __name__ == "__main__":
     before = Path("/proc/self/cgroup").read_text(encoding="ascii").strip()
     with running_engine() as client:
         import_tar(client, IMAGE, Path(sys.argv[1]))
-        with Bed(client=client, network=client.networks.get("none")).host(IMAGE, name="host") as host:
+        with Lab(client=client, network=client.networks.get("none")).host(IMAGE, name="host") as host:
             answers = {name: host.run(line, check=False).output.strip() for name, line in QUESTIONS.items()}
     print(json.dumps({"before": before, **answers}))

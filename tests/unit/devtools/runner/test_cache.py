@@ -17,7 +17,7 @@ from consul_docker_host.core.run import start
 from consul_docker_host.core.workspace import Workspace, cache_path
 from consul_docker_host.testbed.consul_binary import consul_folder
 from devtools.runner import cache
-from devtools.runner.cache import Answer, Beds, EngineImage, State, ask_beds, builder_answers, entries_of
+from devtools.runner.cache import Answer, EngineImage, Labs, State, ask_labs, builder_answers, entries_of
 
 OLD = 3 * 86400.0
 IMAGES = Answer(current=frozenset({"debian-12-aaaaaaaaaaaa.tar"}), is_all=False)
@@ -59,7 +59,7 @@ def put(name: str, *, age: float = 0.0) -> Path:
 
 @pytest.fixture
 def filled(monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Fill a cache of the test's own, and answer for the test beds."""
+    """Fill a cache of the test's own, and answer for the test labs."""
     shutil.rmtree(cache_path())  # with the links to what the tests share
     for name in OUTDATED:
         put(name, age=OLD)
@@ -69,7 +69,7 @@ def filled(monkeypatch: pytest.MonkeyPatch) -> Path:
     for name in (*CURRENT, *UNKNOWN):
         put(name)
     os.utime(cache_path("vm", "debian-12-bbbbbbbbbbbb", "tmpabc123"), (time.time() - OLD,) * 2)
-    monkeypatch.setattr(cache, "ask_beds", lambda *_, **__: Beds(answers=ANSWERS, images=()))
+    monkeypatch.setattr(cache, "ask_labs", lambda *_, **__: Labs(answers=ANSWERS, images=()))
     return cache_path()
 
 
@@ -197,25 +197,25 @@ def test_the_builder_s_modules_answer_for_their_rooms() -> None:
 
 
 @pytest.mark.slow
-def test_the_test_beds_answer_for_theirs() -> None:
-    beds = ask_beds(Workspace())
-    assert {"images", "vm", "registrator", "repository-keys"} <= set(beds.answers)
-    families = beds.answers["images"].families
+def test_the_test_labs_answer_for_theirs() -> None:
+    labs = ask_labs(Workspace())
+    assert {"images", "vm", "registrator", "repository-keys"} <= set(labs.answers)
+    families = labs.answers["images"].families
     assert {"debian-12", "debian-13", "debian-12-bare", "rpm-12", "debian-13-cloud-init"} <= families
-    assert any(name.startswith("debian-13-") for name in beds.answers["vm"].current)
+    assert any(name.startswith("debian-13-") for name in labs.answers["vm"].current)
 
 
-def test_images_of_the_engine_are_removed_by_the_test_beds(
+def test_images_of_the_engine_are_removed_by_the_test_labs(
     filled: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     asked: list[tuple[str, ...]] = []
     both = [EngineImage(tag=tag, size=1 << 30, used=0.0, state=State.outdated) for tag in ("test:a", "test:b")]
 
-    def answer(_: Workspace, *arguments: str, **__: float) -> Beds:
+    def answer(_: Workspace, *arguments: str, **__: float) -> Labs:
         asked.append(arguments)
-        return Beds(answers=ANSWERS, images=tuple(both if not arguments else both[1:]))
+        return Labs(answers=ANSWERS, images=tuple(both if not arguments else both[1:]))
 
-    monkeypatch.setattr(cache, "ask_beds", answer)
+    monkeypatch.setattr(cache, "ask_labs", answer)
     cache.show(Workspace(), prune=True)
     assert asked == [(), ("--prune",)]
     lines = capsys.readouterr().out.splitlines()
@@ -224,7 +224,7 @@ def test_images_of_the_engine_are_removed_by_the_test_beds(
 
 
 def test_an_empty_cache_is_no_error(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    monkeypatch.setattr(cache, "ask_beds", lambda *_, **__: Beds(answers={}, images=()))
+    monkeypatch.setattr(cache, "ask_labs", lambda *_, **__: Labs(answers={}, images=()))
     cache.show(Workspace(), prune=True)
     assert "outdated: 0 (0 KiB)" in capsys.readouterr().out
 

@@ -1,4 +1,4 @@
-"""Story: a host of the bed is a host, not a container: nothing of Docker's own shows on it."""
+"""Story: a host of the lab is a host, not a container: nothing of Docker's own shows on it."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.testbed.bed import Bed
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import KEPT, current_tags, use_file
+from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, wait_for_consul
 
@@ -32,9 +32,9 @@ IDENTITY = {
 
 
 @pytest.fixture(scope="module")
-def host(bed: Bed, base: str, upstream: Upstream, distribution: Distribution) -> Iterator[Host]:
+def host(lab: Lab, base: str, upstream: Upstream, distribution: Distribution) -> Iterator[Host]:
     """Give a plain host."""
-    with bed.host(base, name=f"{distribution.name}-bed", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(base, name=f"{distribution.name}-bed", resolv_conf=upstream.resolv_conf) as host:
         yield host
 
 
@@ -49,11 +49,11 @@ def test_a_file_that_is_copied_in_does_not_bring_docker_s_own_with_it(host: Host
 
 
 def test_two_hosts_of_one_image_share_no_identity(
-    bed: Bed, settled: str, upstream: Upstream, distribution: Distribution
+    lab: Lab, settled: str, upstream: Upstream, distribution: Distribution
 ) -> None:
     names = [f"{distribution.name}-twin-{number}" for number in (1, 2)]
     with contextlib.ExitStack() as stack:
-        hosts = [stack.enter_context(bed.host(settled, name=name, resolv_conf=upstream.resolv_conf)) for name in names]
+        hosts = [stack.enter_context(lab.host(settled, name=name, resolv_conf=upstream.resolv_conf)) for name in names]
         for host in hosts:
             wait_for_consul(host)
         found = {what: [host.output(command) for host in hosts] for what, command in IDENTITY.items()}

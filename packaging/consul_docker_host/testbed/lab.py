@@ -1,4 +1,4 @@
-"""The bed of the install tests: a network without a way out, and hosts in it that boot systemd in containers.
+"""The lab of the install tests: a network without a way out, and hosts in it that boot systemd in containers.
 
 A privileged container is not asked for: many machines refuse it, and systemd needs only two capabilities. How the
 cgroup tree must be given to it differs between machines, so it is tried out, not assumed.
@@ -85,7 +85,7 @@ def candidates() -> tuple[CgroupMode, ...]:
 
 
 @dataclass(kw_only=True)
-class Bed:
+class Lab:
     """The network and the hosts of one test process; the life of each host is inside ``around``."""
 
     client: docker.DockerClient
@@ -217,3 +217,6 @@ def test_network(client: docker.DockerClient) -> Iterator[Network]:
     finally:
         with contextlib.suppress(NotFound):
             network.remove()
+
+
+Bed = Lab  # its name in release 0.2

@@ -1,4 +1,4 @@
-"""What the test beds answer about the images of their engine: which are former, and what was made from those."""
+"""What the test labs answer about the images of their engine: which are former, and what was made from those."""
 
 from __future__ import annotations
 
