@@ -148,7 +148,7 @@ def enable_acls_at_once(fleet: Fleet) -> None:
         host.wait_until(f"[ $(curl -sf {API}/operator/autopilot/health | jq .FailureTolerance) = 1 ]", 90)
 
 
-def test_a_living_cluster_is_rolled_one_by_one_with_its_leader_last(fleet: Fleet) -> None:
+def test_an_existing_cluster_is_rolled_one_by_one_with_its_leader_last(fleet: Fleet) -> None:
     """The lock is acquired again when its session has ended, and released at the end."""
     if not releases.has(VERSION, releases.EARLY_ANONYMOUS):
         enable_acls_at_once(fleet)

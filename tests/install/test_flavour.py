@@ -53,7 +53,7 @@ def flavour(
     folder = tmp_path_factory.mktemp("site") / "checkout"
     package = flavoured(package, folder, "rpm" if distribution.family is Family.RPM else "deb")
     with lab.host(ready, name="flavour", resolv_conf=upstream.resolv_conf) as host:
-        # As on a new host, where dnsmasq comes with the package; test_living_names has those where it ran before.
+        # As on a new host, where dnsmasq comes with the package; test_existing_names has those where it ran before.
         host.run("systemctl disable --now dnsmasq")
         Installer(package=package, family=distribution.family).install(host)
         values = json.loads(host.file(DEFAULTS_PATH).text)

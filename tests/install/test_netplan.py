@@ -9,7 +9,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab, reboot
 from tests.install.deb_kit import Deb
-from tests.install.test_living_names import INSTALL, with_downloads
+from tests.install.test_existing_names import INSTALL, with_downloads
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream

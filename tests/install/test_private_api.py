@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.install.test_living_consul import IS_RESTARTING
+from tests.install.test_existing_consul import IS_RESTARTING
 from tests.install.test_native_unit import ENGINE, UNIT
 from tests.support.cluster import links, pid, two_hosts
 from tests.support.packages import ADDRESS, NAME

@@ -15,7 +15,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import INSTALL_SECONDS, Installer
 
 pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
-# What root's programs send. Consul and dnsmasq, which ask the network for a living, are not root's.
+# What root's programs send. Consul and dnsmasq, which ask the network for an existing, are not root's.
 COUNTER = """
 table inet story {
     counter sent { }

@@ -9,7 +9,7 @@ import pytest
 
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab, reboot
-from tests.install.test_living_names import INSTALL, with_downloads
+from tests.install.test_existing_names import INSTALL, with_downloads
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 

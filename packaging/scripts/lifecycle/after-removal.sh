@@ -4,8 +4,8 @@
 # shellcheck disable=SC2154 # each script sets it
 
 # shellcheck disable=SC2034
-is_living=
-[ ! -e "$root/var/lib/consul-docker-host/living-consul" ] || is_living=yes
+is_existing=
+[ ! -e "$root/var/lib/consul-docker-host/living-consul" ] || is_existing=yes
 
 # shellcheck disable=SC2034
 had_dnsmasq=
@@ -80,7 +80,7 @@ restart_services() {
         systemctl --no-block try-restart dnsmasq.service >/dev/null 2>&1 || true
     fi
     # A Consul that ran before the package was restarted already, if its cluster allowed it.
-    [ -n "$is_living" ] || systemctl --no-block try-restart consul.service >/dev/null 2>&1 || true
+    [ -n "$is_existing" ] || systemctl --no-block try-restart consul.service >/dev/null 2>&1 || true
     forget_failures
 }
 

@@ -73,12 +73,12 @@ note_other_agent() {
     : >"$root/var/lib/consul-docker-host/other-agent"
 }
 
-# note_living_consul: leave a mark if Consul already runs on this host, or ran and starts at the
+# note_existing_consul: leave a mark if Consul already runs on this host, or ran and starts at the
 # next boot. The mark is written now, because with our files even an interrupted installation takes
 # effect at the next boot. Such a Consul keeps its identity: see consul_layers.py.
-note_living_consul() {
+note_existing_consul() {
     ! is_standalone || return 0
-    is_living_consul || {
+    is_existing_consul || {
         note_site_names
         return 0
     }
@@ -146,7 +146,7 @@ follow_former_registrar() {
     done
 }
 
-is_living_consul() {
+is_existing_consul() {
     command -v systemctl >/dev/null || return 1
     if [ -z "$root" ] && [ -d /run/systemd/system ]; then
         case $(systemctl is-active consul.service 2>/dev/null) in

@@ -28,7 +28,7 @@ Report = Callable[..., dict[str, Any]]
 
 
 @pytest.fixture
-def living(healthy: HealthyHost) -> HealthyHost:
+def existing(healthy: HealthyHost) -> HealthyHost:
     """Give a host whose administrator configured Consul, with our directories around theirs."""
     host = healthy.host
     for path in (host.root / "etc/consul.d").glob("*"):
@@ -47,8 +47,8 @@ def living(healthy: HealthyHost) -> HealthyHost:
 
 
 @pytest.fixture
-def report(living: HealthyHost, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Report:
-    command = in_process(living, monkeypatch, capsys)
+def report(existing: HealthyHost, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Report:
+    command = in_process(existing, monkeypatch, capsys)
 
     def run() -> dict[str, Any]:
         found: dict[str, Any] = json.loads(command("config", "--json"))
@@ -78,8 +78,8 @@ def test_each_value_has_its_source(report: Report) -> None:
     assert found["consul"]["reads_settings"] is True
 
 
-def test_no_secret_is_printed(living: HealthyHost, report: Report) -> None:
-    living.host.configure("GOSSIP_KEY_FILE=default-secret\nCA_FILE=/etc/ca.pem\n")
+def test_no_secret_is_printed(existing: HealthyHost, report: Report) -> None:
+    existing.host.configure("GOSSIP_KEY_FILE=default-secret\nCA_FILE=/etc/ca.pem\n")
     text = json.dumps(report())
     assert "-secret" not in text
     settings = by_key(report())
@@ -96,49 +96,49 @@ COMMANDS = {
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_no_secret_of_consuls_command_is_printed(living: HealthyHost, report: Report, name: str) -> None:
-    living.host.write(UNIT, unit(COMMANDS[name]))
+def test_no_secret_of_consuls_command_is_printed(existing: HealthyHost, report: Report, name: str) -> None:
+    existing.host.write(UNIT, unit(COMMANDS[name]))
     found = report()
     assert "consul agent" in found["consul"]["command"]
     assert "line-secret" not in json.dumps(found)
 
 
-def test_no_secret_of_the_running_agent_is_printed(living: HealthyHost, report: Report) -> None:
+def test_no_secret_of_the_running_agent_is_printed(existing: HealthyHost, report: Report) -> None:
     """It may still have a line that its files have no more."""
-    living.host.write("etc/consul.d/site.hcl", "")
-    living.host.write("run/consul-docker-host/consul.d/host.json", "{}")
+    existing.host.write("etc/consul.d/site.hcl", "")
+    existing.host.write("run/consul-docker-host/consul.d/host.json", "{}")
     config = {"RetryJoinLAN": ["provider=os password=former-secret"]}
-    living.set_answer("agent.self", json.dumps({"Config": {}, "DebugConfig": config}))
+    existing.set_answer("agent.self", json.dumps({"Config": {}, "DebugConfig": config}))
     assert by_key(report())["retry_join"] == (["provider=os password=(hidden)"], "agent")
 
 
-def test_the_running_agent_s_other_values_are_named(living: HealthyHost, report: Report) -> None:
+def test_the_running_agent_s_other_values_are_named(existing: HealthyHost, report: Report) -> None:
     config = {"Datacenter": "dc1", "ServerMode": True, "DNSDomain": "consul.", "BindAddr": "10.0.0.5", "DNSPort": 8653}
-    living.set_answer("agent.self", json.dumps({"Config": {}, "DebugConfig": config}))
+    existing.set_answer("agent.self", json.dumps({"Config": {}, "DebugConfig": config}))
     found = report()
     running = {each["key"]: each["running"] for each in found["settings"] if each["running"] is not None}
     assert running == {"datacenter": "dc1"}
     assert by_key(found)["bind_addr"] == ("10.0.0.5", "agent")
 
 
-def test_files_that_cannot_be_understood_are_named(living: HealthyHost, report: Report) -> None:
-    living.host.write("etc/consul.d/z.hcl", "a = \n")
+def test_files_that_cannot_be_understood_are_named(existing: HealthyHost, report: Report) -> None:
+    existing.host.write("etc/consul.d/z.hcl", "a = \n")
     assert report()["faults"] == ["/etc/consul.d/z.hcl:2: expected a value, not the end of the file"]
-    living.host.write(UNIT, unit("/opt/start-consul"))
+    existing.host.write(UNIT, unit("/opt/start-consul"))
     found = report()
     assert found["consul"]["problem"] == "runs /opt/start-consul, not consul agent itself"
     assert found["consul"]["reads_settings"] is False
 
 
-def test_a_host_without_consul_has_the_package_s_values(living: HealthyHost, report: Report) -> None:
-    (living.host.root / UNIT).unlink()
+def test_a_host_without_consul_has_the_package_s_values(existing: HealthyHost, report: Report) -> None:
+    (existing.host.root / UNIT).unlink()
     found = report()
     assert found["consul"] is None
     assert by_key(found)["datacenter"] == ("eu-1", "/etc/consul.d/site.hcl:1")
 
 
-def test_the_text_has_a_line_for_each(living: HealthyHost) -> None:
-    host = living.host
+def test_the_text_has_a_line_for_each(existing: HealthyHost) -> None:
+    host = existing.host
     lines = host.call(COMMAND, "config").stdout.splitlines()
     assert any(line.split() == ["datacenter", "eu-1", "(/etc/consul.d/site.hcl:1)"] for line in lines)
     assert not any("secret" in line.replace("secret_access_key", "") for line in lines)

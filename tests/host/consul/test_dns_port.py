@@ -15,7 +15,7 @@ from consul_docker_host.testbed.speed import scaled
 from host_program.system import dns_client, netns
 from tests.host.conftest import SCRIPTS, FakeHost, needs_root
 from tests.host.consul.test_layers import NETWORK, OURS
-from tests.host.faults_living import living
+from tests.host.faults_existing import existing
 from tests.host.judge import Judge, start_judge
 from tests.support.packages import NAME
 
@@ -58,7 +58,7 @@ def end_process(pid: Path) -> None:
 @needs_root
 @pytest.mark.parametrize("text", FILES.values(), ids=FILES.keys())
 def test_both_start_and_containers_get_consuls_names(host: FakeHost, text: str) -> None:
-    for path, content in living(f"ports {{ dns = 53 }}\n{SERVER}{text}\n"):
+    for path, content in existing(f"ports {{ dns = 53 }}\n{SERVER}{text}\n"):
         host.write(path, content)
     host.write(f"var/lib/{NAME}/living-consul", "10.0.0.5\n")
     host.write("usr/lib/systemd/system/dnsmasq.service", "[Service]\nExecStart=/usr/sbin/dnsmasq -k\n")

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from tests.host.conftest import FakeHost
-from tests.host.faults_living import living
+from tests.host.faults_existing import existing
 from tests.host.healthy import ADDRESS, DATA, HealthyHost, in_process
 
 SITE = "etc/consul.d/site.hcl"
@@ -47,7 +47,7 @@ LINES = {
 def test_dnsmasq_gets_the_domains_of_the_administrators_files(
     host: FakeHost, text: str, expected: str, *, has_unit: bool
 ) -> None:
-    for path, content in living(text) if has_unit else ((SITE, text),):
+    for path, content in existing(text) if has_unit else ((SITE, text),):
         host.write(path, content)
     host.script("render", "consul", "--now")
     assert (host.read(SERVERS) if (host.root / SERVERS).exists() else "") == expected
@@ -96,7 +96,7 @@ def test_check_asks_for_the_name_in_the_domain_and_at_the_port(
     healthy: HealthyHost, run: Callable[..., str], has_agent: bool
 ) -> None:
     text = f'domain = "corp.internal."\nports {{ dns = 8700 }}\nclient_addr = "{ADDRESS}"\n'
-    for path, content in living(text):
+    for path, content in existing(text):
         healthy.host.write(path, content)
     healthy.set_answer("dns-8700-name", DATA["dns-8600-name"])
     healthy.set_answer("dns-8600-name", "")
@@ -128,7 +128,7 @@ def test_an_agent_of_another_unit_is_asked_where_it_listens_also_after_a_boot(
     host.write(f"{STATE}/living-consul", "")
     if mark:
         host.write(f"{STATE}/{mark}", "")
-    for path, content in living(""):
+    for path, content in existing(""):
         host.write(path, content)
     host.write("proc/net/tcp", LISTENING.format(address))
     host.script("render", "consul", "--now")
@@ -191,7 +191,7 @@ def test_dns_at_a_templated_address_beside_dnsmasq_is_asked_where_it_listens(hos
     """Nobody but Consul can evaluate the template, and after a boot Consul starts later."""
     text = 'addresses { dns = "{{ GetInterfaceIP \\"ens5\\" }}" }\nports { dns = 53 }\n'
     host.write(f"{STATE}/living-consul", "")
-    for path, content in living(text):
+    for path, content in existing(text):
         host.write(path, content)
     host.write("etc/systemd/system/consul.service.d/user.conf", "[Service]\nUser=100\n")
     lines = ("0101FEA9:0035 0 0", "0100007F:0035 0 0", "3500007F:0035 0 101", "0500000A:0035 0 100")

@@ -60,7 +60,7 @@ def judges(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Judge
 
 
 def start(host: FakeHost, text: str) -> Judge:
-    """Render for a living Consul with this file, and start an agent with all three directories."""
+    """Render for an existing Consul with this file, and start an agent with all three directories."""
     host.replace("ip", f"echo '2: uplink    inet {THEIRS}/24 brd 10.0.0.255 scope global uplink'")
     host.write("etc/consul.d/site.hcl", text)
     host.write(state.EXISTING_CONSUL.lstrip("/"), f"{THEIRS}\n")
@@ -73,7 +73,7 @@ def start(host: FakeHost, text: str) -> Judge:
 
 
 @pytest.mark.parametrize("name", FILES)
-def test_a_living_consul_keeps_its_addresses_and_gains_ours(judges: dict[str, Judge], name: str) -> None:
+def test_an_existing_consul_keeps_its_addresses_and_gains_ours(judges: dict[str, Judge], name: str) -> None:
     output = judges[name].ask()
     assert output["AdvertiseAddrLAN"] == THEIRS
     assert sorted(output["ClientAddrs"]) == sorted([*FILES[name][1], OURS])

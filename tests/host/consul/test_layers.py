@@ -110,19 +110,19 @@ def judges(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[tuple[str,
     need("root", "iproute2")
     started: dict[tuple[str, bool], Judge] = {}
     try:
-        for is_living in (False, True):
+        for is_existing in (False, True):
             for name in HOSTS:
                 folder = tmp_path_factory.mktemp("layers")
                 (folder / "fakes").mkdir()
                 host = FakeHost(root=render(folder / "root", BUILT_IN), fakes=folder / "fakes")
-                started[name, is_living] = start(host, name, is_living=is_living)
+                started[name, is_existing] = start(host, name, is_existing=is_existing)
         yield started
     finally:
         for judge in started.values():
             judge.end()
 
 
-def start(host: FakeHost, name: str, *, is_living: bool) -> Judge:
+def start(host: FakeHost, name: str, *, is_existing: bool) -> Judge:
     """Render what the host has, and start an agent with it."""
     host.replace("ip", "echo '2: uplink    inet 10.0.0.5/24 brd 10.0.0.255 scope global uplink'")
     (host.root / "etc/consul.d").mkdir()
@@ -130,7 +130,7 @@ def start(host: FakeHost, name: str, *, is_living: bool) -> Judge:
         host.write("etc/consul.d/site.json", json.dumps(THEIRS))
     if "L" in name:
         host.configure(LINES)
-    if is_living:
+    if is_existing:
         host.write(state.EXISTING_CONSUL.lstrip("/"), "10.0.0.5\n")
     host.script("render", "consul", "--render")
     run, data = host.root / "run/consul-docker-host", host.root / "opt/consul"
@@ -144,13 +144,13 @@ def start(host: FakeHost, name: str, *, is_living: bool) -> Judge:
 ANSWERS = pytest.mark.needs_consul(releases.EARLY_ANONYMOUS)
 
 
-@pytest.mark.parametrize("is_living", [False, True], ids=["new", "living"])
+@pytest.mark.parametrize("is_existing", [False, True], ids=["new", "existing"])
 @pytest.mark.parametrize("name", [pytest.param(name, marks=[ANSWERS] * (name == "F")) for name in HOSTS])
 def test_the_agent_has_the_value_that_ranks_highest(
-    judges: dict[tuple[str, bool], Judge], name: str, is_living: bool
+    judges: dict[tuple[str, bool], Judge], name: str, is_existing: bool
 ) -> None:
-    output = judges[name, is_living].ask()
-    wanted = {key: columns[is_living][HOSTS.index(name)] for key, columns in TABLE.items()}
+    output = judges[name, is_existing].ask()
+    wanted = {key: columns[is_existing][HOSTS.index(name)] for key, columns in TABLE.items()}
     output["blocked"] = {path for path in (THEIR_PATH, OUR_PATH) if path in (output["HTTPBlockEndpoints"] or ())}
     output["DNSDomain"] = output["DNSDomain"].rstrip(".")
     output["log_level"] = output["Logging"]["LogLevel"]

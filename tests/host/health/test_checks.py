@@ -18,7 +18,7 @@ import pytest
 from host_program.health.finding import STATES
 from host_program.health.probes import docker as facts_docker
 from host_program.system import docker
-from tests.host import faults_cluster, faults_consul, faults_docker, faults_living, faults_serving
+from tests.host import faults_cluster, faults_consul, faults_docker, faults_existing, faults_serving
 from tests.host.check_page import PAGE, assert_documented, text_of
 from tests.host.conftest import REPOSITORY
 from tests.host.faults import LOOPING, NO_REGISTRATOR, Fault, held
@@ -27,7 +27,7 @@ from tests.host.healthy import ADDRESS, DATA, RESOLV_CONF, UNKNOWN, HealthyHost,
 
 SCHEMA = json.loads((REPOSITORY / "tests/host/check.schema.json").read_text())
 FAULTS = (
-    faults_consul.FAULTS | faults_docker.FAULTS | faults_living.FAULTS | faults_cluster.FAULTS | faults_serving.FAULTS
+    faults_consul.FAULTS | faults_docker.FAULTS | faults_existing.FAULTS | faults_cluster.FAULTS | faults_serving.FAULTS
 )
 # A changed line of the settings file has no effect by itself.
 CHANGED_LINE = re.compile(r"\b(set|correct|remove) .*?[A-Z]= ?.*?in /etc/default/consul-docker-host")

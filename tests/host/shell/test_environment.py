@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.host.conftest import FakeHost
-from tests.host.faults_living import living
+from tests.host.faults_existing import existing
 
 FILE = "etc/environment"
 MASK = "etc/systemd/system.conf.d/consul-docker-host.conf"
@@ -249,7 +249,7 @@ def test_programs_are_not_sent_to_a_port_with_another_service(
 ) -> None:
     if ran_before:
         host.write("var/lib/consul-docker-host/living-consul", "")
-    for path, content in living(text):
+    for path, content in existing(text):
         host.write(path, content)
     listen(host, "LISTEN 0 0 0.0.0.0:8500 0.0.0.0:*\n")
     host.script("render", "consul", "--now")

@@ -21,7 +21,7 @@ VENDOR = "usr/lib/systemd/system/consul.service"
 CLEAN = "/usr/bin/env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 AWAY = "usr/lib/systemd/system/consul.service.d/52-consul-docker-host-away.conf"
 OWN = "etc/systemd/system/consul.service"
-LIVING = "var/lib/consul-docker-host/living-consul"
+EXISTING = "var/lib/consul-docker-host/living-consul"
 
 PACKAGED = """[Unit]
 Description="HashiCorp Consul - A service mesh solution"
@@ -129,7 +129,7 @@ def test_no_program_of_roots_gets_the_variables_of_consuls_unit(host: FakeHost, 
 def test_a_consul_that_ran_before_keeps_its_unit(host: FakeHost, folder: Path) -> None:
     """Its type, restarts and sandbox are its own, and it starts even if our rendering fails."""
     host.write(VENDOR, PACKAGED)
-    host.write(LIVING, "")
+    host.write(EXISTING, "")
     made = generate(host, folder)
     assert made.keys() == {ADDED, OURS, SANDBOX, DNSMASQ}
     assert made[OURS] == made[SANDBOX] == "/dev/null"

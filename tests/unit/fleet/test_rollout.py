@@ -130,23 +130,23 @@ def rolled(
 
 SERVERS = {name: {"cdh_role": "server"} for name in ("s1", "s2", "s3")}
 CLIENTS: dict[str, dict[str, str]] = {f"c{number}": {} for number in range(20)}
-LIVING = {"s1": view(leads=True), "s2": view(), "s3": view()}
+EXISTING = {"s1": view(leads=True), "s2": view(), "s3": view()}
 
 
 def test_servers_go_one_by_one_with_the_leader_last_then_clients_in_waves(monkeypatch: pytest.MonkeyPatch) -> None:
-    _, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, LIVING)
+    _, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING)
     assert waves[:3] == [["s2"], ["s3"], ["s1"]]
     assert [len(wave) for wave in waves[3:]] == [1, 2, 17]
 
 
 def test_a_leader_that_was_elected_during_the_deploy_comes_last(monkeypatch: pytest.MonkeyPatch) -> None:
     changed = {"s1": view(), "s2": view(), "s3": view(leads=True)}
-    _, waves = rolled(monkeypatch, SERVERS, {}, LIVING, after=changed)
+    _, waves = rolled(monkeypatch, SERVERS, {}, EXISTING, after=changed)
     assert waves == [["s2"], ["s1"], ["s3"]]
 
 
 def test_a_deploy_that_may_not_begin_touches_no_host(monkeypatch: pytest.MonkeyPatch) -> None:
-    one, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, LIVING, prepare=lambda: "the cluster said no")
+    one, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING, prepare=lambda: "the cluster said no")
     assert (waves, one.stopped) == ([], "stopped before the first host: the cluster said no; 23 hosts were not tried")
 
 
@@ -157,7 +157,7 @@ def test_servers_without_a_cluster_form_it_together(monkeypatch: pytest.MonkeyPa
 
 def test_each_datacenter_has_a_quorum_of_its_own(monkeypatch):
     far = {"far": {"cdh_role": "server", "cdh_datacenter": "far"}}
-    views = LIVING | {"far": view(leader="10.1.0.1:8300", peers=1, leads=True)}
+    views = EXISTING | {"far": view(leader="10.1.0.1:8300", peers=1, leads=True)}
     one, waves = rolled(monkeypatch, SERVERS | far, {}, views)
     assert (waves, one.stopped) == ([["s2"], ["s3"], ["s1"], ["far"]], "")
 
@@ -174,7 +174,7 @@ def test_a_server_outside_the_quorum_comes_first_though_the_autopilot_complains(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A deploy that stopped at it would never come to mend it otherwise."""
-    ill = LIVING | {"s1": view(leads=True, healthy=False), "s3": view(leader="", peers=0)}
+    ill = EXISTING | {"s1": view(leads=True, healthy=False), "s3": view(leader="", peers=0)}
     one, waves = rolled(monkeypatch, SERVERS, {}, ill)
     assert waves == [["s3"]]
     assert one.stopped.startswith("stopped before server s2: the servers do not agree on a leader")
@@ -189,7 +189,7 @@ def test_a_deploy_that_lost_its_lock_begins_no_further_wave(monkeypatch: pytest.
 
 def test_an_election_that_is_under_way_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
     lost = {name: view(leader="", peers=3) for name in SERVERS}
-    _, waves = rolled(monkeypatch, SERVERS, {}, LIVING, first=lost, patience=5.0)
+    _, waves = rolled(monkeypatch, SERVERS, {}, EXISTING, first=lost, patience=5.0)
     assert waves == [["s2"], ["s3"], ["s1"]]
 
 
@@ -213,10 +213,10 @@ def test_a_first_host_that_is_away_gives_its_place_to_another(monkeypatch: pytes
 
 
 def test_hosts_that_need_nothing_are_in_no_wave(monkeypatch: pytest.MonkeyPatch) -> None:
-    one, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, LIVING, same=[*SERVERS, *list(CLIENTS)[2:]])
+    one, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING, same=[*SERVERS, *list(CLIENTS)[2:]])
     assert waves == [["c0"], ["c1"]]
     assert {host.state for host in one.outcomes()} == {State.OK}
-    assert rolled(monkeypatch, SERVERS, {}, LIVING, same=["s1", "s2"])[1] == [["s3"]]
+    assert rolled(monkeypatch, SERVERS, {}, EXISTING, same=["s1", "s2"])[1] == [["s3"]]
 
 
 @pytest.mark.parametrize(
@@ -253,7 +253,7 @@ def test_a_fleet_that_needs_nothing_is_known_by_one_comparison(
 
 
 def test_a_server_that_cannot_be_compared_stops_the_deploy_before_any_change(monkeypatch: pytest.MonkeyPatch) -> None:
-    one, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, LIVING, compared={"s2": State.UNREACHABLE})
+    one, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING, compared={"s2": State.UNREACHABLE})
     assert (waves, one.stopped[:55]) == ([], "stopped before the first host: s2 is unreachable; 22 ho")
 
 

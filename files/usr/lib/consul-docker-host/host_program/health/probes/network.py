@@ -30,7 +30,7 @@ class Guard(NamedTuple):
 
     ``refused`` lead out of the host; ``unknown`` have containers of an engine that no file and no network of Docker
     names. ``missing`` are the parts of the table that the kernel or nft has refused. Containers on the bridges in
-    ``open`` reach the servers of Consul on other hosts, or all containers for a reason in there: living or published.
+    ``open`` reach the servers of Consul on other hosts, or all containers for a reason in there: existing or published.
     Those on the bridges in ``stopped`` have tried and may not.
     ``is_refusing``: the guard refuses what containers ask, because a firewall dropped it.
     ``has_answered`` is false if the guard took too long, so that nothing is known about its table.

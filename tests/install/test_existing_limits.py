@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
 
 API = "http://127.0.0.1:8500/v1"
 PROCESS = "systemctl show --property=MainPID --value consul.service"
-CONFIG = 'datacenter = "eu-1"\nserver = true\nbootstrap_expect = 1\nnode_name = "living"\ndata_dir = "/opt/consul"\n'
+CONFIG = 'datacenter = "eu-1"\nserver = true\nbootstrap_expect = 1\nnode_name = "existing"\ndata_dir = "/opt/consul"\n'
 DEVELOPMENT = """[Service]
 User=consul
 ExecStart=/usr/bin/consul agent -dev -ui
@@ -36,7 +36,7 @@ WantedBy=multi-user.target
 @pytest.fixture
 def host(lab: Lab, ready: str, upstream: Upstream, installer: Installer) -> Iterator[Host]:
     """Give a host with the package at hand, and with Consul's files, but nothing running."""
-    with lab.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="existing", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         yield host
 

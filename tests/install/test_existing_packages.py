@@ -13,7 +13,7 @@ import pytest
 
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab, reboot
-from tests.install.test_living_names import INSTALL, UNBOUND, with_downloads
+from tests.install.test_existing_names import INSTALL, UNBOUND, with_downloads
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
@@ -32,7 +32,7 @@ useradd --system --user-group consul
 mkdir -p /etc/consul.d /opt/consul
 """
 CONFIG = """data_dir = "/opt/consul"
-node_name = "living"
+node_name = "existing"
 server = true
 bootstrap_expect = 1
 bind_addr = "{address}"
@@ -66,8 +66,8 @@ def host(
     engine: docker.DockerClient, lab: Lab, consul_base: str, upstream: Upstream, installer: Installer
 ) -> Iterator[Host]:
     """Give the host before the package, on which nothing is installed that the package depends on."""
-    image = with_downloads(engine, consul_base, "living-packages", ["unbound"])
-    with lab.host(image, name="living", resolv_conf="nameserver 127.0.0.1\n") as host:
+    image = with_downloads(engine, consul_base, "existing-packages", ["unbound"])
+    with lab.host(image, name="existing", resolv_conf="nameserver 127.0.0.1\n") as host:
         installer.bring(host)
         host.run(f"{BY_HAND}{ARCHIVE}", seconds=60)
         host.run("mkdir -p /etc/unbound/unbound.conf.d")
@@ -82,7 +82,7 @@ def host(
 def assert_works(host: Host) -> None:
     """Fail unless the host finds outside names, and Consul is a member of its cluster."""
     host.wait_until(f"getent hosts {OUTSIDE} | grep -q '^{OUTSIDE_ADDRESS} '", 20)
-    host.wait_until("consul members -http-addr=127.0.0.1:8500 | grep -q '^living .* alive '", 60)
+    host.wait_until("consul members -http-addr=127.0.0.1:8500 | grep -q '^existing .* alive '", 60)
 
 
 def test_no_second_consul_or_docker_comes_along(host: Host, installer: Installer) -> None:

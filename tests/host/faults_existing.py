@@ -45,7 +45,7 @@ LOCKED = (
 HEAD = "[WARN]  agent: (LAN) couldn't join: number_of_nodes=0\n  error=\n  | 1 error occurred:\n"
 
 
-def living(text: str, command: str = f"/usr/bin/consul agent {LAYERS}") -> tuple[tuple[str, str], ...]:
+def existing(text: str, command: str = f"/usr/bin/consul agent {LAYERS}") -> tuple[tuple[str, str], ...]:
     # The second file replaces the drop-in with which the package starts Consul on a host without a unit of its own.
     drop_in = "etc/systemd/system/consul.service.d/50-consul-docker-host.conf"
     return ((UNIT, unit(command)), (drop_in, "[Service]\n"), (SITE, text))
@@ -62,7 +62,7 @@ def not_joined(reason: str, text: str, remedy: str, *, own: str = "RETRY_JOIN=10
         text=f"not joined: {text}",
         remedy=remedy,
         answers=failed(reason),
-        files=(*settings(own), *(living(site) if site else ())),
+        files=(*settings(own), *(existing(site) if site else ())),
         also_not_ok=AFTER_JOINED,
     )
 
@@ -73,7 +73,7 @@ FAULTS = {
         state="broken",
         text="no answer to HTTPS at 127.0.0.1:8501",
         remedy="systemctl restart consul.service",
-        files=living("ports {\n  https = 8501\n  http = -1\n}\n"),
+        files=existing("ports {\n  https = 8501\n  http = -1\n}\n"),
         answers=(("agent.self", ""),),
     ),
     "HTTPS requires a client certificate, and the agent has none": Fault(
@@ -81,7 +81,7 @@ FAULTS = {
         state="broken",
         text="HTTPS at 127.0.0.1:8501 requires a client certificate (verify_incoming)",
         remedy=AT_SOCKET,
-        files=living("ports { https = 8501, http = -1 }\nverify_incoming = true\nauto_encrypt { tls = true }\n"),
+        files=existing("ports { https = 8501, http = -1 }\nverify_incoming = true\nauto_encrypt { tls = true }\n"),
         answers=(("agent.self", ""),),
     ),
     "HTTP is off, and Consul still starts": Fault(
@@ -89,7 +89,7 @@ FAULTS = {
         state="broken",
         text="HTTP is off: ports.http = 0 in /etc/consul.d/site.hcl:1",
         remedy=AT_SOCKET,
-        files=living("ports { http = 0 }\n"),
+        files=existing("ports { http = 0 }\n"),
         answers=(("agent.self", ""), ("units", units(consul="loaded activating start"))),
     ),
     "a private API has a plain HTTP port until Consul restarts": Fault(
@@ -97,7 +97,7 @@ FAULTS = {
         state="warn",
         text=f"still serves plain HTTP at {ADDRESS}:8500",
         remedy="older settings: systemctl restart consul.service",
-        files=living('addresses { http = "unix:///opt/consul/http.sock" }\n'),
+        files=existing('addresses { http = "unix:///opt/consul/http.sock" }\n'),
         answers=(
             ("agent.self", DATA["agent.self"][:-1] + f', "DebugConfig": {{"HTTPAddrs": ["tcp://{ADDRESS}:8500"]}}}}'),
         ),
@@ -108,7 +108,7 @@ FAULTS = {
         text=f"answers at http://{ADDRESS}:8555, where Registrator's image does not find it",
         remedy="consul-docker-host set REGISTRATOR_ENGINE=native",
         files=(
-            *living(f'client_addr = "{ADDRESS}"\n', f"/usr/bin/consul agent {LAYERS} -http-port=8555"),
+            *existing(f'client_addr = "{ADDRESS}"\n', f"/usr/bin/consul agent {LAYERS} -http-port=8555"),
             *settings("REGISTRATOR_ENGINE=image\n"),
         ),
         answers=(("http-at", f"{ADDRESS} 8555"),),
@@ -119,7 +119,7 @@ FAULTS = {
         text="CONSUL_HTTP_ADDR in /etc/environment is from before Consul's API moved",
         remedy="consul-docker-host apply",
         files=(
-            *living(f'client_addr = "{ADDRESS}"\nports {{ http = 8555 }}\n'),
+            *existing(f'client_addr = "{ADDRESS}"\nports {{ http = 8555 }}\n'),
             ("run/consul-docker-host/api-moved", "Consul serves its API at port 8555\n"),
         ),
         answers=(("http-at", f"{ADDRESS} 8555"),),
@@ -129,7 +129,7 @@ FAULTS = {
         state="broken",
         text="but at http://127.0.0.1:8555: client_addr",
         remedy=f"add {ADDITION} to client_addr, then: systemctl restart consul.service",
-        files=living('client_addr = "127.0.0.1"\nports { http = 8555 }\n'),
+        files=existing('client_addr = "127.0.0.1"\nports { http = 8555 }\n'),
         answers=(("http-at", "127.0.0.1 8555"),),
     ),
     "ACLs, with the agent's token in a file of /etc/consul.d": Fault(
@@ -138,7 +138,7 @@ FAULTS = {
         text=f"answers at http://{ADDRESS}:8500, but describes itself only to those who have a token",
         remedy="consul-docker-host set AGENT_TOKEN_FILE=FILE (the token of acl.tokens.agent "
         "in /etc/consul.d/site.hcl:5",
-        files=living(ACL.replace("}", 'tokens { agent = "b" }\n}')),
+        files=existing(ACL.replace("}", 'tokens { agent = "b" }\n}')),
         answers=(("agent.self", ""), ("http_code", "403")),
         also_not_ok="registrator",
     ),
@@ -147,7 +147,7 @@ FAULTS = {
         state="broken",
         text='but at http://127.0.0.1:8500: addresses.http = "127.0.0.1" in /etc/consul.d/site.hcl:1',
         remedy=f"add {ADDITION} to addresses.http, then: systemctl restart consul.service",
-        files=living('addresses { http = "127.0.0.1" }\n'),
+        files=existing('addresses { http = "127.0.0.1" }\n'),
         answers=(("http-at", "127.0.0.1 8500"),),
     ),
     "the API has another address until Consul restarts": Fault(
@@ -156,7 +156,7 @@ FAULTS = {
         text="but at http://127.0.0.1:8500",
         remedy="older settings: systemctl restart consul.service",
         files=(
-            *living('client_addr = "127.0.0.1"\n'),
+            *existing('client_addr = "127.0.0.1"\n'),
             ("run/consul-docker-host/consul.d/listeners.json", f'{{"client_addr": "127.0.0.1 {ADDRESS}"}}'),
         ),
         answers=(("http-at", "127.0.0.1 8500"),),
@@ -166,7 +166,7 @@ FAULTS = {
         state="broken",
         text="it is off: ports.dns = 0 in /etc/consul.d/site.hcl:1",
         remedy="make it 8600",
-        files=living(f'ports {{ dns = 0 }}\nclient_addr = "{ADDRESS}"\n'),
+        files=existing(f'ports {{ dns = 0 }}\nclient_addr = "{ADDRESS}"\n'),
         answers=(("dns-8600-name", SILENT),),
         also_not_ok="resolver",
     ),
@@ -175,7 +175,7 @@ FAULTS = {
         state="broken",
         text='it listens at 127.0.0.1:8600: addresses.dns = "127.0.0.1" in /etc/consul.d/site.hcl:1',
         remedy=f"add {ADDITION} to addresses.dns",
-        files=living(f'addresses {{ dns = "127.0.0.1" }}\nclient_addr = "{ADDRESS}"\n'),
+        files=existing(f'addresses {{ dns = "127.0.0.1" }}\nclient_addr = "{ADDRESS}"\n'),
         answers=(("dns-8600-name", SILENT),),
         also_not_ok="resolver",
     ),
@@ -185,7 +185,7 @@ FAULTS = {
         text="Consul's DNS answers at port 8600, but does not know consul.service.consul",
         remedy="consul-docker-host set DNS_TOKEN_FILE=FILE (DNS needs a token with "
         'acl.default_policy = "deny" in /etc/consul.d/site.hcl:3',
-        files=living(ACL),
+        files=existing(ACL),
         answers=NO_RIGHTS,
         also_not_ok="dnsmasq resolver",
     ),
@@ -194,7 +194,7 @@ FAULTS = {
         state="warn",
         text="does not know consul.service.consul",
         remedy="this Consul answers DNS queries with the default token: upgrade to Consul 1.17 or later",
-        files=living(ACL),
+        files=existing(ACL),
         answers=(*NO_RIGHTS, ("agent.self", DATA["agent.self"].replace("1.22.7", "1.16.7"))),
         also_not_ok="dnsmasq resolver",
     ),
@@ -204,7 +204,7 @@ FAULTS = {
         text="does not know consul.service.consul",
         remedy="give the token of acl.tokens.dns in /etc/consul.d/site.hcl:5 the rules of "
         "/usr/share/consul-docker-host/policies/dns.hcl",
-        files=living(ACL.replace("}", 'tokens { dns = "b" }\n}')),
+        files=existing(ACL.replace("}", 'tokens { dns = "b" }\n}')),
         answers=NO_RIGHTS,
         also_not_ok="dns resolver",
     ),
@@ -214,7 +214,7 @@ FAULTS = {
         text="does not know consul.service.consul",
         remedy="give the token of DNS_TOKEN_FILE= in /etc/default/consul-docker-host the rules of ",
         files=(
-            *living(ACL),
+            *existing(ACL),
             *settings("DNS_TOKEN_FILE=/etc/dns-token\n"),
             ("etc/dns-token", "4f5b9a0e-1d1c-4c55-9d3e-5f2a8f0c7b11\n"),
         ),
@@ -254,7 +254,7 @@ FAULTS = {
         text="but at http://127.0.0.1:8500",
         remedy='fix "consul" first',
         files=(
-            *living('client_addr = "127.0.0.1"\n'),
+            *existing('client_addr = "127.0.0.1"\n'),
             ("run/consul-docker-host/consul.d/listeners.json", f'{{"client_addr": "127.0.0.1 {ADDRESS}"}}'),
             ("run/consul-docker-host/consul-restart", "consul is not restarted: it would not return; set it right\n"),
         ),
@@ -285,7 +285,7 @@ FAULTS = {
         text="DATACENTER= NODE_NAME= have no effect on Consul: "
         f"/{UNIT}:4 runs /opt/start-consul, not consul agent itself",
         remedy="set the same in Consul's own configuration, then: consul-docker-host unset DATACENTER NODE_NAME",
-        files=(*living("", "/opt/start-consul"), *settings("DATACENTER=eu-1\nNODE_NAME=a\n")),
+        files=(*existing("", "/opt/start-consul"), *settings("DATACENTER=eu-1\nNODE_NAME=a\n")),
     ),
     "a flag of Consul's unit overrides the file": Fault(
         link="settings",
@@ -294,7 +294,7 @@ FAULTS = {
         remedy=f"remove -datacenter from the command in /{UNIT}:4, then: systemctl daemon-reload && "
         "systemctl restart consul.service; or: consul-docker-host unset DATACENTER",
         files=(
-            *living("", f"/usr/bin/consul agent -datacenter=eu-1 -node=a -server -retry-join=10.0.0.8 {LAYERS}"),
+            *existing("", f"/usr/bin/consul agent -datacenter=eu-1 -node=a -server -retry-join=10.0.0.8 {LAYERS}"),
             *settings("DATACENTER=eu-2\nNODE_NAME=a\nROLE=server\nRETRY_JOIN=10.0.0.9\n"),
             ("run/consul-docker-host/consul.d/host.json", '{"datacenter": "eu-2", "node_name": "a", "server": true}'),
             ("run/consul-docker-host/consul.d/join.json", '{"retry_join": ["10.0.0.9"]}'),
@@ -305,7 +305,7 @@ FAULTS = {
         state="warn",
         text="containers can read the gossip key",
         remedy="consul-docker-host set CONSUL_ACCESS=dns",
-        files=living("", "/usr/bin/docker run --net=host consul agent -client=0.0.0.0"),
+        files=existing("", "/usr/bin/docker run --net=host consul agent -client=0.0.0.0"),
         answers=(("agent.self", DATA["agent.self"][:-1] + ', "DebugConfig": {"HTTPBlockEndpoints": []}}'),),
     ),
     "a drop-in replaces the command of Consul's unit": Fault(
@@ -315,7 +315,7 @@ FAULTS = {
         remedy="mv /etc/systemd/system/consul.service.d/zz-own.conf /etc/systemd/system/consul.service.d/override.conf"
         " && systemctl daemon-reload && systemctl restart consul.service",
         files=(
-            *living(""),
+            *existing(""),
             (
                 "etc/systemd/system/consul.service.d/zz-own.conf",
                 "[Service]\nExecStart=\nExecStart=/usr/bin/consul agent -config-dir=/etc/consul.d\n",
@@ -327,7 +327,7 @@ FAULTS = {
         state="warn",
         text="would fail to restart: /etc/consul.d/site.hcl:3: expected a value",
         remedy="fix that file",
-        files=living(f'client_addr = "{ADDRESS}"\nnode_name =\n'),
+        files=existing(f'client_addr = "{ADDRESS}"\nnode_name =\n'),
     ),
     "no server answers that a file of /etc/consul.d names": not_joined(
         "nothing",
@@ -398,7 +398,7 @@ FAULTS = {
                 PROVIDER,
             ),
         ),
-        files=living('retry_join = ["provider=foo secret_key=abc"]\n'),
+        files=existing('retry_join = ["provider=foo secret_key=abc"]\n'),
         also_not_ok=AFTER_JOINED,
     ),
     "systemd has locked the cloud's metadata": Fault(

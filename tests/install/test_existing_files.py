@@ -15,7 +15,7 @@ from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
-from tests.install.test_living_names import OUTSIDE, READY_SECONDS, assert_answers
+from tests.install.test_existing_names import OUTSIDE, READY_SECONDS, assert_answers
 from tests.support.containers import upstream
 from tests.support.packages import ADDRESS, DIG, NAME, SERVER_SETTINGS, Installer, wait_for_consul
 
@@ -31,7 +31,7 @@ SERVER = (
     "systemd-run --quiet --unit=site-server dnsmasq --keep-in-foreground --conf-file=/dev/null --pid-file --no-resolv "
     f"--no-hosts --bind-interfaces --listen-address={SITE} --host-record={upstream.NAME},{upstream.ADDRESS}"
 )
-NAMES = "127.0.0.1 localhost\n127.0.1.1 living.prod.lan living\n10.9.9.9 printer.lan\n"
+NAMES = "127.0.0.1 localhost\n127.0.1.1 existing.prod.lan existing\n10.9.9.9 printer.lan\n"
 # Nobody is at the proxy. The second line is what a shell's habit makes of this file.
 ENVIRONMENT = "http_proxy=http://192.0.2.99:3128\nexport CONSUL_HTTP_ADDR=127.0.0.1:8500\n"
 SETTINGS = f"/etc/default/{NAME}"
@@ -39,7 +39,7 @@ SETTINGS = f"/etc/default/{NAME}"
 LOGGED_IN = "set -a; . /etc/environment; set +a;"
 WORKS = {
     OUTSIDE: upstream.ADDRESS,
-    "getent ahostsv4 living.prod.lan | cut -d ' ' -f 1 | sort -u": "127.0.1.1",
+    "getent ahostsv4 existing.prod.lan | cut -d ' ' -f 1 | sort -u": "127.0.1.1",
     f"{LOGGED_IN} consul members | grep -c ' alive '": "1",
 }
 OURS = {f"{DIG} {upstream.NAME} @{ADDRESS}": upstream.ADDRESS, f"{DIG} printer.lan @{ADDRESS}": "10.9.9.9"}
@@ -48,7 +48,7 @@ OURS = {f"{DIG} {upstream.NAME} @{ADDRESS}": upstream.ADDRESS, f"{DIG} printer.l
 @pytest.fixture(scope="module")
 def host(lab: Lab, ready: str, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give the host with the package, as a cluster of one."""
-    with lab.host(ready, name="living", resolv_conf=f"search lan\nnameserver {SITE}\n") as host:
+    with lab.host(ready, name="existing", resolv_conf=f"search lan\nnameserver {SITE}\n") as host:
         host.run(f"systemctl disable --now dnsmasq; ip address add {SITE}/32 dev lo; {SERVER}")
         host.run(f"printf '{NAMES}' >/etc/hosts")
         host.put("/etc/environment", ENVIRONMENT)
@@ -76,7 +76,7 @@ def test_what_the_files_say_goes_on_beside_the_package(host: Host) -> None:
 
 
 def test_a_container_does_not_get_itself_for_the_hosts_name(host: Host) -> None:
-    assert host.output(f"{DIG} living.prod.lan @{ADDRESS}") == ""
+    assert host.output(f"{DIG} existing.prod.lan @{ADDRESS}") == ""
 
 
 def test_the_proxy_does_not_get_the_requests_for_consul(host: Host) -> None:

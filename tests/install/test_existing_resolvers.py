@@ -10,15 +10,15 @@ import docker
 import pytest
 
 from consul_docker_host.testbed.lab import Lab
-from tests.install.test_living_names import (
+from tests.install.test_existing_names import (
     INSTALL,
     OUTSIDE,
     OUTSIDE_ADDRESS,
     PUBLIC_SERVER,
     READY_SECONDS,
-    Living,
+    Existing,
     assert_answers,
-    living_host,
+    existing_host,
     with_downloads,
 )
 from tests.support.containers import upstream
@@ -50,7 +50,7 @@ VPN = (
 RESOLVED = "[Resolve]\nDNS={upstream}\nDNSSEC=yes\nDNSOverTLS=opportunistic\n"
 HOSTS = {
     # Nobody signs the names of a site, so its administrator excepts them.
-    "resolved that demands signatures, and a VPN": Living(
+    "resolved that demands signatures, and a VPN": Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} systemd-resolved; systemctl restart systemd-resolved; {VPN}",
         files={
             "/etc/systemd/resolved.conf.d/site.conf": RESOLVED,
@@ -61,7 +61,7 @@ HOSTS = {
         ours={"db.corp.example": "10.7.7.8", upstream.NAME: upstream.ADDRESS},
     ),
     # A common way to give containers the host's names. resolved must not ask dnsmasq for them in turn.
-    "dnsmasq that asks resolved": Living(
+    "dnsmasq that asks resolved": Existing(
         setup=f"systemctl stop dnsmasq; {INSTALL} systemd-resolved; systemctl restart systemd-resolved dnsmasq",
         files={
             "/etc/systemd/resolved.conf.d/site.conf": "[Resolve]\nDNS={upstream}\n",
@@ -70,13 +70,13 @@ HOSTS = {
         resolv_conf="nameserver 127.0.0.53\noptions edns0 trust-ad\n",
         answers={OUTSIDE: upstream.ADDRESS, f"{DIG} {upstream.NAME} @{{host}}": upstream.ADDRESS},
     ),
-    "openresolv with a tunnel whose servers replace all others": Living(
+    "openresolv with a tunnel whose servers replace all others": Existing(
         setup=f"systemctl disable --now dnsmasq; {SERVER.format(TUNNEL)}; {INSTALL} openresolv; "
         f"echo nameserver {TUNNEL} | resolvconf -a tun.wg0 -m 0 -x",
         answers={OUTSIDE: upstream.ADDRESS, ONLY: "10.7.7.7"},
         ours={"only.site.lan": "10.7.7.7", upstream.NAME: upstream.ADDRESS},
     ),
-    "a name server that has IPv6 alone": Living(
+    "a name server that has IPv6 alone": Existing(
         setup=f"systemctl disable --now dnsmasq; {ENABLE_IPV6}; {SERVER.format(IPV6)}",
         resolv_conf=f"nameserver {IPV6}\n",
         answers={OUTSIDE: upstream.ADDRESS, ONLY: "10.7.7.7"},
@@ -88,60 +88,60 @@ HOSTS = {
 @pytest.fixture(scope="module")
 def owners(engine: docker.DockerClient, ready: str) -> str:
     """Give the image of a host that can install the programs."""
-    return with_downloads(engine, ready, "living-resolvers", ("systemd-resolved", "libnss-resolve", "openresolv"))
+    return with_downloads(engine, ready, "existing-resolvers", ("systemd-resolved", "libnss-resolve", "openresolv"))
 
 
-@pytest.mark.parametrize("living", HOSTS.values(), ids=[name.replace(" ", "-") for name in HOSTS])
+@pytest.mark.parametrize("existing", HOSTS.values(), ids=[name.replace(" ", "-") for name in HOSTS])
 def test_names_are_found_beside_the_package_and_after_it(
-    lab: Lab, owners: str, upstream: Upstream, installer: Installer, living: Living
+    lab: Lab, owners: str, upstream: Upstream, installer: Installer, existing: Existing
 ) -> None:
     consul = "getent hosts consul.service.consul | cut -d ' ' -f 1"
-    with living_host(lab, owners, "owned", upstream, living) as host:
-        assert_answers(host, living.answers, "before")
+    with existing_host(lab, owners, "owned", upstream, existing) as host:
+        assert_answers(host, existing.answers, "before")
         host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
         installer.install(host)
         host.wait_until(f'[ "$({consul})" = {host.address()} ]', 60, what="the host finds Consul's names")
-        ours = {f"{DIG} {name} @{ADDRESS}": address for name, address in living.ours.items()}
-        assert_answers(host, living.answers | ours, "after the install")
+        ours = {f"{DIG} {name} @{ADDRESS}": address for name, address in existing.ours.items()}
+        assert_answers(host, existing.answers | ours, "after the install")
         assert host.failed_units() == ""
         host.run([NAME, "apply"])
-        assert_answers(host, living.answers | ours, "after an apply")
+        assert_answers(host, existing.answers | ours, "after an apply")
         installer.purge(host)
         host.wait_until("! systemctl list-jobs --no-legend --plain | grep -q dnsmasq", READY_SECONDS)
-        assert_answers(host, living.answers, "after the purge")
+        assert_answers(host, existing.answers, "after the purge")
 
 
 def test_programs_that_ask_resolved_keep_their_names_where_dnsmasq_answers_less(
     lab: Lab, owners: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Beside a file of the administrator's, resolved asks the servers there unless a file of its own names others."""
-    living = Living(
+    existing = Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} systemd-resolved libnss-resolve; rm -f /etc/resolv.conf; "
         f"echo nameserver {upstream.address} >/etc/resolv.conf; systemctl restart systemd-resolved",
         files={"/etc/dnsmasq.d/site.conf": "stop-dns-rebind\n"},
         answers={OUTSIDE: OUTSIDE_ADDRESS, "grep -c '^hosts:.* resolve ' /etc/nsswitch.conf": "1"},
     )
-    with living_host(lab, owners, "asked", upstream, living) as host:
-        assert_answers(host, living.answers, "before")
+    with existing_host(lab, owners, "asked", upstream, existing) as host:
+        assert_answers(host, existing.answers, "before")
         installer.install(host)
-        assert_answers(host, living.answers, "after the install")
+        assert_answers(host, existing.answers, "after the install")
         host.run("systemctl restart systemd-resolved")
-        assert_answers(host, living.answers, "after a restart")
+        assert_answers(host, existing.answers, "after a restart")
         installer.purge(host)
-        assert_answers(host, living.answers, "after the purge")
+        assert_answers(host, existing.answers, "after the purge")
 
 
 def test_a_site_server_that_programs_ask_before_resolved_is_named_and_the_remedy_helps(
     lab: Lab, owners: str, upstream: Upstream, installer: Installer
 ) -> None:
     """It denies Consul's names, as a public server does."""
-    living = Living(
+    existing = Existing(
         setup=f"systemctl disable --now dnsmasq; {PUBLIC_SERVER}; {INSTALL} systemd-resolved; "
         "ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf; "
         "echo DNS=198.51.100.1 >>/etc/systemd/resolved.conf; systemctl restart systemd-resolved",
         answers={},
     )
-    with living_host(lab, owners, "direct", upstream, living) as host:
+    with existing_host(lab, owners, "direct", upstream, existing) as host:
         host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
         installer.install(host)
         wait_for_consul(host)

@@ -22,8 +22,8 @@ pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
 
 SITE = "/etc/consul.d/site.hcl"
 OVERRIDE = "/etc/systemd/system/consul.service.d/override.conf"
-SERVER = 'datacenter = "eu-1"\nnode_name = "living"\nserver = true\nbootstrap_expect = 1\nbind_addr = "{address}"\n'
-CLIENT = 'datacenter = "eu-1"\nnode_name = "living"\nbind_addr = "{address}"\nretry_interval = "1s"\n'
+SERVER = 'datacenter = "eu-1"\nnode_name = "existing"\nserver = true\nbootstrap_expect = 1\nbind_addr = "{address}"\n'
+CLIENT = 'datacenter = "eu-1"\nnode_name = "existing"\nbind_addr = "{address}"\nretry_interval = "1s"\n'
 WRAPPER = "#!/bin/sh\nexec /usr/bin/consul agent -config-dir=/etc/consul.d\n"
 
 

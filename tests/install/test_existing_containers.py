@@ -16,7 +16,7 @@ import pytest
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import is_within
-from tests.install.test_living_names import INSTALL, with_downloads
+from tests.install.test_existing_names import INSTALL, with_downloads
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
@@ -52,7 +52,7 @@ dpkg --install /root/later.deb
 
 
 @dataclass(frozen=True, kw_only=True)
-class Living:
+class Existing:
     """A host before the package, and whether its administrator has to let containers in."""
 
     setup: str
@@ -60,15 +60,15 @@ class Living:
 
 
 HOSTS = {
-    "a firewall that drops": Living(setup=UFW, is_closed=True),
-    "resolvconf": Living(setup=f"{INSTALL} resolvconf; echo nameserver {{upstream}} | resolvconf -a eth0.site"),
+    "a firewall that drops": Existing(setup=UFW, is_closed=True),
+    "resolvconf": Existing(setup=f"{INSTALL} resolvconf; echo nameserver {{upstream}} | resolvconf -a eth0.site"),
 }
 
 
 @pytest.fixture(scope="module")
 def image(engine: docker.DockerClient, ready: str) -> str:
     """Give the image of a host that can install a firewall and resolvconf."""
-    return with_downloads(engine, ready, "living-containers", ("ufw", "resolvconf"))
+    return with_downloads(engine, ready, "existing-containers", ("ufw", "resolvconf"))
 
 
 def assert_found(host: Host, when: str, *, is_new: bool = True) -> None:
@@ -84,14 +84,14 @@ def assert_found(host: Host, when: str, *, is_new: bool = True) -> None:
     assert is_within(time.monotonic() - begin, 3), f"{when}: {host.output('cat /etc/netns/app/resolv.conf')}"
 
 
-@pytest.mark.parametrize("living", HOSTS.values(), ids=[name.replace(" ", "-") for name in HOSTS])
+@pytest.mark.parametrize("existing", HOSTS.values(), ids=[name.replace(" ", "-") for name in HOSTS])
 def test_a_container_finds_names_as_before(
-    lab: Lab, image: str, upstream: Upstream, installer: Installer, living: Living
+    lab: Lab, image: str, upstream: Upstream, installer: Installer, existing: Existing
 ) -> None:
-    with lab.host(image, name="living", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(image, name="existing", resolv_conf=upstream.resolv_conf) as host:
         host.run("systemctl disable --now dnsmasq")
         host.run(DOCKER)
-        host.run(living.setup.replace("{upstream}", upstream.address), seconds=120)
+        host.run(existing.setup.replace("{upstream}", upstream.address), seconds=120)
         assert_found(host, "before")
         servers = host.output("grep ^nameserver /etc/resolv.conf")
 
@@ -101,7 +101,7 @@ def test_a_container_finds_names_as_before(
         assert_found(host, "after the install")
         host.run([NAME, "apply"])
         assert_found(host, "after an apply")
-        if living.is_closed:
+        if existing.is_closed:
             remedy = re.search(r"to go on: (ufw allow to \S+), then: (consul-docker-host apply)", output)
             assert remedy, output
             host.run(f"{remedy[1]} && {remedy[2]}")

@@ -21,7 +21,7 @@ CONFIG = """datacenter = "eu-1"
 data_dir = "/opt/consul"
 server = true
 bootstrap_expect = 1
-node_name = "living"
+node_name = "existing"
 bind_addr = "{address}"
 retry_join = ["{address}"]
 encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
@@ -35,7 +35,7 @@ APP = "ip netns exec app"
 @pytest.fixture
 def host(lab: Lab, ready: str, installer: Installer) -> Iterator[Host]:
     """Give a host with the files of a Consul with a gossip key, and a container."""
-    with lab.host(ready, name="living", resolv_conf=RESOLV_CONF) as host:
+    with lab.host(ready, name="existing", resolv_conf=RESOLV_CONF) as host:
         installer.bring(host)
         host.put("/etc/consul.d/consul.hcl", CONFIG.format(address=host.address()))
         host.run(f"chown consul:consul /etc/consul.d/consul.hcl\nset -e\n{CONTAINER}")
@@ -70,7 +70,7 @@ def test_what_no_container_reached_stays_unreachable_until_the_administrator_dec
     assert "CONSUL_ACCESS=open" in link(host, "api")["text"]
     # What their own tools do goes on.
     assert KEY in host.output("consul keyring -list")
-    assert "living" in host.output("consul operator raft list-peers")
+    assert "existing" in host.output("consul operator raft list-peers")
     assert "Saved" in host.output("consul snapshot save /var/tmp/backup")
 
     host.run(f"echo CONSUL_ACCESS=open >>/etc/default/{NAME} && {NAME} apply", seconds=60)

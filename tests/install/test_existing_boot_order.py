@@ -10,7 +10,7 @@ import pytest
 
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab, reboot
-from tests.install.test_living_names import INSTALL, with_downloads
+from tests.install.test_existing_names import INSTALL, with_downloads
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DNS_ANSWERS, Installer
 
@@ -49,8 +49,8 @@ def assert_works(host: Host, when: str, *more: str) -> None:
 def test_an_interface_and_a_firewall_come_up_as_before(
     engine: docker.DockerClient, lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
-    image = with_downloads(engine, ready, "living-boot-order", ("ifupdown",))
-    with lab.host(image, name="living", resolv_conf=upstream.resolv_conf) as host:
+    image = with_downloads(engine, ready, "existing-boot-order", ("ifupdown",))
+    with lab.host(image, name="existing", resolv_conf=upstream.resolv_conf) as host:
         host.run(f"{INSTALL} ifupdown", seconds=60)
         host.put("/etc/network/interfaces", INTERFACES)
         host.put("/etc/systemd/system/nftables.service", FIREWALL)

@@ -15,7 +15,7 @@ import pytest
 
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab, reboot
-from tests.install.test_living_names import INSTALL, UNBOUND, neighbours
+from tests.install.test_existing_names import INSTALL, UNBOUND, neighbours
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
@@ -56,7 +56,7 @@ PORTS = {"http": 9500, "dns": 9600, "server": 9300, "serf_lan": 9301, "serf_wan"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Living:
+class Existing:
     """A host before the package: its files, how it was set up, its units, and what works on it.
 
     ``{upstream}`` stands for the site's name server and ``{host}`` for the host's address. ``ours`` works as long as
@@ -77,10 +77,10 @@ class Living:
 BOXED = "sleep 6\nexec unbound -d -c /srv/unbound.conf\n"
 
 
-def boxed(unit: str, script: str, **more: Any) -> Living:
+def boxed(unit: str, script: str, **more: Any) -> Existing:
     """Return a host whose network asks a name server in a container; ``unit`` is the one that starts it."""
     everywhere = UNBOUND.replace("interface: 127.0.0.1", "interface: 0.0.0.0\n  access-control: 0.0.0.0/0 allow")
-    return Living(
+    return Existing(
         files={
             "/srv/unbound.conf": everywhere,
             "/srv/run": f"set -e\n{script}",
@@ -96,7 +96,7 @@ def boxed(unit: str, script: str, **more: Any) -> Living:
 
 HOSTS = {
     # A role for Ansible puts its unit below /lib and its user into the group bin.
-    "Consul as the name server of its host": Living(
+    "Consul as the name server of its host": Existing(
         files={
             "/srv/a/a.json": agent(
                 "consul",
@@ -113,7 +113,7 @@ HOSTS = {
         works=(MEMBERS.format("consul"), NAME_WORKS, OUTSIDE_WORKS, f"{DIG} {OUTSIDE} @{{host}} | grep -q ."),
         ours=(API_WORKS, f"{DIG} {OUTSIDE} @{ADDRESS} | grep -q ."),
     ),
-    "Consul as the name server of its host alone": Living(
+    "Consul as the name server of its host alone": Existing(
         files={
             "/srv/a/a.json": agent("consul", ports={"dns": 53}, recursors=["{upstream}"]),
             "/lib/systemd/system/consul.service": UNIT.format(
@@ -126,7 +126,7 @@ HOSTS = {
         ours=(API_WORKS, *(f"{DIG} {name} @{ADDRESS} | grep -q ." for name in (OUTSIDE, "consul.service.consul"))),
         marks=pytest.mark.long,
     ),
-    "agents of two datacenters behind a dnsmasq": Living(
+    "agents of two datacenters behind a dnsmasq": Existing(
         files={
             "/srv/a/a.json": agent("consul"),
             "/srv/b/b.json": agent("west", ports=PORTS),
@@ -152,7 +152,7 @@ HOSTS = {
         marks=pytest.mark.long,
     ),
     # As roles for hardening leave it: processes are hidden, /tmp runs nothing, and dnsmasq has nobody's rights.
-    "a hardened host with a dnsmasq for its network": Living(
+    "a hardened host with a dnsmasq for its network": Existing(
         files={
             "/etc/systemd/system/hardening.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\n"
             "ExecStart=/bin/mount -o remount,hidepid=2 /proc\nExecStart=/bin/mount -o remount,noexec /tmp\n"
@@ -169,7 +169,7 @@ HOSTS = {
         ours=(f"{DIG} {OUTSIDE} @{ADDRESS} | grep -q .",),
         marks=pytest.mark.long,
     ),
-    "a slow unbound at every address": Living(
+    "a slow unbound at every address": Existing(
         files={
             "/etc/unbound/unbound.conf.d/site.conf": UNBOUND.replace(
                 "interface: 127.0.0.1", "interface: 0.0.0.0\n  access-control: 0.0.0.0/0 allow"
@@ -203,29 +203,30 @@ def assert_works(host: Host, commands: tuple[str, ...], when: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "living", [pytest.param(living, id=name.replace(" ", "-"), marks=living.marks) for name, living in HOSTS.items()]
+    "existing",
+    [pytest.param(existing, id=name.replace(" ", "-"), marks=existing.marks) for name, existing in HOSTS.items()],
 )
 def test_what_worked_works_after_each_step(
-    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, living: Living
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, existing: Existing
 ) -> None:
-    with lab.host(neighbours, name="living", resolv_conf=living.resolv_conf) as host:
+    with lab.host(neighbours, name="existing", resolv_conf=existing.resolv_conf) as host:
         installer.bring(host)
-        put_files(host, living.files, upstream)
-        host.run(living.setup, seconds=120)
-        host.run(f"systemctl daemon-reload; systemctl enable {living.units}; systemctl restart {living.units}")
-        assert_works(host, living.works, "before")
+        put_files(host, existing.files, upstream)
+        host.run(existing.setup, seconds=120)
+        host.run(f"systemctl daemon-reload; systemctl enable {existing.units}; systemctl restart {existing.units}")
+        assert_works(host, existing.works, "before")
         installer.install(host)
-        assert_works(host, living.works + living.ours, "after the install")
+        assert_works(host, existing.works + existing.ours, "after the install")
         host.run([NAME, "apply"])
         reboot(host)
-        assert_works(host, living.works + living.ours, "after a boot")
+        assert_works(host, existing.works + existing.ours, "after a boot")
         assert host.failed_units() == ""
         installer.purge(host)
-        assert_works(host, living.works, "after the purge")
+        assert_works(host, existing.works, "after the purge")
         # It does not start if it counts our address as another one of the host's own.
         assert "Multiple private" not in host.output("journalctl -b --no-pager --unit=consul")
-        host.run(f"systemctl restart {living.units}", seconds=60)
-        assert_works(host, living.works, "after a restart")
+        host.run(f"systemctl restart {existing.units}", seconds=60)
+        assert_works(host, existing.works, "after a restart")
 
 
 SCRIPT = "#!/bin/sh\nexec consul agent -config-dir=/etc/consul.d\n"
@@ -236,7 +237,7 @@ def test_the_remedy_for_a_consul_that_a_script_starts_outlives_boots_and_the_pac
     lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
     works = (MEMBERS.format("consul"), OUTSIDE_WORKS)
-    with lab.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="existing", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         host.put("/usr/local/bin/run-consul", SCRIPT, mode=0o755)
         unit = UNIT.format(group="consul", command="/usr/local/bin/run-consul")

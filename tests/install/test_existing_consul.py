@@ -46,7 +46,7 @@ class Layout:
     command: str = ""
     override: str = ""
     api: str = "127.0.0.1:8500"
-    name: str = "living"
+    name: str = "existing"
     datacenter: str = "eu-1"
     is_server: bool = True
     folders: tuple[str, ...] = ()
@@ -56,7 +56,9 @@ class Layout:
 
 
 # HashiCorp's unit is ready only after a join, and a server may join itself.
-SERVER = 'datacenter = "eu-1"\nserver = true\nbootstrap_expect = 1\nnode_name = "living"\nretry_join = ["{address}"]\n'
+SERVER = (
+    'datacenter = "eu-1"\nserver = true\nbootstrap_expect = 1\nnode_name = "existing"\nretry_join = ["{address}"]\n'
+)
 DATA = 'data_dir = "/opt/consul"\n'
 LAYOUTS = {
     "hashicorp": Layout(
@@ -74,7 +76,7 @@ LAYOUTS = {
                     "datacenter": "eu-1",
                     "server": True,
                     "bootstrap": True,
-                    "node_name": "living",
+                    "node_name": "existing",
                     "addresses": {"http": "127.0.0.1", "dns": "127.0.0.1"},
                     "advertise_addr": "{address}",
                     "log_level": "WARN",
@@ -94,7 +96,7 @@ LAYOUTS = {
                     "data_dir": "/var/consul",
                     "client_addr": "{address} 127.0.0.1",
                     "bind_addr": "{address}",
-                    "node_name": "living",
+                    "node_name": "existing",
                     "server": True,
                     "bootstrap_expect": 1,
                 }
@@ -111,7 +113,7 @@ LAYOUTS = {
                     "bind_addr": "{address}",
                     "client_addr": "0.0.0.0",  # noqa: S104 - in a network of its own
                     "datacenter": "eu-1",
-                    "node_name": "living",
+                    "node_name": "existing",
                     "server": True,
                     "bootstrap_expect": 1,
                     "ui": True,
@@ -126,12 +128,12 @@ LAYOUTS = {
             "/etc/consul/consul.json": json.dumps(
                 {"data_dir": "/var/lib/consul", "datacenter": "eu-1", "server": True, "bootstrap_expect": 1}
             ),
-            "/etc/consul/conf.d/name.json": json.dumps({"node_name": "living", "advertise_addr": "{address}"}),
+            "/etc/consul/conf.d/name.json": json.dumps({"node_name": "existing", "advertise_addr": "{address}"}),
         },
     ),
     "override": Layout(
         override="[Service]\nExecStart=\nExecStart=/usr/bin/consul agent -config-dir=/etc/consul.d/ -server"
-        " -bootstrap-expect 1 -datacenter eu-1 \\\n  -node=living\n",
+        " -bootstrap-expect 1 -datacenter eu-1 \\\n  -node=existing\n",
         files={"/etc/consul.d/consul.hcl": DATA + 'bind_addr = "{address}"\nretry_join = ["{address}"]\n'},
     ),
     "variables": Layout(
@@ -139,7 +141,7 @@ LAYOUTS = {
         folders=("/srv/consul", "/srv/consul/data", "/srv/consul/conf"),
         files={
             "/etc/default/consul": 'CONSUL_FLAGS="-server -ui -bootstrap-expect=1 -data-dir=/srv/consul/data'
-            ' -config-dir=/srv/consul/conf -client=0.0.0.0 -bind={address} -node=living -datacenter eu-1"\n'
+            ' -config-dir=/srv/consul/conf -client=0.0.0.0 -bind={address} -node=existing -datacenter eu-1"\n'
         },
     ),
     "lines": Layout(
@@ -148,7 +150,7 @@ LAYOUTS = {
         folders=("/etc/consul", "/srv/consul"),
         files={
             "/etc/consul/a.json": json.dumps(
-                {"datacenter": "eu-1", "server": True, "bootstrap_expect": 1, "node_name": "living"}
+                {"datacenter": "eu-1", "server": True, "bootstrap_expect": 1, "node_name": "existing"}
             ),
             "/etc/consul/b.json": json.dumps({"addresses": {"http": "127.0.0.1"}, "advertise_addr": "{address}"}),
         },
@@ -231,7 +233,7 @@ def host(
     lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, layout: Layout
 ) -> Iterator[Host]:
     """Give a host with Consul at work, set up by somebody else, and the package at hand."""
-    with lab.host(ready, name="living", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(ready, name="existing", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
         set_up(host, layout)
         yield host
@@ -265,7 +267,7 @@ def test_a_client_that_was_joined_by_hand_stays_in_its_cluster(
 ) -> None:
     resolv_conf = upstream.resolv_conf
     with (
-        lab.host(ready, name="living", resolv_conf=resolv_conf) as server,
+        lab.host(ready, name="existing", resolv_conf=resolv_conf) as server,
         lab.host(ready, name="client", resolv_conf=resolv_conf) as client,
     ):
         set_up(server, LAYOUTS["hashicorp"])

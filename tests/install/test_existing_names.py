@@ -77,7 +77,7 @@ BIND = """options {{
 
 
 @dataclass(frozen=True, kw_only=True)
-class Living:
+class Existing:
     """A host before the package: how it was set up, and the questions that it answers, each with its answer.
 
     ``{upstream}`` stands for the site's name server and ``{host}`` for the host's address in the network.
@@ -95,7 +95,7 @@ class Living:
 OUTSIDE_NAME, OUTSIDE_ADDRESS = upstream.NAME, upstream.ADDRESS
 OUTSIDE = f"getent hosts {upstream.NAME} | cut -d ' ' -f 1"
 HOSTS = {
-    "a stock dnsmasq that serves the LAN": Living(
+    "a stock dnsmasq that serves the LAN": Existing(
         setup="systemctl restart dnsmasq",
         files={"/etc/dnsmasq.d/lan.conf": "host-record=router.lan,10.9.9.9\n"},
         answers={
@@ -105,7 +105,7 @@ HOSTS = {
         },
         ours={"router.lan": "10.9.9.9", upstream.NAME: upstream.ADDRESS},
     ),
-    "dnsmasq with servers in a file of its own": Living(
+    "dnsmasq with servers in a file of its own": Existing(
         # dnsmasq never reads a file of servers from 1970, which is the time of files that the lab writes.
         setup="touch /etc/resolv.dnsmasq; systemctl restart dnsmasq",
         files={
@@ -115,7 +115,7 @@ HOSTS = {
         resolv_conf="nameserver 127.0.0.1\n",
         answers={OUTSIDE: upstream.ADDRESS, f"{DIG} {upstream.NAME} @{{host}}": upstream.ADDRESS},
     ),
-    "unbound at 127.0.0.1": Living(
+    "unbound at 127.0.0.1": Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} unbound && systemctl restart unbound",
         files={"/etc/unbound/unbound.conf.d/site.conf": UNBOUND},
         resolv_conf="nameserver 127.0.0.1\n",
@@ -126,7 +126,7 @@ HOSTS = {
         },
         ours={"only.site.lan": "10.7.7.7", upstream.NAME: upstream.ADDRESS},
     ),
-    "BIND at 127.0.0.1": Living(
+    "BIND at 127.0.0.1": Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} -o Dpkg::Options::=--force-confold bind9 && "
         "systemctl restart named",
         files={"/etc/bind/named.conf.options": BIND},
@@ -134,7 +134,7 @@ HOSTS = {
         answers={OUTSIDE: upstream.ADDRESS, f"{DIG} {upstream.NAME} @127.0.0.1": upstream.ADDRESS},
     ),
     # The names that lead through a tunnel. dnsmasq adds what it learns, and nothing from its cache.
-    "dnsmasq that fills a set of the firewall": Living(
+    "dnsmasq that fills a set of the firewall": Existing(
         setup="nft add table inet vpn; nft add set inet vpn via '{ type ipv4_addr; }'; systemctl restart dnsmasq",
         files={"/etc/dnsmasq.d/site.conf": f"nftset=/{upstream.NAME}/4#inet#vpn#via\n"},
         answers={
@@ -144,7 +144,7 @@ HOSTS = {
         },
     ),
     # unbound gets its servers from resolvconf, which also knows dnsmasq's address.
-    "unbound that gets its servers from resolvconf": Living(
+    "unbound that gets its servers from resolvconf": Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} resolvconf; {INSTALL} unbound; systemctl restart unbound; "
         "resolvconf -a eth0.site </srv/servers; "
         "timeout 20 sh -c 'until grep -q \"^nameserver 127\" /etc/resolv.conf; do sleep 0.2; done'",
@@ -154,7 +154,7 @@ HOSTS = {
         },
         answers={OUTSIDE: upstream.ADDRESS, f"{DIG} {upstream.NAME} @127.0.0.1": upstream.ADDRESS},
     ),
-    "a site whose server forwards Consul's names": Living(
+    "a site whose server forwards Consul's names": Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} unbound && systemctl restart unbound",
         files={
             "/etc/unbound/unbound.conf.d/site.conf": UNBOUND,
@@ -164,25 +164,25 @@ HOSTS = {
         answers={OUTSIDE: upstream.ADDRESS, "getent hosts db.service.consul | cut -d ' ' -f 1": "10.8.8.8"},
         ours={"db.service.consul": "10.8.8.8", upstream.NAME: upstream.ADDRESS},
     ),
-    "dnsmasq that asks the site's Consul servers": Living(
+    "dnsmasq that asks the site's Consul servers": Existing(
         setup=f"{CONSUL_SERVER}; systemctl restart dnsmasq",
         files={"/etc/dnsmasq.d/site.conf": "no-resolv\nserver={upstream}\nserver=/consul/127.0.0.1#8601\n"},
         resolv_conf="nameserver 127.0.0.1\n",
         answers={OUTSIDE: upstream.ADDRESS, "getent hosts db.service.consul | cut -d ' ' -f 1": "10.8.8.8"},
         ours={"db.service.consul": "10.8.8.8", upstream.NAME: upstream.ADDRESS},
     ),
-    "a firewall that leads all questions to Consul": Living(
+    "a firewall that leads all questions to Consul": Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} iptables; {REDIRECTED}",
         files={"/etc/consul.d/own.json": RECURSORS},
         resolv_conf="nameserver 127.0.0.1\n",
         answers={OUTSIDE: upstream.ADDRESS, "getent hosts consul.service.consul | grep -c .": "1"},
     ),
-    "a server that knows the site's names before one that does not": Living(
+    "a server that knows the site's names before one that does not": Existing(
         setup=f"systemctl disable --now dnsmasq; {PUBLIC_SERVER}",
         resolv_conf="nameserver {upstream}\nnameserver 198.51.100.1\n",
         answers={OUTSIDE: upstream.ADDRESS},
     ),
-    "servers that are asked in turn": Living(
+    "servers that are asked in turn": Existing(
         setup="systemctl disable --now dnsmasq",
         resolv_conf="options rotate\nnameserver {upstream}\nnameserver {upstream}\nsearch example",
         answers={OUTSIDE: upstream.ADDRESS},
@@ -209,20 +209,20 @@ def with_downloads(engine: docker.DockerClient, ready: str, name: str, packages:
 @pytest.fixture(scope="module")
 def neighbours(engine: docker.DockerClient, ready: str) -> str:
     """Give the image of a host that can install the neighbours."""
-    return with_downloads(engine, ready, "living-names", NEIGHBOURS)
+    return with_downloads(engine, ready, "existing-names", NEIGHBOURS)
 
 
 @contextlib.contextmanager
-def living_host(
-    lab: Lab, image: str, name: str, site: Upstream, living: Living, *, files: Mapping[str, bytes] | None = None
+def existing_host(
+    lab: Lab, image: str, name: str, site: Upstream, existing: Existing, *, files: Mapping[str, bytes] | None = None
 ) -> Iterator[Host]:
     """Give a host that was set up before the package came; ``files`` are there before it boots."""
-    resolv_conf = living.resolv_conf.replace("{upstream}", site.address)
+    resolv_conf = existing.resolv_conf.replace("{upstream}", site.address)
     with lab.host(image, name=name, resolv_conf=resolv_conf, files=files) as host:
-        for path, text in living.files.items():
+        for path, text in existing.files.items():
             host.run(f"mkdir -p {path.rpartition('/')[0]}")
             host.put(path, text.replace("{upstream}", site.address) if "{{" not in text else filled(text, site))
-        host.run(living.setup, seconds=120)
+        host.run(existing.setup, seconds=120)
         yield host
 
 
@@ -242,32 +242,32 @@ SHORT = {"a stock dnsmasq that serves the LAN"}
 
 
 @pytest.mark.parametrize(
-    "living",
+    "existing",
     [
-        pytest.param(living, id=name.replace(" ", "-"), marks=() if name in SHORT else pytest.mark.long)
-        for name, living in HOSTS.items()
+        pytest.param(existing, id=name.replace(" ", "-"), marks=() if name in SHORT else pytest.mark.long)
+        for name, existing in HOSTS.items()
     ],
 )
 def test_what_answered_before_answers_after(
-    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, living: Living
+    lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, existing: Existing
 ) -> None:
-    with living_host(lab, neighbours, "living", upstream, living) as host:
-        assert_answers(host, living.answers, "before")
+    with existing_host(lab, neighbours, "existing", upstream, existing) as host:
+        assert_answers(host, existing.answers, "before")
         before = host.file("/etc/resolv.conf").text
         installer.install(host)
-        ours = {f"{DIG} {name} @{ADDRESS}": address for name, address in living.ours.items()}
-        assert_answers(host, living.answers | ours, "after the install")
+        ours = {f"{DIG} {name} @{ADDRESS}": address for name, address in existing.ours.items()}
+        assert_answers(host, existing.answers | ours, "after the install")
         assert host.failed_units() == ""
         host.run([NAME, "apply"])
-        assert_answers(host, living.answers | ours, "after an apply")
+        assert_answers(host, existing.answers | ours, "after an apply")
         host.run(["apt-get", "--yes", "--reinstall", "install", installer.target], seconds=120)
-        assert_answers(host, living.answers | ours, "after a reinstallation")
+        assert_answers(host, existing.answers | ours, "after a reinstallation")
         output = host.run([NAME, "check"], check=False).stdout
         assert "disable --now" not in output
         assert re.search("^ok +upstreams", output, re.MULTILINE), output
         installer.purge(host)
         host.wait_until("! systemctl list-jobs --no-legend --plain | grep -q dnsmasq", READY_SECONDS)
-        assert_answers(host, living.answers, "after the purge")
+        assert_answers(host, existing.answers, "after the purge")
         assert host.file("/etc/resolv.conf").text == before
 
 
@@ -275,7 +275,9 @@ def test_the_sites_servers_answer_consuls_names_until_the_agent_has_joined(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     question = f"{DIG} consul.service.consul @{ADDRESS}"
-    with living_host(lab, neighbours, "joins", upstream, HOSTS["a site whose server forwards Consul's names"]) as host:
+    with existing_host(
+        lab, neighbours, "joins", upstream, HOSTS["a site whose server forwards Consul's names"]
+    ) as host:
         installer.install(host)
         assert_answers(host, {question: "10.8.8.1"}, "before it has joined")
         assert "the site's name servers answer Consul's names" in host.run([NAME, "plan"]).stdout
@@ -338,18 +340,18 @@ def test_a_server_at_every_address_starts_again_after_a_pause(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """It does not start at all beside a dnsmasq that has taken one of its addresses meanwhile."""
-    living = Living(
+    existing = Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} unbound && systemctl restart unbound",
         files={"/etc/unbound/unbound.conf.d/site.conf": EVERYWHERE},
         resolv_conf="nameserver 127.0.0.1\n",
         answers={OUTSIDE: OUTSIDE_ADDRESS},
     )
-    with living_host(lab, neighbours, "pauses", upstream, living) as host:
+    with existing_host(lab, neighbours, "pauses", upstream, existing) as host:
         installer.install(host)
         host.run("systemctl stop unbound; sleep 4")
         assert host.output(LISTENING) == ""
         host.run("systemctl start unbound")
-        assert_answers(host, living.answers, "after a pause")
+        assert_answers(host, existing.answers, "after a pause")
         host.run("systemctl disable --now unbound")
         host.wait_until(f"{LISTENING} | grep -qF {ADDRESS}:53", READY_SECONDS, what="dnsmasq has the address")
 
@@ -379,17 +381,17 @@ def test_a_dnsmasq_that_could_not_start_does_not_begin_to_serve_the_network(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Debian enables it wherever it is installed, and beside another name server it fails at each boot."""
-    living = Living(
+    existing = Existing(
         setup=f"rm /etc/dnsmasq.d/broken.conf; {INSTALL} unbound; "
         "systemctl restart unbound; systemctl start dnsmasq || :",
         files={"/etc/unbound/unbound.conf.d/site.conf": UNBOUND},
         answers={f"{DIG} {OUTSIDE_NAME} @127.0.0.1": OUTSIDE_ADDRESS},
     )
     files = {"/etc/dnsmasq.d/broken.conf": b"no such key\n"}
-    with living_host(lab, neighbours, "fails", upstream, living, files=files) as host:
+    with existing_host(lab, neighbours, "fails", upstream, existing, files=files) as host:
         assert host.run("systemctl is-failed dnsmasq").stdout.strip() == "failed"
         installer.install(host)
-        assert_answers(host, living.answers | {f"{DIG} {OUTSIDE_NAME} @{ADDRESS}": OUTSIDE_ADDRESS}, "afterwards")
+        assert_answers(host, existing.answers | {f"{DIG} {OUTSIDE_NAME} @{ADDRESS}": OUTSIDE_ADDRESS}, "afterwards")
         listening = host.output(f"{LISTENING} | awk '{{ print $4 }}'").splitlines()
         assert set(listening) == {f"{ADDRESS}:53", "127.0.0.1:53"}
 
@@ -454,11 +456,11 @@ def test_a_dnsmasq_at_every_address_beside_another_server_answers_no_stranger(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Alone it answers only the networks of its host, and the others would use it to flood somebody else."""
-    living = Living(
+    existing = Existing(
         setup=f"{OUTSIDERS}systemctl restart dnsmasq",
         answers={OUTSIDE: OUTSIDE_ADDRESS},
     )
-    with living_host(lab, neighbours, "strangers", upstream, living) as host:
+    with existing_host(lab, neighbours, "strangers", upstream, existing) as host:
         host.wait_until(FROM.format("10.44.0.2"), READY_SECONDS, what="a neighbour is answered before")
         assert host.run(FROM.format("203.0.113.7"), check=False).returncode != 0
         host.put("/etc/unbound/unbound.conf.d/site.conf", UNBOUND.format(upstream=upstream.address))
@@ -479,7 +481,7 @@ def test_a_bind_at_each_address_goes_on_and_the_remedy_gives_us_ours(
 ) -> None:
     """Unless it is told otherwise, it takes every address of its host, also one that appears later."""
     options = "/etc/bind/named.conf.options"
-    living = Living(
+    existing = Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} -o Dpkg::Options::=--force-confold bind9; "
         "systemctl restart named",
         files={options: BIND.replace("  listen-on {{ 127.0.0.1; }};\n", "")},
@@ -487,10 +489,10 @@ def test_a_bind_at_each_address_goes_on_and_the_remedy_gives_us_ours(
         answers={OUTSIDE: OUTSIDE_ADDRESS, f"{DIG} {OUTSIDE_NAME} @{{host}}": OUTSIDE_ADDRESS},
     )
     ours = {f"{DIG} {OUTSIDE_NAME} @{ADDRESS}": OUTSIDE_ADDRESS}
-    with living_host(lab, neighbours, "bind", upstream, living) as host:
-        assert_answers(host, living.answers, "before")
+    with existing_host(lab, neighbours, "bind", upstream, existing) as host:
+        assert_answers(host, existing.answers, "before")
         installer.install(host)
-        assert_answers(host, living.answers | ours, "after the install")
+        assert_answers(host, existing.answers | ours, "after the install")
         output = host.run([NAME, "check"], check=False).stdout
         remedy = re.search(r"listen-on \{ [^}]*\}", output)
         assert remedy, output
@@ -498,8 +500,8 @@ def test_a_bind_at_each_address_goes_on_and_the_remedy_gives_us_ours(
         names = f"{DIG} chaos txt cachesize.bind @{ADDRESS} | grep -q '^\"'"
         for when in ("limited", "booted"):
             host.wait_until(names, 60, what=f"{when}: dnsmasq answers")
-            assert_answers(host, living.answers | ours, when)
+            assert_answers(host, existing.answers | ours, when)
             if when == "limited":
                 reboot(host)
         installer.purge(host)
-        assert_answers(host, living.answers, "after the purge")
+        assert_answers(host, existing.answers, "after the purge")
