@@ -1,4 +1,4 @@
-# The install stories on the official images of every distribution in packaging/testbed/distributions.toml, on amd64 and arm64.
+# The install scenarios on the official images of every distribution in packaging/testbed/distributions.toml, on amd64 and arm64.
 name: install
 
 on:

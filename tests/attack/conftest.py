@@ -1,6 +1,6 @@
-"""Fixtures of the attack stories: a host with the package, and an attacker on it.
+"""Fixtures of the attack scenarios: a host with the package, and an attacker on it.
 
-The stories of one file go to one worker, in their order, because they share a host.
+The scenarios of one file go to one worker, in their order, because they share a host.
 """
 
 from __future__ import annotations

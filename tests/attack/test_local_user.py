@@ -85,7 +85,7 @@ def test_only_root_uses_the_agent_for_root(server: Host) -> None:
     assert (refused.returncode, "needs root" in refused.output) == (1, True)
     server.run(f"systemd-run --unit=holder {NAME} consul monitor")
     directory = f"/run/{NAME}/root-agent-1"
-    # Whether Consul gives the snapshot depends on the ACLs that the story before has left; the agent lives either way.
+    # Whether Consul gives the snapshot depends on the ACLs that the scenario before has left; the agent lives either way.
     server.run(f"systemd-run --collect --unit=saver {NAME} consul snapshot save /var/tmp/s")
     server.wait_until(f"test -d {directory}", 20)
     assert server.output(f"stat -c '%a %U' {directory}") == "700 root"

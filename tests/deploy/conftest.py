@@ -1,4 +1,4 @@
-"""Fixtures of the deploy stories: the lab of the install stories, and a fleet for each file."""
+"""Fixtures of the deploy scenarios: the lab of the install scenarios, and a fleet for each file."""
 
 from __future__ import annotations
 

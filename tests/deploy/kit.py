@@ -1,4 +1,4 @@
-"""A fleet for the stories: hosts with sshd, an inventory for them, and `inv deploy` as a user types it."""
+"""A fleet for the scenarios: hosts with sshd, an inventory for them, and `inv deploy` as a user types it."""
 
 from __future__ import annotations
 

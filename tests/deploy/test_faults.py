@@ -1,4 +1,4 @@
-"""Story: hosts that fail in the middle of a deploy; each is told with what mends it, and the others go on."""
+"""Scenario: hosts that fail in the middle of a deploy; each is told with what mends it, and the others go on."""
 
 from __future__ import annotations
 

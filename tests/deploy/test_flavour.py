@@ -1,4 +1,4 @@
-"""Story: a fleet gets a package of other settings, and each host is healthy at its own address and ports.
+"""Scenario: a fleet gets a package of other settings, and each host is healthy at its own address and ports.
 
 `./inv test --settings FILE` runs it on that package.
 """

@@ -1,4 +1,4 @@
-"""Story: a fleet of one server and two clients, from nothing through changes and versions to removal, in this order."""
+"""Scenario: a fleet of one server and two clients, from nothing through changes and versions to removal, in this order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: a server that ran Consul before, without a gossip key, and a deploy that must not divide its cluster."""
+"""Scenario: a server that ran Consul before, without a gossip key, and a deploy that must not divide its cluster."""
 
 from __future__ import annotations
 

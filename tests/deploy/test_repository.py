@@ -1,4 +1,4 @@
-"""Story: hosts that take their packages from a signed repository: versions, channels, wrong key, removal, in order."""
+"""Scenario: hosts that take their packages from a signed repository: versions, channels, wrong key, removal, in order."""
 
 from __future__ import annotations
 

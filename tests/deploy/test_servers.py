@@ -1,4 +1,4 @@
-"""Story: three servers and a client over sudo, from an open cluster to one that denies by default, in this order."""
+"""Scenario: three servers and a client over sudo, from an open cluster to one that denies by default, in this order."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]
 
 @pytest.fixture(scope="module")
 def secrets(fleet: Fleet) -> dict[str, str]:
-    """Give the values that no output may show, by name; they come as the story goes on."""
+    """Give the values that no output may show, by name; they come as the scenario goes on."""
     return {}
 
 

@@ -1,4 +1,4 @@
-"""Story: a host behind another, a sudo that asks for a password, interrupted deploys, a member that others miss."""
+"""Scenario: a host behind another, a sudo that asks for a password, interrupted deploys, a member that others miss."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.support.packages import NAME
 
 pytestmark = pytest.mark.sequence
 
-PASSWORD = "open-sesame-42"  # noqa: S105 - of a user that lives as long as this story
+PASSWORD = "open-sesame-42"  # noqa: S105 - of a user that lives as long as this scenario
 # Notes every command line that has the password, as any user of the host could.
 SPY = f"""
 while :; do

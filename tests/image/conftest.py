@@ -1,4 +1,4 @@
-"""Options and fixtures of the image stories."""
+"""Options and fixtures of the image scenarios."""
 
 from __future__ import annotations
 

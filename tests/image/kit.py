@@ -1,4 +1,4 @@
-"""Images for the stories: a checkout of their own, what is preloaded, and machines that tell of themselves."""
+"""Images for the scenarios: a checkout of their own, what is preloaded, and machines that tell of themselves."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: an image is made: what is in it, what is nobody's yet, the same again, and no trace of a broken one."""
+"""Scenario: an image is made: what is in it, what is nobody's yet, the same again, and no trace of a broken one."""
 
 from __future__ import annotations
 
@@ -134,7 +134,7 @@ def test_a_base_that_is_killed_in_its_making_leaves_the_one_before_it(made: Made
 def test_a_bake_that_is_killed_at_any_moment_leaves_no_mount_no_process_and_no_image(
     made: Made, suite: str, request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
-    # Of another kind than the image that the other stories boot: what comes to its end takes the place of its like.
+    # Of another kind than the image that the other scenarios boot: what comes to its end takes the place of its like.
     options = (f"--suite={suite}", "--format=raw")
     kill_image_at(made, tmp_path / "log", DISK, *options)
     if request.config.getoption("long"):

@@ -1,4 +1,4 @@
-"""Story: two machines boot one image: each becomes itself, and both are the article's cluster.
+"""Scenario: two machines boot one image: each becomes itself, and both are the article's cluster.
 
 The client loses its power in the middle of its first boot. What is told of it is told by the boot after that.
 """

@@ -1,4 +1,4 @@
-"""Story: the packages go into an image that a cloud already has, without booting it, and it boots as a host."""
+"""Scenario: the packages go into an image that a cloud already has, without booting it, and it boots as a host."""
 
 from __future__ import annotations
 

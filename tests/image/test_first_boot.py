@@ -1,4 +1,4 @@
-"""Story: a stock image, with nothing of ours in it, becomes a host at its first boot by a snippet; times are told."""
+"""Scenario: a stock image, with nothing of ours in it, becomes a host at its first boot by a snippet; times are told."""
 
 from __future__ import annotations
 

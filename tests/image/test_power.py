@@ -1,4 +1,4 @@
-"""Story: the power fails while a machine boots its image, the first time too: the next boot is a healthy one.
+"""Scenario: the power fails while a machine boots its image, the first time too: the next boot is a healthy one.
 
 Of ten cuts only the first is in the short form: it is the client's in `test_boot`.
 """

@@ -1,6 +1,6 @@
-"""Options and fixtures of the install stories.
+"""Options and fixtures of the install scenarios.
 
-The stories of one file and distribution go to one worker, in their order, because they share a host.
+The scenarios of one file and distribution go to one worker, in their order, because they share a host.
 """
 
 from __future__ import annotations
@@ -38,7 +38,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("install", "install stories (tests/install)")
     group.addoption("--distro", default="", metavar="NAME", help="only this distribution of distributions.toml")
     group.addoption("--official", action="store_true", help="from the official image, also where mmdebstrap makes one")
-    group.addoption("--story", default="", metavar="WORD", help="only the stories with this word in their file's name")
+    group.addoption(
+        "--story", default="", metavar="WORD", help="only the scenarios with this word in their file's name"
+    )
     group.addoption("--package", default="", metavar="PATH", help="this package, not the one in dist/")
     group.addoption("--soak", type=int, default=600, metavar="SECONDS", help="how long test_soak keeps containers busy")
     group.addoption("--hosts", type=int, default=100, metavar="N", help="the clients of bench_scale's larger cluster")
@@ -50,7 +52,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Leave out the stories that --story does not name, and the distributions that their marks exclude."""
+    """Leave out the scenarios that --story does not name, and the distributions that their marks exclude."""
     word = str(config.getoption("story", default=""))
     leave_out(config, items, lambda item: HERE in item.path.parents and word not in item.path.stem)
     leave_out_by_marks(config, items)

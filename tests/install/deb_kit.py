@@ -1,4 +1,4 @@
-"""What the stories of Debian's family share: dpkg and apt as an administrator calls them."""
+"""What the scenarios of Debian's family share: dpkg and apt as an administrator calls them."""
 
 from __future__ import annotations
 

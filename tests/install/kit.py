@@ -1,4 +1,4 @@
-"""What the stories of both families share: a file that must come through whole, and what a removal must leave."""
+"""What the scenarios of both families share: a file that must come through whole, and what a removal must leave."""
 
 from __future__ import annotations
 

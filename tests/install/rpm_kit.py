@@ -1,4 +1,4 @@
-"""What the stories of rpm systems share: rpm and dnf as an administrator calls them."""
+"""What the scenarios of rpm systems share: rpm and dnf as an administrator calls them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: without Consul and Docker the package installs with one line, does what it can, and says what is lacking."""
+"""Scenario: without Consul and Docker the package installs with one line, does what it can, and says what is lacking."""
 
 from __future__ import annotations
 

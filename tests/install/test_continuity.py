@@ -1,4 +1,4 @@
-"""Story: names are answered while dnsmasq crashes, is reloaded and upgraded, and while Consul is away.
+"""Scenario: names are answered while dnsmasq crashes, is reloaded and upgraded, and while Consul is away.
 
 The host and a container ask a thousand times a second. The container is a network namespace.
 """

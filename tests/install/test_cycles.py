@@ -1,4 +1,4 @@
-"""Story: install, remove, purge and reinstall, again and again: no trace is left, and no process."""
+"""Scenario: install, remove, purge and reinstall, again and again: no trace is left, and no process."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: a reader copies the commands of README or of "Getting started" to two hosts, and sees what the page shows.
+"""Scenario: a reader copies the commands of README or of "Getting started" to two hosts, and sees what the page shows.
 
 Commands and output are read from the page. The hosts are plain ones: Consul comes from an archive that has the name of
 HashiCorp's and a key of its own, and Docker from Debian's.

@@ -1,4 +1,4 @@
-"""Story: an interface and a firewall that the administrator set up come up at each boot, also beside the package.
+"""Scenario: an interface and a firewall that the administrator set up come up at each boot, also beside the package.
 
 The interface has the name of ours. The firewall's rules may have names, so it starts when names are answered.
 """

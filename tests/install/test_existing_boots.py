@@ -1,4 +1,4 @@
-"""Story: what others set up works before the package comes, with it, after a boot, and when it has gone.
+"""Scenario: what others set up works before the package comes, with it, after a boot, and when it has gone.
 
 Each host has the shape of those that roles, cookbooks and tutorials make. At a boot all programs start at once, and
 what lay below /run is gone, so it shows what an installation alone does not.

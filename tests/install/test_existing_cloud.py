@@ -1,4 +1,4 @@
-"""Story: a Consul that finds its cluster with the cloud's help goes on, whatever is done with the package.
+"""Scenario: a Consul that finds its cluster with the cloud's help goes on, whatever is done with the package.
 
 Meanwhile all containers of Docker and Podman are given our address, and lose it with the package.
 """

@@ -1,4 +1,4 @@
-"""Story: the package comes to a cluster under load, host after host, is upgraded and removed, and nothing is lost.
+"""Scenario: the package comes to a cluster under load, host after host, is upgraded and removed, and nothing is lost.
 
 Two clients write a value every tenth of a second and hold a lock all the while. A watcher asks the servers for the
 leader and the members. How long a cluster is without a leader is compared with a restart of its leader by hand.

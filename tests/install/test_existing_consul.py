@@ -1,4 +1,4 @@
-"""Stories: a Consul that ran before the package stays what it is, and answers at the package's address as well."""
+"""Scenarios: a Consul that ran before the package stays what it is, and answers at the package's address as well."""
 
 from __future__ import annotations
 

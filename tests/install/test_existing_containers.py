@@ -1,4 +1,4 @@
-"""Story: containers that find names before the package find them as quickly with it, and after it has gone.
+"""Scenario: containers that find names before the package find them as quickly with it, and after it has gone.
 
 Docker copies the host's name servers into each container, without those at the loopback address. A network namespace
 is the container here, because these hosts cannot run Docker.

@@ -1,4 +1,4 @@
-"""Story: what /etc/hosts, /etc/environment and resolv.conf say goes on, and containers are not misled by it.
+"""Scenario: what /etc/hosts, /etc/environment and resolv.conf say goes on, and containers are not misled by it.
 
 The host is one that an installer named, behind a proxy, and whose name server has a link-local address like ours.
 """

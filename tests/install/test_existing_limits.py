@@ -1,4 +1,4 @@
-"""Stories: where the package can add nothing to a running Consul it changes nothing, and says so in one line."""
+"""Scenarios: where the package can add nothing to a running Consul it changes nothing, and says so in one line."""
 
 from __future__ import annotations
 

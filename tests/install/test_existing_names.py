@@ -1,4 +1,4 @@
-"""Story: the package comes to hosts that already serve and ask for names, and takes nothing away.
+"""Scenario: the package comes to hosts that already serve and ask for names, and takes nothing away.
 
 Each host is one that somebody set up before. The same questions are answered before, after the install, after an
 apply, after a reinstallation and after the purge; between install and purge our address answers as well.
@@ -24,7 +24,7 @@ from tests.support.packages import ADDRESS, DIG, NAME, Installer
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
 
-# Downloaded but not installed: a story installs the neighbour that it is about.
+# Downloaded but not installed: a scenario installs the neighbour that it is about.
 NEIGHBOURS = ("unbound", "bind9", "openresolv", "resolvconf", "iptables")
 INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends --no-download"
 READY_SECONDS = 20.0
@@ -237,7 +237,7 @@ def assert_answers(host: Host, answers: dict[str, str], when: str) -> None:
         host.wait_until(f'[ "$({command})" = {answer} ]', READY_SECONDS, what=f"{when}: {command} is {answer}")
 
 
-# Another short story has the site whose server forwards Consul's names.
+# Another short scenario has the site whose server forwards Consul's names.
 SHORT = {"a stock dnsmasq that serves the LAN"}
 
 

@@ -1,4 +1,4 @@
-"""Story: a first installation brings packages along, and a removal leaves them; neither replaces what runs there.
+"""Scenario: a first installation brings packages along, and a removal leaves them; neither replaces what runs there.
 
 Consul was set up by a role that unpacks its release, the site's name server has 127.0.0.1, and the package archives
 that the host knows have a Consul and a Docker as well.

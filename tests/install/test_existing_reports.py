@@ -1,4 +1,4 @@
-"""Story: on a host with its administrator's Consul, the reports name the administrator's files, keys and reasons."""
+"""Scenario: on a host with its administrator's Consul, the reports name the administrator's files, keys and reasons."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: hosts whose resolv.conf belongs to a program keep their names beside the package, and after it has gone.
+"""Scenario: hosts whose resolv.conf belongs to a program keep their names beside the package, and after it has gone.
 
 The programs are the distribution's own. Their settings are those that people ask about: signatures, a tunnel whose
 servers replace all others, and a site that has IPv6 alone.

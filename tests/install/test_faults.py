@@ -1,4 +1,4 @@
-"""Story: what goes wrong on an existing host is named at once, takes nothing else along, and heals when it is mended.
+"""Scenario: what goes wrong on an existing host is named at once, takes nothing else along, and heals when it is mended.
 
 The faults follow each other on the shared host; each is mended by the remedy that the check gave, word for word, or by
 taking back the file. Nobody restarts anything beyond that.

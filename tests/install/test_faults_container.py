@@ -1,4 +1,4 @@
-"""Story: what cuts a container off is named with the container, and the remedy, word for word, lets it in again.
+"""Scenario: what cuts a container off is named with the container, and the remedy, word for word, lets it in again.
 
 A network namespace on docker0 is the container, and a stand-in for the docker command tells of it, because these hosts
 cannot run Docker; booted machines do (tests/vm).

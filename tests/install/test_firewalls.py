@@ -1,4 +1,4 @@
-"""Story: on hosts with firewalls and bridges of other people, a container is let in, or the remedy lets it in.
+"""Scenario: on hosts with firewalls and bridges of other people, a container is let in, or the remedy lets it in.
 
 Each firewall is a real one. A network namespace is the container, and a stand-in for the docker command reports it,
 because these hosts cannot run Docker.

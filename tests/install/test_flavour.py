@@ -1,4 +1,4 @@
-"""Story: a package of a user's own settings keeps its promises, at its own address, ports and names.
+"""Scenario: a package of a user's own settings keeps its promises, at its own address, ports and names.
 
 `./inv test --settings FILE` runs it on that package. Otherwise it is one whose settings differ from the defaults.
 """

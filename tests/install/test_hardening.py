@@ -1,4 +1,4 @@
-"""Story: what runs on a host can do no more than its work, and the API runs nobody's program, whoever asks."""
+"""Scenario: what runs on a host can do no more than its work, and the API runs nobody's program, whoever asks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: after the install a host finds Consul's names and API at one address, and loses nothing it had."""
+"""Scenario: after the install a host finds Consul's names and API at one address, and loses nothing it had."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: dpkg is killed, the disk is full, /etc is read-only: the state is old or new, and a retry heals."""
+"""Scenario: dpkg is killed, the disk is full, /etc is read-only: the state is old or new, and a retry heals."""
 
 from __future__ import annotations
 

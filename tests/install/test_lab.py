@@ -1,4 +1,4 @@
-"""Story: a host of the lab is a host, not a container: nothing of Docker's own shows on it."""
+"""Scenario: a host of the lab is a host, not a container: nothing of Docker's own shows on it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: a Consul whose command nobody can extend starts again after the install, and our address works beside it.
+"""Scenario: a Consul whose command nobody can extend starts again after the install, and our address works beside it.
 
 Consul counts a link-local address as one of the host's private addresses, and does not start with two of them.
 """

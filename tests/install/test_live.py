@@ -1,4 +1,4 @@
-"""Story: upgrade and removal on a host at work: how long DNS was away, what Registrator leaves, who still asks.
+"""Scenario: upgrade and removal on a host at work: how long DNS was away, what Registrator leaves, who still asks.
 
 Docker is a program of a few lines here, because no engine runs in these hosts; Consul, dnsmasq and systemd are real.
 """

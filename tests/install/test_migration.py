@@ -1,4 +1,4 @@
-"""Story: the guide for hosts that were set up by hand leads to the package's own set-up, and Consul keeps its data."""
+"""Scenario: the guide for hosts that were set up by hand leads to the package's own set-up, and Consul keeps its data."""
 
 from __future__ import annotations
 

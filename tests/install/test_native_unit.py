@@ -1,4 +1,4 @@
-"""Story: the package's own program in place of Registrator's image, as a unit in its sandbox, with a token.
+"""Scenario: the package's own program in place of Registrator's image, as a unit in its sandbox, with a token.
 
 The engine is a stand-in of a few lines, because no engine runs inside the containers of this lab; test_published has a
 real one.

@@ -1,4 +1,4 @@
-"""Story: the package comes to a host that somebody set up by hand from the article, and loses nothing of it."""
+"""Scenario: the package comes to a host that somebody set up by hand from the article, and loses nothing of it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: Docker's engine of today, with either of its firewalls, on a host with our address, dnsmasq and the guard.
+"""Scenario: Docker's engine of today, with either of its firewalls, on a host with our address, dnsmasq and the guard.
 
 The host is a network namespace in which the package's own programs run; a neighbour has a route to the address.
 """

@@ -1,4 +1,4 @@
-"""Story: Nomad on a host with the package: its tasks find Consul, and what it registers stays its own.
+"""Scenario: Nomad on a host with the package: its tasks find Consul, and what it registers stays its own.
 
 The first host runs tasks without Docker, on the bridge that Nomad makes. On the second one Nomad starts containers
 beside those of an administrator, and the package's own program registers the latter alone.

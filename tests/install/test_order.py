@@ -1,4 +1,4 @@
-"""Story: without systemd, without leave to start services, into another root: silent, and right at the next boot."""
+"""Scenario: without systemd, without leave to start services, into another root: silent, and right at the next boot."""
 
 from __future__ import annotations
 

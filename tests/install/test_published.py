@@ -1,4 +1,4 @@
-"""Story: a real engine, a real Consul, and between them the package's own program: the catalogue is what runs."""
+"""Scenario: a real engine, a real Consul, and between them the package's own program: the catalogue is what runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: an install asks no question at a terminal, and the network just one: who knows Consul's names."""
+"""Scenario: an install asks no question at a terminal, and the network just one: who knows Consul's names."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: a host whose network uses our address for something else does not get the package, and loses nothing."""
+"""Scenario: a host whose network uses our address for something else does not get the package, and loses nothing."""
 
 from __future__ import annotations
 

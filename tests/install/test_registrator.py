@@ -1,6 +1,6 @@
-"""Story: of each kind of container Registrator, real or not, tells Consul what fayrus/registrator v9.2.0 told.
+"""Scenario: of each kind of container Registrator, real or not, tells Consul what fayrus/registrator v9.2.0 told.
 
-What the tests of booted machines show with the stand-in holds for the real one as far as this story goes; with
+What the tests of booted machines show with the stand-in holds for the real one as far as this scenario goes; with
 --registrator PATH it is run with that one, which is how the expectations were found. The package's own program tells
 the same, except where other hosts reach nothing.
 """

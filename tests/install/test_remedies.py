@@ -1,4 +1,4 @@
-"""Story: a host of a cluster is broken in ten ways, and works again once somebody does what `check` prints, as written.
+"""Scenario: a host of a cluster is broken in ten ways, and works again once somebody does what `check` prints, as written.
 
 The documentation has the same remedies. What no remedy can know, such as the address of a server, the reader knows.
 """

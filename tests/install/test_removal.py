@@ -1,4 +1,4 @@
-"""Story: remove and purge leave the host as it was, and an install after a removal is as good as the first."""
+"""Scenario: remove and purge leave the host as it was, and an install after a removal is as good as the first."""
 
 from __future__ import annotations
 

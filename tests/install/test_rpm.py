@@ -1,4 +1,4 @@
-"""Story: on a system that rpm manages, install and erase leave nothing behind, however often, whoever built the rpm."""
+"""Scenario: on a system that rpm manages, install and erase leave nothing behind, however often, whoever built the rpm."""
 
 from __future__ import annotations
 

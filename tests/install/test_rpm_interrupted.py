@@ -1,4 +1,4 @@
-"""Story: rpm is killed at any step of what it does, and the same command, repeated, heals it."""
+"""Scenario: rpm is killed at any step of what it does, and the same command, repeated, heals it."""
 
 from __future__ import annotations
 

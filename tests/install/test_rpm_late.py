@@ -1,4 +1,4 @@
-"""Story: whatever comes or goes later, or where nothing runs: the rpm takes it up without a hand, and in silence."""
+"""Scenario: whatever comes or goes later, or where nothing runs: the rpm takes it up without a hand, and in silence."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: an rpm goes up and down a version while everything runs on, and the administrator's will outlives it all."""
+"""Scenario: an rpm goes up and down a version while everything runs on, and the administrator's will outlives it all."""
 
 from __future__ import annotations
 

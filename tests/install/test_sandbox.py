@@ -1,4 +1,4 @@
-"""Story: hosts with a Consul and a dnsmasq that do more than ours: the package's sandbox is not in their way."""
+"""Scenario: hosts with a Consul and a dnsmasq that do more than ours: the package's sandbox is not in their way."""
 
 from __future__ import annotations
 

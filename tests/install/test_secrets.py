@@ -1,4 +1,4 @@
-"""Story: a cluster with gossip key, TLS and ACLs that deny by default, and nothing secret where others can read it.
+"""Scenario: a cluster with gossip key, TLS and ACLs that deny by default, and nothing secret where others can read it.
 
 The hosts go from nothing to a closed cluster as the manual page tells, then every secret is replaced. The tests follow
 each other on the same two hosts.
@@ -45,7 +45,7 @@ pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
 HAS_DNS_TOKEN = releases.has(VERSION, releases.DNS_TOKEN)
 GUIDE = ROOT / "docs" / "guides" / "secrets.md"
 SERVICE = '{"service": {"name": "from-file", "port": 7}}'
-# Reads the arguments of every process, for as long as the story lasts. Consul's own commands run for longer than the
+# Reads the arguments of every process, for as long as the scenario lasts. Consul's own commands run for longer than the
 # pause. A single process does it: a shell that starts one for each look takes a fifth of a processor from all others.
 SAMPLER = """
 import glob, time

@@ -1,4 +1,4 @@
-"""Story: containers come, change and go for minutes, what serves them is killed, and the catalogue is what runs.
+"""Scenario: containers come, change and go for minutes, what serves them is killed, and the catalogue is what runs.
 
     ./inv test.install --long --args='tests/install/test_soak.py --soak=3600'
 

@@ -1,4 +1,4 @@
-"""Story: Debian's supervisord runs Consul. It goes on, and listens at our address once its administrator lets it."""
+"""Scenario: Debian's supervisord runs Consul. It goes on, and listens at our address once its administrator lets it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: upgrade and downgrade between versions that differ in files, units and conffiles, beside a running Consul."""
+"""Scenario: upgrade and downgrade between versions that differ in files, units and conffiles, beside a running Consul."""
 
 from __future__ import annotations
 

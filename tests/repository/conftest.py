@@ -1,4 +1,4 @@
-"""Fixtures of the repository's stories: keys, published trees, clients."""
+"""Fixtures of the repository's scenarios: keys, published trees, clients."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def image(engine: docker.DockerClient, distribution: Distribution) -> str:
 
 @pytest.fixture(scope="module")
 def client(lab: Lab, image: str, distribution: Distribution) -> Iterator[Client]:
-    """Give a client that the stories of one file share, in their order."""
+    """Give a client that the scenarios of one file share, in their order."""
     with lab.host(image, name=f"{distribution.name}-client") as host:
         yield Client(host)
 

@@ -1,4 +1,4 @@
-"""Repositories in the states that the stories need, made by the project's own tasks, and the keys that sign them."""
+"""Repositories in the states that the scenarios need, made by the project's own tasks, and the keys that sign them."""
 
 from __future__ import annotations
 

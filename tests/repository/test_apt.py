@@ -1,4 +1,4 @@
-"""Story: real apt installs and upgrades from the repository, and refuses what is not the archive's own."""
+"""Scenario: real apt installs and upgrades from the repository, and refuses what is not the archive's own."""
 
 from __future__ import annotations
 

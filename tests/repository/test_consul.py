@@ -1,4 +1,4 @@
-"""Story: a closed network serves Consul from its own repository, and a host becomes what the article promises."""
+"""Scenario: a closed network serves Consul from its own repository, and a host becomes what the article promises."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: a repository is copied to another machine by the documented commands, and is whole at every moment."""
+"""Scenario: a repository is copied to another machine by the documented commands, and is whole at every moment."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Story: real dnf installs and upgrades with both checks on, and refuses what is not the archive's own."""
+"""Scenario: real dnf installs and upgrades with both checks on, and refuses what is not the archive's own."""
 
 from __future__ import annotations
 

@@ -45,7 +45,7 @@ from tests.support.programs import conda, docker_release, podman_release, promto
 from tests.support.programs.registrator import standin_name
 from tests.support.releases import RELEASES
 
-# What stories have in their hosts beside the system; a recipe that is missing here is listed as unknown, and kept.
+# What scenarios have in their hosts beside the system; a recipe that is missing here is listed as unknown, and kept.
 MORE: tuple[tuple[str, ...], ...] = ((), SSHD, (*SSHD, "python3"), ("cloud-init",))
 KEYS_VERSION = "2"  # of tests/repository/site.py
 # NAME-KEY of the base, then -NAME-KEY of each image that was made from it.

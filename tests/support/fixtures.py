@@ -1,4 +1,4 @@
-"""Fixtures that more than one suite of stories starts from."""
+"""Fixtures that more than one suite of scenarios starts from."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How pytest-xdist shares out tests: the stories of one host to one worker, in their order, the longest first.
+"""How pytest-xdist shares out tests: the scenarios of one host to one worker, in their order, the longest first.
 
 xdist's own `--dist loadgroup` appends the group to an item's node id, which pytest 9.2 no longer lets it do; every
 test would go to any worker. This is the only place for the remedy.

@@ -85,7 +85,7 @@ def test_the_readme_is_short_and_begins_with_the_two_commands() -> None:
 
 
 @pytest.mark.parametrize("name", ["README.md", "docs/getting-started.md"])
-def test_the_install_stories_run_every_block_of_commands(name: str) -> None:
+def test_the_install_scenarios_run_every_block_of_commands(name: str) -> None:
     blocks, run = shell_blocks(ROOT / name), {step.block for step in steps(ROOT / name)}
     assert len(run) > 4
     # The package is built on another machine, and copied to both.

@@ -1,4 +1,4 @@
-"""Options and fixtures of the stories on booted machines."""
+"""Options and fixtures of the scenarios on booted machines."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ HERE = Path(__file__).resolve().parent
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("vm", "booted machines (tests/vm)")
-    with contextlib.suppress(ValueError):  # the install stories have it too: who comes first defines the option
+    with contextlib.suppress(ValueError):  # the install scenarios have it too: who comes first defines the option
         group.addoption("--package", default="", metavar="PATH", help="this package, not the one in dist/")
         group.addoption("--registrator", default="", metavar="PATH", help="this static Registrator, not the stand-in")
 

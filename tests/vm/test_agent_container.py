@@ -1,4 +1,4 @@
-"""Story: two hosts without HashiCorp's package, Consul's agent in a container on both, and ACLs that deny by default.
+"""Scenario: two hosts without HashiCorp's package, Consul's agent in a container on both, and ACLs that deny by default.
 
 The tests follow each other, as the hosts' life does: no image yet, a cluster, Docker stopped and started, a boot, the
 removal.

@@ -1,4 +1,4 @@
-"""Story: the article on two hosts. A is a cluster of one on Debian 12, B joins it from Debian 13 with networkd.
+"""Scenario: the article on two hosts. A is a cluster of one on Debian 12, B joins it from Debian 13 with networkd.
 
 A container published on B is found and reached from a container on A, until it stops, its check fails or B dies; an
 outsider on the same wire gets nothing. The tests follow each other, as the hosts' life does.

@@ -1,4 +1,4 @@
-"""Story: one Debian 12 with a hand-written network. The package comes before Consul; it rises, heals and goes.
+"""Scenario: one Debian 12 with a hand-written network. The package comes before Consul; it rises, heals and goes.
 
 The tests follow each other on one machine, as its life does.
 """

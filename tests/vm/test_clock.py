@@ -1,4 +1,4 @@
-"""Story: the package comes to machines whose clock is years wrong, and all goes on when the clock is set right.
+"""Scenario: the package comes to machines whose clock is years wrong, and all goes on when the clock is set right.
 
 Boards without a battery begin in the past, and a wrong hardware clock may be in the future.
 """

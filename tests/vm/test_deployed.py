@@ -1,4 +1,4 @@
-"""Story: three machines with Docker and Consul become the article's cluster by one `inv deploy` over ssh.
+"""Scenario: three machines with Docker and Consul become the article's cluster by one `inv deploy` over ssh.
 
 Their way in is a second interface that this machine's loopback leads to; all else goes over the guests' own network.
 """

@@ -1,4 +1,4 @@
-"""Story: an image with a package of other settings boots into a cluster of one, and does so again after a reboot.
+"""Scenario: an image with a package of other settings boots into a cluster of one, and does so again after a reboot.
 
 `./inv test --settings FILE` runs it on that package.
 """

@@ -1,4 +1,4 @@
-"""Story: which ways lead to the address, on the kernels of Debian 12 and 13. Each is open without the guard's table.
+"""Scenario: which ways lead to the address, on the kernels of Debian 12 and 13. Each is open without the guard's table.
 
 The neighbours and containers are network namespaces of the guest itself, so that one machine for each kernel is enough.
 All ways are there at the same time, each with a namespace and networks of its own.

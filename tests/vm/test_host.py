@@ -1,4 +1,4 @@
-"""Story: one host boots with the package in it, on a kernel and a wire of its own. `test_article` has two hosts.
+"""Scenario: one host boots with the package in it, on a kernel and a wire of its own. `test_article` has two hosts.
 
 Its uplink is systemd-networkd's, and its Consul is a cluster of one. The tests follow each other.
 """

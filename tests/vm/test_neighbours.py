@@ -1,4 +1,4 @@
-"""Story: what an administrator has there already stays his: a dummy0 of his own, and a firewall that drops.
+"""Scenario: what an administrator has there already stays his: a dummy0 of his own, and a firewall that drops.
 
 All of it is long.
 """

@@ -1,4 +1,4 @@
-"""Story: Docker's release of today, with nftables as its firewall, on a booted host with the package.
+"""Scenario: Docker's release of today, with nftables as its firewall, on a booted host with the package.
 
 Its programs take the place of Debian's; containerd and runc are Debian's own. What containers get from such an engine
 is in tests/install/test_newest_docker.py.

@@ -1,4 +1,4 @@
-"""Story: a host of Debian's next release, with its systemd, dnsmasq, Docker and kernel, boots into a healthy host.
+"""Scenario: a host of Debian's next release, with its systemd, dnsmasq, Docker and kernel, boots into a healthy host.
 
 From systemd 258 on, systemd-resolved reads which server knows a domain from a file of its own, systemd.dns-delegate(5).
 """

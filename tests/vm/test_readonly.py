@@ -1,4 +1,4 @@
-"""Story: hosts whose /usr or /etc is no place for packages: a confext and Ignition's files, merged by real systemd."""
+"""Scenario: hosts whose /usr or /etc is no place for packages: a confext and Ignition's files, merged by real systemd."""
 
 from __future__ import annotations
 

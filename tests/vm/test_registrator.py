@@ -1,4 +1,4 @@
-"""Story: Registrator on one Debian 13, a cluster of one. Whatever is killed, the catalogue is what Docker runs.
+"""Scenario: Registrator on one Debian 13, a cluster of one. Whatever is killed, the catalogue is what Docker runs.
 
 The tests follow each other on one machine; each leaves no container behind. With --registrator PATH it is the real one.
 """

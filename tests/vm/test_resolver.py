@@ -1,4 +1,4 @@
-"""Story: whoever owns resolv.conf, host and containers find Consul's names and the site's; removal gives it back.
+"""Scenario: whoever owns resolv.conf, host and containers find Consul's names and the site's; removal gives it back.
 
 The owner is installed from apt's cache on a booted machine, as an administrator would, before the package. Each has its
 address and DNS server by DHCP, so that a lease can name another server.

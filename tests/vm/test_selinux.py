@@ -1,4 +1,4 @@
-"""Story: on a host that enforces SELinux's policy, nothing of the package is denied, from first boot to removal."""
+"""Scenario: on a host that enforces SELinux's policy, nothing of the package is denied, from first boot to removal."""
 
 from __future__ import annotations
 

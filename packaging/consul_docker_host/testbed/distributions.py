@@ -29,7 +29,7 @@ class Distribution:
     ``suite`` is mmdebstrap's name for it (empty: mmdebstrap does not support it), ``image`` the official container
     image. A plain `pytest` tests it if ``is_local``, `--long` also if ``is_long``, and the workflow if ``is_official``,
     from its image and on ``architectures``. ``manager`` is the package manager, if it is not apt or dnf. ``title`` is
-    its name for people, with the version at its end; ``has_passed`` says that all its stories have passed. One that
+    its name for people, with the version at its end; ``has_passed`` says that all its scenarios have passed. One that
     ``has_ended`` is not supported, and can be tested only while its archive answers.
     """
 

@@ -1,4 +1,4 @@
-"""What a story does with a machine, whether it is a container, a guest, or a directory with fake programs.
+"""What a scenario does with a machine, whether it is a container, a guest, or a directory with fake programs.
 
 A machine of a kind implements ``run``, ``put`` and ``report``; all that is asked by commands is written here once.
 """

@@ -1,7 +1,7 @@
 """Hosts made of a distribution's official container image: where mmdebstrap makes none, or where `--official` asks.
 
 The image is the engine's own where it has it, else it is pulled. Making a host of it needs the network once; the
-stories then run without one, as on the other bases.
+scenarios then run without one, as on the other bases.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """How fast this machine is at this moment; waits scale with it, so that a busy machine is slow and passes all the same.
 
-The measure is how many processes start and end within a moment, because that is what most stories wait for.
+The measure is how many processes start and end within a moment, because that is what most scenarios wait for.
 """
 
 from __future__ import annotations
@@ -9,9 +9,9 @@ import functools
 import os
 import time
 
-# Of an idle machine with two cores of 2.5 GHz, on which the limits in the stories were found.
+# Of an idle machine with two cores of 2.5 GHz, on which the limits in the scenarios were found.
 REFERENCE_STARTS_A_SECOND = 900.0
-# Beyond this, waiting longer only hides that a story hangs.
+# Beyond this, waiting longer only hides that a scenario hangs.
 MOST = 12.0
 CALIBRATION_SECONDS = 1.0
 # One measurement serves all processes of a run: the workers inherit the environment.

@@ -118,7 +118,7 @@ def run_install_tests(
     """Test install, upgrade and removal in systemd containers."""
     from devtools.runner import suites
 
-    chosen = suites.story_options(Workspace(), distro=distro, story=story)
+    chosen = suites.scenario_options(Workspace(), distro=distro, word=story)
     _test_suite("install", keep=keep, long=long, strict=strict, args=f"{chosen} {args}")
 
 

@@ -50,7 +50,7 @@ class Choice:
 
     @property
     def is_complete(self) -> bool:
-        """Whether all stories of the short form run."""
+        """Whether all tests of the short form run."""
         return not (self.shard or self.is_long or self.is_flavour)
 
     @property
@@ -164,7 +164,7 @@ def junit_folder(text: str, mistakes: list[str]) -> Path | None:
 
 
 def retries_of(text: str, mistakes: list[str]) -> int:
-    """Return how often a failed group of stories is run again."""
+    """Return how often a failed group of tests is run again."""
     if text.isascii() and text.isdigit() and int(text) <= MOST_RETRIES:
         return int(text)
     mistakes.append(f"--retries {text}: must be between 0 and {MOST_RETRIES}")

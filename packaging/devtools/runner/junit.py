@@ -20,10 +20,10 @@ def write_junit(folder: Path, result: SuiteResult) -> Path:
     """Write the report of a suite for which pytest wrote none, and return its path."""
     root = ET.Element("testsuites")
     suite = ET.SubElement(root, "testsuite", name=result.suite, time=f"{result.seconds:.3f}")
-    for story in result.stories:
-        case = ET.SubElement(suite, "testcase", classname=result.suite, name=story.name, time=f"{story.seconds:.3f}")
-        if story.outcome in TAGS:
-            ET.SubElement(case, TAGS[story.outcome], message=story.reason).text = story.text
+    for case in result.cases:
+        case = ET.SubElement(suite, "testcase", classname=result.suite, name=case.name, time=f"{case.seconds:.3f}")
+        if case.outcome in TAGS:
+            ET.SubElement(case, TAGS[case.outcome], message=case.reason).text = case.text
     return _save(root, report_file(folder, result.suite))
 
 

@@ -1,4 +1,4 @@
-"""A load for the machine while a story is repeated: processes that compute and write, started and ended here.
+"""A load for the machine while a test is repeated: processes that compute and write, started and ended here.
 
 Each ends by itself when the process that started it is gone, or after LONGEST seconds: a killed run leaves no load.
 """

@@ -1,4 +1,4 @@
-"""Runs one story many times, beside a load: whether it is flaky is measured, not guessed."""
+"""Runs one test many times, beside a load: whether it is flaky is measured, not guessed."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ USAGE_ERROR = 4  # pytest's exit code for a test that is not there
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Wanted:
-    """The story to repeat, as pytest names it, and how often beside how much load."""
+    """The test to repeat, as pytest names it, and how often beside how much load."""
 
-    story: str
+    case: str
     suite: str
     times: int
     load: int
@@ -50,12 +50,12 @@ def wanted(work: Workspace, name: str, *, times: str, load: str, is_long: bool) 
     mistakes: list[str] = []
     count = number(times, "--times", 1, MOST_TIMES, mistakes)
     processes = number(load, "--load", 0, MOST_LOAD, mistakes)
-    story = story_named(work, name, mistakes)
-    folder = story.partition("/")[2].partition("/")[0]
+    case = case_named(work, name, mistakes)
+    folder = case.partition("/")[2].partition("/")[0]
     suite = next((suite.name for suite in SUITES.values() if folder in suite.folders), "")
     if mistakes:
         raise BuildError("\n".join(mistakes), hint="./inv --help test.repeat shows the options")
-    return Wanted(story=story, suite=suite, times=count, load=processes, is_long=is_long)
+    return Wanted(story=case, suite=suite, times=count, load=processes, is_long=is_long)
 
 
 def number(text: str, option: str, lowest: int, highest: int, mistakes: list[str]) -> int:
@@ -66,7 +66,7 @@ def number(text: str, option: str, lowest: int, highest: int, mistakes: list[str
     return lowest
 
 
-def story_named(work: Workspace, name: str, mistakes: list[str]) -> str:
+def case_named(work: Workspace, name: str, mistakes: list[str]) -> str:
     """Return the test that a name means: a file, a test of a file, or a test's own name where only one file has it."""
     plain, bracket, parameters = name.partition("[")
     file, colons, test = plain.partition("::")
@@ -108,11 +108,11 @@ def nearest(word: str, names: list[str]) -> str:
 
 
 def repeat(work: Workspace, chosen: Wanted) -> None:
-    """Run the story as often as asked and print the report; BuildError where a run failed."""
+    """Run the test as often as asked and print the report; BuildError where a run failed."""
     folder = results_folder(work) / "repeat"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    say(f"== {chosen.story}: {chosen.times} times, load {chosen.load}")
+    say(f"== {chosen.case}: {chosen.times} times, load {chosen.load}")
     rounds = []
     with running_load(chosen.load):
         for place in range(1, chosen.times + 1):
@@ -126,8 +126,8 @@ def repeat(work: Workspace, chosen: Wanted) -> None:
 
 
 def run_once(work: Workspace, chosen: Wanted) -> Round:
-    """Run the story once and return how it ended."""
-    argv = [sys.executable, "-m", "pytest", chosen.story, "-q"]
+    """Run the test once and return how it ended."""
+    argv = [sys.executable, "-m", "pytest", chosen.case, "-q"]
     if chosen.is_long:
         argv.append("--long")
     begin = time.monotonic()
@@ -136,8 +136,8 @@ def run_once(work: Workspace, chosen: Wanted) -> Round:
     result = run(argv, cwd=work.root, env=variables, timeout=LONG_TIMEOUT, check=False)
     seconds = time.monotonic() - begin
     if result.returncode in {NO_TESTS, USAGE_ERROR}:
-        reason = f"{chosen.story}: pytest selected no test\n{result.output.strip()}"
-        raise BuildError(reason, hint="a story of the long form needs --long")
+        reason = f"{chosen.case}: pytest selected no test\n{result.output.strip()}"
+        raise BuildError(reason, hint="a test of the long form needs --long")
     return Round(seconds=seconds, text=(result.output or "no output") if result.returncode else "")
 
 
@@ -149,6 +149,6 @@ def conclude(chosen: Wanted, rounds: list[Round], folder: Path) -> None:
     say(f"== passed {passed} of {len(rounds)}; fastest {min(seconds):.1f} s, slowest {max(seconds):.1f} s")
     if failed:
         raise BuildError(
-            f"{chosen.story}: failed {len(failed)} of {len(rounds)} times",
+            f"{chosen.case}: failed {len(failed)} of {len(rounds)} times",
             hint=f"first failure: {folder / f'{failed[0]}.txt'}",
         )

@@ -22,7 +22,7 @@ FIGURES_VARIABLE = "CONSUL_DOCKER_HOST_FIGURES"
 
 
 class Outcome(StrEnum):
-    """How a story ended; an error is a failure outside the story itself, such as in a fixture."""
+    """How a test ended; an error is a failure outside the test itself, such as in a fixture."""
 
     passed = "passed"
     skipped = "skipped"
@@ -36,10 +36,10 @@ class Outcome(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Story:
+class Case:
     """One test or step of a suite.
 
-    ``group`` are the stories that stay together (a file, or a distribution's host); ``is_alone`` whether it can run
+    ``group`` are the tests that stay together (a file, or a distribution's host); ``is_alone`` whether it can run
     without those before it in its file. ``earlier`` is the error of a former attempt, where a retry passed.
     """
 
@@ -61,33 +61,33 @@ class Story:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SuiteResult:
-    """The stories of one suite, and how many seconds the whole took."""
+    """The tests of one suite, and how many seconds the whole took."""
 
     suite: str
-    stories: tuple[Story, ...]
+    cases: tuple[Case, ...]
     seconds: float
 
     @property
-    def failures(self) -> tuple[Story, ...]:
-        """The stories because of which the suite has failed."""
-        return tuple(story for story in self.stories if story.outcome.is_bad)
+    def failures(self) -> tuple[Case, ...]:
+        """The tests because of which the suite has failed."""
+        return tuple(case for case in self.cases if case.outcome.is_bad)
 
     @property
-    def flaky(self) -> tuple[Story, ...]:
-        """The stories that passed only when they were retried."""
-        return tuple(story for story in self.stories if story.earlier and not story.outcome.is_bad)
+    def flaky(self) -> tuple[Case, ...]:
+        """The tests that passed only when they were retried."""
+        return tuple(case for case in self.cases if case.earlier and not case.outcome.is_bad)
 
     @property
     def not_run(self) -> int:
         """How many tests the machine could not run."""
-        return sum(bool(story.needs) for story in self.stories)
+        return sum(bool(case.needs) for case in self.cases)
 
     def group_seconds(self) -> dict[str, float]:
-        """Return the seconds of each group of stories."""
+        """Return the seconds of each group of tests."""
         seconds: dict[str, float] = {}
-        for story in self.stories:
-            if story.group:
-                seconds[story.group] = seconds.get(story.group, 0.0) + story.seconds
+        for case in self.cases:
+            if case.group:
+                seconds[case.group] = seconds.get(case.group, 0.0) + case.seconds
         return seconds
 
 
@@ -109,8 +109,8 @@ def step_result(suite: str, seconds: float, errors: dict[str, str]) -> SuiteResu
 
     The time is given to the first step, since they are not timed one by one.
     """
-    stories = [
-        Story(
+    cases = [
+        Case(
             suite=suite,
             name=name,
             group=suite,
@@ -121,7 +121,7 @@ def step_result(suite: str, seconds: float, errors: dict[str, str]) -> SuiteResu
         )
         for number, (name, text) in enumerate(errors.items())
     ]
-    return SuiteResult(suite=suite, stories=tuple(stories), seconds=seconds)
+    return SuiteResult(suite=suite, cases=tuple(cases), seconds=seconds)
 
 
 def first_line(text: str) -> str:
@@ -130,8 +130,8 @@ def first_line(text: str) -> str:
     return line if len(line) <= REASON_COLUMNS else f"{line[: REASON_COLUMNS - 3]}..."
 
 
-def read_record(path: Path, suite: str) -> tuple[Story, ...]:
-    """Return the stories of a record in the order in which they began; a killed run's last line may be cut off."""
+def read_record(path: Path, suite: str) -> tuple[Case, ...]:
+    """Return the tests of a record in the order in which they began; a killed run's last line may be cut off."""
     phases: dict[str, list[dict[str, Any]]] = {}
     lines = path.read_text(encoding="utf-8").splitlines() if path.exists() else []
     for line in lines:
@@ -141,10 +141,10 @@ def read_record(path: Path, suite: str) -> tuple[Story, ...]:
             continue
         if phase["$report_type"] == "TestReport" or phase.get("outcome") == "failed":
             phases.setdefault(phase["nodeid"], []).append(phase)
-    return tuple(story_of(suite, name, phases_of_story) for name, phases_of_story in phases.items())
+    return tuple(case_of(suite, name, phases_of_case) for name, phases_of_case in phases.items())
 
 
-def story_of(suite: str, name: str, phases: Sequence[dict[str, Any]]) -> Story:
+def case_of(suite: str, name: str, phases: Sequence[dict[str, Any]]) -> Case:
     """Return one test from the reports of its setup, call and teardown, or a file from its failed collection."""
     first = {phase["outcome"]: phase for phase in reversed(phases)}
     outcome, text = Outcome.passed, ""
@@ -157,7 +157,7 @@ def story_of(suite: str, name: str, phases: Sequence[dict[str, Any]]) -> Story:
     elif skipped := first.get("skipped"):
         outcome = Outcome.skipped
         text = skipped["wasxfail"] if "wasxfail" in skipped else skipped["longrepr"][2].removeprefix(SKIPPED)
-    return Story(
+    return Case(
         suite=suite,
         name=name,
         group=group_of(name),
@@ -169,14 +169,14 @@ def story_of(suite: str, name: str, phases: Sequence[dict[str, Any]]) -> Story:
     )
 
 
-def after_retry(stories: Iterable[Story], retried: Iterable[Story]) -> tuple[Story, ...]:
-    """Return the stories after one more attempt: what passed in any attempt has passed, and keeps its former error."""
-    again = {story.name: story for story in retried}
+def after_retry(cases: Iterable[Case], retried: Iterable[Case]) -> tuple[Case, ...]:
+    """Return the tests after one more attempt: what passed in any attempt has passed, and keeps its former error."""
+    again = {case.name: case for case in retried}
     merged = []
-    for story in stories:
-        later = again.pop(story.name, None)
-        if story.outcome.is_bad and later and later.outcome is Outcome.passed:
-            merged.append(dataclasses.replace(later, earlier=story.text or story.reason))
+    for case in cases:
+        later = again.pop(case.name, None)
+        if case.outcome.is_bad and later and later.outcome is Outcome.passed:
+            merged.append(dataclasses.replace(later, earlier=case.text or case.reason))
         else:
-            merged.append(story)
+            merged.append(case)
     return (*merged, *again.values())

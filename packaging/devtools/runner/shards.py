@@ -1,6 +1,6 @@
-"""Shards: the stories of all suites in N parts of about the same time, each story in exactly one of them.
+"""Shards: the tests of all suites in N parts of about the same time, each test in exactly one of them.
 
-Stories of one group (a file, or all that share a distribution's host) stay together. A part is a run of neighbours in
+Tests of one group (a file, or all that share a distribution's host) stay together. A part is a run of neighbours in
 the order of the suites, so that few suites have to be prepared for it. The plan comes from the recorded times alone:
 no machine has to know what another one collects. A group without a recorded time goes to one of the parts that have
 some of its suite, by its name.

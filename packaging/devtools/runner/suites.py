@@ -22,8 +22,8 @@ from devtools.runner.choices import Choice
 from devtools.runner.junit import merge_retry, write_junit
 from devtools.runner.results import (
     FIGURES_VARIABLE,
+    Case,
     Outcome,
-    Story,
     SuiteResult,
     after_retry,
     first_line,
@@ -57,7 +57,7 @@ class Suite:
     """A part of the tests: its directories below tests/, and how many of its tests run in parallel.
 
     At most as many ``workers`` run as there are processors, and ``beside`` them as many as the waiting of the others
-    leaves time for. Tests that are ``independent`` go to whichever worker is free; those of a story stay with one. A
+    leaves time for. Tests that are ``independent`` go to whichever worker is free; those of a test stay with one. A
     suite that ``takes_packages`` needs built packages. One that is ``emulating`` boots machines whose processors
     are emulated, which occupies all cores.
     """
@@ -84,9 +84,9 @@ SUITES = {
         Suite(name="clients", folders=("clients",), takes_packages=True),
         # It publishes and serves the repository itself, but installs the built packages.
         Suite(name="repository", folders=("repository",), workers=2, takes_packages=True),
-        # The stories of a fleet depend on each other; two fleets run in parallel, because they mostly wait.
+        # The tests of a fleet depend on each other; two fleets run in parallel, because they mostly wait.
         Suite(name="deploy", folders=("deploy",), workers=2, takes_packages=True),
-        # Stories run one at a time, because the guests of one story occupy both cores of a small machine.
+        # Tests run one at a time, because the guests of one test occupy both cores of a small machine.
         Suite(name="vm", folders=("vm",), takes_packages=True, emulating=True),
         Suite(name="image", folders=("image",), takes_packages=True, emulating=True),
     )
@@ -131,23 +131,24 @@ def lacking(name: str) -> list[str]:
     return [need for need in (*needs_of(name), *(["fpm"] if name == "verify" else [])) if not tools.is_present(need)]
 
 
-def left_out(suite: str, what: str) -> tuple[Story, ...]:
+def left_out(suite: str, what: str) -> tuple[Case, ...]:
     """Return one skipped entry for what the machine cannot run of a suite or step; none if it lacks nothing."""
     missing = lacking(suite)
-    return (Story(suite=suite, name=what, outcome=Outcome.skipped, reason=needs_reason(missing)),) if missing else ()
+    return (Case(suite=suite, name=what, outcome=Outcome.skipped, reason=needs_reason(missing)),) if missing else ()
 
 
-def story_options(work: Workspace, *, distro: str, story: str) -> str:
-    """Return pytest's options for one distribution and one story; BuildError lists the known ones for a wrong name."""
-    stories = sorted(path.stem.removeprefix("test_") for path in (work.root / "tests" / "install").glob("test_*.py"))
+def scenario_options(work: Workspace, *, distro: str, word: str) -> str:
+    """Return pytest's options for one distribution and one test; BuildError lists the known ones for a wrong name."""
+    word = "lab" if word == "bed" else word.replace("living", "existing")  # the names of release 0.2
+    known = sorted(path.stem.removeprefix("test_") for path in (work.root / "tests" / "install").glob("test_*.py"))
     mistakes = Mistakes()
     with mistakes.collected():
         select(distro)
     with mistakes.collected():
-        if story and not [name for name in stories if story in name]:
-            raise BuildError(f"--story {story}: matches no story", hint="known: " + ", ".join(stories))
+        if word and not [name for name in known if word in name]:
+            raise BuildError(f"--story {word}: matches no scenario", hint="known: " + ", ".join(known))
     mistakes.refuse()
-    return shlex.join(f"--{name}={value}" for name, value in (("distro", distro), ("story", story)) if value)
+    return shlex.join(f"--{name}={value}" for name, value in (("distro", distro), ("story", word)) if value)
 
 
 def pytest_command(suite: Suite, *, choice: Choice, args: str, root: Path) -> list[str]:
@@ -187,13 +188,13 @@ def run_suite(
     part: Part | None = None,
     log: Path | None = None,
 ) -> SuiteResult:
-    """Run one suite and return its stories; groups with a failure are run again as often as ``choice`` allows.
+    """Run one suite and return its tests; groups with a failure are run again as often as ``choice`` allows.
 
     With ``log`` all output goes to that file.
     """
     choice = choice or Choice()
     if skipped := left_out(suite.name, "all tests"):
-        return SuiteResult(suite=suite.name, stories=skipped, seconds=0.0)
+        return SuiteResult(suite=suite.name, cases=skipped, seconds=0.0)
     begin = time.monotonic()
     argv = pytest_command(suite, choice=choice, args=args, root=work.root)
     print_or_log(log, f"== {suite.name}: {' '.join(f'tests/{folder}' for folder in suite.folders)}")
@@ -201,7 +202,7 @@ def run_suite(
     folder.mkdir(parents=True, exist_ok=True)
     report, second = report_file(choice.junit or folder, suite.name), folder / f"{suite.name}.retry.xml"
 
-    def attempt(groups: Part | None, xml: Path) -> tuple[Story, ...]:
+    def attempt(groups: Part | None, xml: Path) -> tuple[Case, ...]:
         more = []
         if groups:
             groups.write(folder / f"{suite.name}.part.json")
@@ -211,16 +212,16 @@ def run_suite(
             more += [f"--junitxml={xml}", "-o", f"junit_suite_name={suite.name}", "-o", "junit_family=xunit1"]
         return recorded(work, suite, [*argv, *more], choice=choice, may_be_empty=part is not None, log=log)
 
-    stories = attempt(part, report)
+    cases = attempt(part, report)
     for number in range(1, choice.retries + 1):
-        failed = frozenset(story.group for story in stories if story.outcome.is_bad and story.group)
+        failed = frozenset(case.group for case in cases if case.outcome.is_bad and case.group)
         if not failed:
             break
         print_or_log(log, f"== {suite.name}: retry {number} of {choice.retries}: {', '.join(sorted(failed))}")
-        stories = after_retry(stories, attempt(Part(number=1, own=failed, others=frozenset(), holders=(0,)), second))
+        cases = after_retry(cases, attempt(Part(number=1, own=failed, others=frozenset(), holders=(0,)), second))
         if report.exists() and second.exists():
             merge_retry(report, second)
-    return SuiteResult(suite=suite.name, stories=stories, seconds=time.monotonic() - begin)
+    return SuiteResult(suite=suite.name, cases=cases, seconds=time.monotonic() - begin)
 
 
 def print_or_log(log: Path | None, line: str) -> None:
@@ -233,7 +234,7 @@ def print_or_log(log: Path | None, line: str) -> None:
 
 
 def record_file(work: Workspace, suite: str) -> Path:
-    """Return the file in which pytest records a suite's stories."""
+    """Return the file in which pytest records a suite's tests."""
     return results_folder(work) / f"{suite}.jsonl"
 
 
@@ -258,8 +259,8 @@ def timeout_of(choice: Choice) -> float:
 
 def recorded(
     work: Workspace, suite: Suite, argv: Sequence[str], *, choice: Choice, may_be_empty: bool, log: Path | None = None
-) -> tuple[Story, ...]:
-    """Run pytest and return the stories that it recorded; a run that ended in another way is one more story."""
+) -> tuple[Case, ...]:
+    """Run pytest and return the tests that it recorded; a run that ended in another way is one more test."""
     record = record_file(work, suite.name)
     record.unlink(missing_ok=True)
     command, env = [*argv, f"--report-log={record}"], environment_of(work, choice)
@@ -268,13 +269,13 @@ def recorded(
         reason = f"pytest exited with {code}: see its messages above"
     except BuildError as error:
         code, reason = -1, first_line(error.message)
-    stories = read_record(record, suite.name)
-    is_explained = code == 0 or (code in FAILED and any(story.outcome.is_bad for story in stories))
+    cases = read_record(record, suite.name)
+    is_explained = code == 0 or (code in FAILED and any(case.outcome.is_bad for case in cases))
     if is_explained or (code == NO_TESTS and may_be_empty):
-        return stories
+        return cases
     if code == NO_TESTS:
         reason = "no test was selected"
-    return (*stories, Story(suite=suite.name, name="pytest", outcome=Outcome.error, reason=reason, text=reason))
+    return (*cases, Case(suite=suite.name, name="pytest", outcome=Outcome.error, reason=reason, text=reason))
 
 
 def run_figures(work: Workspace, file: str, *, rounds: int, notes: Path, options: Sequence[str] = ()) -> bool:
@@ -336,7 +337,7 @@ def results_of(
         begin = time.monotonic()
         errors = steps[name]()
         result = step_result(name, time.monotonic() - begin, errors)
-        yield replace(result, stories=result.stories + left_out(name, "some checks"))
+        yield replace(result, cases=result.cases + left_out(name, "some checks"))
 
     def run(name: str, log: Path | None = None) -> SuiteResult:
         part = parts[name] if parts is not None else None

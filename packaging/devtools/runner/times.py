@@ -1,6 +1,6 @@
-"""tests/times.toml: how many seconds each group of stories takes, so that shards are balanced on every machine.
+"""tests/times.toml: how many seconds each group of tests takes, so that shards are balanced on every machine.
 
-The file is committed: machines of a pipeline start without a cache, and all of them must split the stories alike.
+The file is committed: machines of a pipeline start without a cache, and all of them must split the tests alike.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from devtools.runner.results import SuiteResult
 
 Times = dict[str, dict[str, float]]
 HEAD = """\
-# Seconds of each suite's groups of stories in the short form, by which `./inv test --shard K/N` is balanced.
+# Seconds of each suite's groups of tests in the short form, by which `./inv test --shard K/N` is balanced.
 # `./inv test.times` writes this file from the last complete runs in this checkout.
 """
 

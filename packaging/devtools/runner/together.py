@@ -35,9 +35,9 @@ class Run:
 
     def progress(self) -> str:
         """Return how many tests have ended so far."""
-        stories = [story for story in read_record(self.record, self.suite) if not story.reason.startswith("did not")]
-        failed = sum(story.outcome.is_bad for story in stories)
-        return f"{self.suite} {len(stories)}" + (f" ({failed} failed)" if failed else "")
+        cases = [case for case in read_record(self.record, self.suite) if not case.reason.startswith("did not")]
+        failed = sum(case.outcome.is_bad for case in cases)
+        return f"{self.suite} {len(cases)}" + (f" ({failed} failed)" if failed else "")
 
 
 def longest_first(

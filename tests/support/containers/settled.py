@@ -1,18 +1,18 @@
-"""Images of hosts that were set up once: a story's host boots from one instead of being installed again.
+"""Images of hosts that were set up once: a scenario's host boots from one instead of being installed again.
 
-Each is made of a host of the lab: set up by the steps that a story would take, shut down and committed. It is kept by
+Each is made of a host of the lab: set up by the steps that a scenario would take, shut down and committed. It is kept by
 the content of all that went into it: the image below it, package, settings, and the modules that take the steps.
 
-What such an image hides from a story, and what is done about it:
+What such an image hides from a scenario, and what is done about it:
 
 - identity: machine ID, SSH host keys and Consul's data, with its node ID and the address of its peers, are removed, so
   that each host makes its own (`tests/install/test_lab.py` shows it)
 - the journal of the former life is removed; systemd's caches of a first boot are there
 - name, addresses and resolv.conf are those of the new host, as the lab writes them at each boot; so the package adds
   its line to resolv.conf at the boot, not at its installation
-- a boot is not an installation: stories about what an installation does or prints install for themselves
+- a boot is not an installation: scenarios about what an installation does or prints install for themselves
 - apt knows no archive: all that the package needs is installed, and apt takes longer to read the lists of an archive
-  than to install a package. A story that installs something else fetches the lists again
+  than to install a package. A scenario that installs something else fetches the lists again
 """
 
 from __future__ import annotations

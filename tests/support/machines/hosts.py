@@ -1,4 +1,4 @@
-"""Hosts of the stories: a guest with an uplink, what lies ready on it, and what an administrator does there."""
+"""Hosts of the scenarios: a guest with an uplink, what lies ready on it, and what an administrator does there."""
 
 from __future__ import annotations
 

@@ -1,13 +1,13 @@
 """Guests that start where an earlier one ended: booted once, settled, saved as they ran, and resumed from then on.
 
-A scene is one guest, or several that know each other, and the step that brings them to where a story begins. The key
+A scene is one guest, or several that know each other, and the step that brings them to where a scenario begins. The key
 of its snapshot is all that goes into it: QEMU and its arguments, kernel and disk, the files that make each guest itself
 (the package and the container images among them), and the step's own text. So what is resumed is what a boot would
 bring, and a scene whose package has changed boots again.
 
 A snapshot's folder needs nothing but itself. Its memory has been written with the processors halted, so its disk is of
 the same moment; whoever resumes it writes to a layer of his own. What it cannot know, `refresh.py` gives to each guest
-before its story begins: the time, random numbers, a lease.
+before its scenario begins: the time, random numbers, a lease.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ ENTROPY_BYTES = 64
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scene:
-    """Guests, and what is done with them when they were switched on a moment ago: it ends where the story begins."""
+    """Guests, and what is done with them when they were switched on a moment ago: it ends where the scenario begins."""
 
     name: str
     plans: tuple[Plan, ...]

@@ -58,7 +58,7 @@ def test_a_suite_that_takes_none_builds_nothing(done: list[Any]) -> None:
     assert done == [("prepare", ("unit",)), ("run", ("unit",), {}, Choice(), {"unit": ""})]
 
 
-def test_a_distribution_and_a_story_are_checked_before_anything_is_installed(done: list[Any]) -> None:
+def test_a_distribution_and_a_case_are_checked_before_anything_is_installed(done: list[Any]) -> None:
     with pytest.raises(BuildError, match="--distro debian-99"):
         commands.run_install_tests(distro="debian-99")
     assert done == []
@@ -141,8 +141,8 @@ def test_the_linters_are_a_step_of_their_own(done: list[Any]) -> None:
 
 
 @pytest.mark.slow
-def test_a_story_is_repeated_on_what_was_built(done: list[Any], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(repeat, "repeat", lambda _, wanted: done.append((wanted.story, wanted.times, wanted.load)))
+def test_a_case_is_repeated_on_what_was_built(done: list[Any], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(repeat, "repeat", lambda _, wanted: done.append((wanted.case, wanted.times, wanted.load)))
     commands.repeat_test("tests/vm/test_boot.py", times="5", load="2")
     assert done == [("prepare", ("vm",)), ("build", "tested"), ("tests/vm/test_boot.py", 5, 2)]
 

@@ -10,8 +10,8 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from devtools.runner.results import (
+    Case,
     Outcome,
-    Story,
     SuiteResult,
     after_retry,
     read_record,
@@ -46,8 +46,8 @@ SEQUENCE = "import pytest\npytestmark = pytest.mark.sequence\ndef test_step(): p
 
 
 @pytest.fixture(scope="module", params=[(), ("-n", "2")], ids=["alone", "xdist"])
-def stories(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Story]:
-    """Return the stories of a real run of pytest with the project's plugin, in one process and with workers."""
+def cases(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Case]:
+    """Return the tests of a real run of pytest with the project's plugin, in one process and with workers."""
     folder = tmp_path_factory.mktemp("run")
     (folder / "test_sample.py").write_text(TESTS)
     (folder / "test_sequence.py").write_text(SEQUENCE)
@@ -71,11 +71,11 @@ def stories(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     argv = ["-m", "pytest", "-q", f"--rootdir={folder}", *plugins, f"--report-log={record}", *request.param, "."]
     done = run([sys.executable, *argv], cwd=folder, env=environment, check=False)
     assert record.read_text(), done.output
-    return {story.name: story for story in read_record(record, "unit")}
+    return {case.name: case for case in read_record(record, "unit")}
 
 
-def test_each_story_has_its_outcome_reason_and_text(stories: dict[str, Story]) -> None:
-    outcomes = {name.rpartition("::")[2]: story.outcome for name, story in stories.items()}
+def test_each_case_has_its_outcome_reason_and_text(cases: dict[str, Case]) -> None:
+    outcomes = {name.rpartition("::")[2]: case.outcome for name, case in cases.items()}
     assert outcomes == {
         "test_good": Outcome.passed,
         "test_bad": Outcome.failed,
@@ -87,33 +87,33 @@ def test_each_story_has_its_outcome_reason_and_text(stories: dict[str, Story]) -
         "test_step": Outcome.passed,
         "test_broken.py": Outcome.error,
     }
-    bad = stories["test_sample.py::test_bad"]
+    bad = cases["test_sample.py::test_bad"]
     assert bad.reason.startswith("AssertionError: assert 'bad' == 'worse'")
-    assert [story.needs for story in stories.values() if story.needs] == [["actionlint"]]
-    assert stories["test_sample.py::test_error"].reason == "ValueError: no machine"
-    assert stories["test_sample.py::test_skipped"].reason == "not today"
-    assert stories["test_sample.py::test_newer"].reason == "needs Consul 1.17"
-    assert "nothing_of_this_name" in stories["test_broken.py"].text
+    assert [case.needs for case in cases.values() if case.needs] == [["actionlint"]]
+    assert cases["test_sample.py::test_error"].reason == "ValueError: no machine"
+    assert cases["test_sample.py::test_skipped"].reason == "not today"
+    assert cases["test_sample.py::test_newer"].reason == "needs Consul 1.17"
+    assert "nothing_of_this_name" in cases["test_broken.py"].text
 
 
-def test_a_step_of_a_sequence_is_not_alone(stories: dict[str, Story]) -> None:
-    assert [name for name, story in stories.items() if not story.is_alone] == ["test_sequence.py::test_step"]
+def test_a_step_of_a_sequence_is_not_alone(cases: dict[str, Case]) -> None:
+    assert [name for name, case in cases.items() if not case.is_alone] == ["test_sequence.py::test_step"]
 
 
-def test_a_killed_run_leaves_what_it_had_done_and_its_last_story_is_an_error(tmp_path: Path) -> None:
+def test_a_killed_run_leaves_what_it_had_done_and_its_last_case_is_an_error(tmp_path: Path) -> None:
     text = report_line("t.py::a", "passed", "setup")
     (tmp_path / "record").write_text(f"{text}\n{text[:20]}")
-    (story,) = read_record(tmp_path / "record", "unit")
-    assert (story.outcome, story.reason) == (Outcome.error, "did not finish: the run ended before it")
+    (case,) = read_record(tmp_path / "record", "unit")
+    assert (case.outcome, case.reason) == (Outcome.error, "did not finish: the run ended before it")
     assert read_record(tmp_path / "nothing", "unit") == ()
 
 
 def test_after_a_retry_what_passed_in_any_attempt_has_passed() -> None:
-    def story(name: str, outcome: Outcome, text: str = "") -> Story:
-        return Story(suite="unit", name=name, outcome=outcome, text=text)
+    def case(name: str, outcome: Outcome, text: str = "") -> Case:
+        return Case(suite="unit", name=name, outcome=outcome, text=text)
 
-    first = [story("a", Outcome.failed, "first"), story("b", Outcome.passed), story("c", Outcome.error, "c1")]
-    again = [story("a", Outcome.passed), story("b", Outcome.failed, "later"), story("c", Outcome.failed, "c2")]
+    first = [case("a", Outcome.failed, "first"), case("b", Outcome.passed), case("c", Outcome.error, "c1")]
+    again = [case("a", Outcome.passed), case("b", Outcome.failed, "later"), case("c", Outcome.failed, "c2")]
     merged = {each.name: each for each in after_retry(first, again)}
     assert {name: each.outcome for name, each in merged.items()} == {
         "a": Outcome.passed,
@@ -121,12 +121,12 @@ def test_after_a_retry_what_passed_in_any_attempt_has_passed() -> None:
         "c": Outcome.error,
     }
     assert merged["a"].earlier == "first"
-    assert [each.name for each in SuiteResult(suite="unit", stories=tuple(merged.values()), seconds=1).flaky] == ["a"]
+    assert [each.name for each in SuiteResult(suite="unit", cases=tuple(merged.values()), seconds=1).flaky] == ["a"]
 
 
-def test_a_step_without_pytest_has_a_story_for_each_part() -> None:
+def test_a_step_without_pytest_has_a_case_for_each_part() -> None:
     result = step_result("lint", 12.0, {"ruff check": "", "mypy": "\na.py:1: error\nmore"})
-    assert [(each.name, each.outcome, each.reason) for each in result.stories] == [
+    assert [(each.name, each.outcome, each.reason) for each in result.cases] == [
         ("ruff check", Outcome.passed, ""),
         ("mypy", Outcome.failed, "a.py:1: error"),
     ]

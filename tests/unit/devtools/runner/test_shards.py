@@ -1,4 +1,4 @@
-"""Shards: each story in exactly one, stories of one host together, and the parts of about the same time."""
+"""Shards: each test in exactly one, tests of one host together, and the parts of about the same time."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_the_committed_times_are_those_of_the_suites_and_four_shards_are_balance
     assert max(seconds) < 2 * min(seconds), seconds
 
 
-def test_the_stories_of_a_file_on_one_distribution_are_one_group() -> None:
+def test_the_cases_of_a_file_on_one_distribution_are_one_group() -> None:
     file = "tests/install/test_upgrade.py"
     assert group_of(f"{file}::test_a[debian-13]") == group_of(f"{file}::test_b[debian-13-x]") == f"debian-13 {file}"
     assert group_of(f"{file}::test_a") == file
@@ -77,7 +77,7 @@ def collected(*options: str) -> list[str]:
 
 
 @pytest.mark.slow
-def test_pytest_runs_each_story_in_exactly_one_shard(tmp_path: Path) -> None:
+def test_pytest_runs_each_case_in_exactly_one_shard(tmp_path: Path) -> None:
     everything = collected()
     times = read_times(Workspace())
     # Two groups that no machine has timed yet.
@@ -88,10 +88,10 @@ def test_pytest_runs_each_story_in_exactly_one_shard(tmp_path: Path) -> None:
     for number in (1, 2):
         part = parts_of(Shard(number=number, count=2), mixed, WORKERS, ["repository"])["repository"]
         part.write(tmp_path / "part.json")
-        stories = collected(f"--part={tmp_path / 'part.json'}")
-        groups = {group_of(story) for story in stories}
-        assert not groups & {group_of(story) for story in found}, "a group was torn apart"
-        found += stories
+        cases = collected(f"--part={tmp_path / 'part.json'}")
+        groups = {group_of(case) for case in cases}
+        assert not groups & {group_of(case) for case in found}, "a group was torn apart"
+        found += cases
     assert sorted(found) == sorted(everything)
     assert len(everything) > 50
 
