@@ -139,8 +139,8 @@ def install_command(family: str, targets: Iterable[str]) -> str:
 
 def room_command(size: int) -> str:
     """Return the command that creates CACHE, and fails without space for ``size`` bytes (deprecated)."""
-    warn_deprecated("operations.room_command", 'script.command("room.sh", directory, kib)')
-    return script.command("room.sh", CACHE, str(size // 1024 + SPARE_KIB))
+    warn_deprecated("operations.room_command", 'script.command("free-space.sh", directory, kib)')
+    return script.command("free-space.sh", CACHE, str(size // 1024 + SPARE_KIB))
 
 
 def package_version(path: Path, family: str, package_name: str = NAME) -> str:
@@ -217,7 +217,7 @@ def installing_file(package: str, family: str, extra: tuple[str, ...] = (), opti
     """Yield the commands that install a local package file, with its dependencies."""
     target = f"{CACHE}/{Path(package).name}"
     digest = hashlib.sha256(Path(package).read_bytes()).hexdigest()
-    yield run_script("room.sh", CACHE, str(Path(package).stat().st_size // 1024 + SPARE_KIB))
+    yield run_script("free-space.sh", CACHE, str(Path(package).stat().st_size // 1024 + SPARE_KIB))
     yield FileUploadCommand(package, target)
     yield run_script("received.sh", target, digest)
     yield run_script("install.sh", family, *options, target, *extra, _timeout=INSTALL_SECONDS)

@@ -23,6 +23,7 @@ MOVED = {
     "docs.pictures": "devtools.docs.pictures",
     "docs.settings_page": "devtools.docs.settings_page",
     "docs.site": "devtools.docs.site",
+    "image.proof": "consul_docker_host.image.boot_test",
     "prove.bench_build": "devtools.bench.bench_build",
     "prove.bench_image": "devtools.bench.bench_image",
     "prove.bench_repository": "devtools.bench.bench_repository",

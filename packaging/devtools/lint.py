@@ -26,7 +26,7 @@ SPELLED = (
     *("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "inv", "tasks.py"),
 )
 LINT_SECONDS = 900.0
-# The linters that remember what they have accepted, each in a room of the cache.
+# The linters that remember what they have accepted, each in a section of the cache.
 REMEMBERING = ("mypy", "ruff")
 # The directories in which shellcheck finds sourced files: the host's /, the script's own, the library, the fragments.
 SHELL_PATHS = ("files", "SCRIPTDIR", "files/usr/lib/consul-docker-host", "packaging/scripts")
@@ -116,7 +116,7 @@ def workflow_commands(work: Workspace, *, without: Collection[str] = ()) -> dict
 
 
 def memory_name(work: Workspace) -> str:
-    """Return the name of the linters' memory in their rooms of the cache.
+    """Return the name of the linters' memory in their sections of the cache.
 
     It names files by their paths in the checkout and their content, so every checkout may share it; other versions of
     the linters and of what mypy reads have another.

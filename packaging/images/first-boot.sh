@@ -3,4 +3,4 @@
 # cluster. The boot test waits until cloud-init is finished, so cloud-init must not wait for it.
 consul-docker-host set ROLE=server BOOTSTRAP_EXPECT=1 JOIN_TOKEN_FILE= JOIN_TOKEN_COMMAND= \
     BACKUP_DIR=
-systemd-run --no-block --unit=proof --setenv=GROWN_KIB="$1" sh /run/proof.sh
+systemd-run --no-block --unit=proof --setenv=GROWN_KIB="$1" sh /run/boot-test.sh

@@ -1,4 +1,4 @@
-"""healthy.py PATIENCE MAY MUST: waits at most PATIENCE seconds until the host's own check finds nothing broken.
+"""healthy.py TIMEOUT MAY MUST: waits at most TIMEOUT seconds until the host's own check finds nothing broken.
 
     MAY    names of links that may be broken, or be starting or stopping, a JSON list
     MUST   names of links where a warning is not enough, a JSON list
@@ -65,9 +65,9 @@ def has_restart() -> bool:
     return "stop" in jobs or "restart" in jobs
 
 
-def main(patience: str, may: str, must: str) -> int:
-    """Wait until the host is healthy, and print the remaining lines when ``patience`` is over."""
-    end = time.monotonic() + int(patience)
+def main(timeout: str, may: str, must: str) -> int:
+    """Wait until the host is healthy, and print the remaining lines when ``timeout`` is over."""
+    end = time.monotonic() + int(timeout)
     former = ""
     while True:
         before = running_programs()

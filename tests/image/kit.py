@@ -22,9 +22,9 @@ from typing import Any
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.run import Result, run, start
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.image.boot_test import EMULATORS, Machine, cloud_config, text_of, write_seed
 from consul_docker_host.image.bootstrap import CACHE
 from consul_docker_host.image.manifest import Manifest, read_manifest
-from consul_docker_host.image.proof import EMULATORS, Machine, cloud_config, text_of, write_seed
 from consul_docker_host.testbed.consul import consul_package
 from consul_docker_host.testbed.engine import Handle
 from consul_docker_host.testbed.speed import scaled

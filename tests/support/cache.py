@@ -75,8 +75,8 @@ def source_key(name: str) -> str:
     return content_key([path.read_bytes() for path in sorted(folder.iterdir())])[:12]
 
 
-def rooms() -> dict[str, dict[str, Any]]:
-    """Return what each room of the cache would be asked for today."""
+def sections() -> dict[str, dict[str, Any]]:
+    """Return what each section of the cache would be asked for today."""
     debians = [each for each in read_distributions() if each.suite and each.family is Family.DEB]
     disks = [name(each) for each in debians for name in (disk_name, cloud_disk_name)]
     return {
@@ -167,7 +167,7 @@ def main() -> None:
     elif client_now := answering(None) or own_engine().client():
         found = images(client_now)
         client_now.close()
-    print(json.dumps({"rooms": rooms(), "images": found}))
+    print(json.dumps({"sections": sections(), "images": found}))
 
 
 if __name__ == "__main__":

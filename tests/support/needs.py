@@ -1,6 +1,6 @@
 """A plugin for pytest: skip a test if the machine lacks what it needs, and say how to get it.
 
-`./inv test` lists these skips at its end, and fails for them with --strict. `prove/tools.py` defines the names.
+`./inv test` lists these skips at its end, and fails for them with --strict. `testbed/tools.py` defines the names.
 A test that needs a newer Consul names an entry of the host's table of versions; it is listed too, but fails no run.
 """
 

@@ -36,7 +36,7 @@ REPORTS = {
     "manifest of an image": ("consul_docker_host.image.manifest", "Manifest"),
 }
 # Keyword arguments in those functions.
-NOT_FIELDS = {"has_proof", "is_emulated"}
+NOT_FIELDS = {"has_boot_test", "is_emulated"}
 # What a user's own deploy imports.
 IMPORTED = ("pyinfra_deploy.facts", "pyinfra_deploy.host", "pyinfra_deploy.operations")
 

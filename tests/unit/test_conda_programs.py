@@ -7,7 +7,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.testbed import tools
 from devtools.runner.results import needs_in
 from tests.support import needs
-from tests.support.cache import rooms
+from tests.support.cache import sections
 from tests.support.programs import conda
 from tests.unit.kit import fake_program, path_with
 
@@ -52,6 +52,6 @@ def test_a_machine_without_micromamba_is_told_how_to_get_it(tmp_path, monkeypatc
 
 
 def test_pruning_the_cache_keeps_the_pinned_versions_alone():
-    answers = rooms()
+    answers = sections()
     for program in conda.PROGRAMS:
         assert answers[program.name] == {"current": [f"{program.name}-{program.version}-amd64"], "is_all": True}

@@ -171,8 +171,8 @@ def test_a_file_that_did_not_arrive_as_it_was_sent_fails(tmp_path: Path) -> None
 
 
 def test_a_full_disk_is_reported_with_what_is_free(tmp_path: Path) -> None:
-    assert on_host(tmp_path, "room.sh", str(tmp_path / "cache"), "1").returncode == 0
-    full = on_host(tmp_path, "room.sh", str(tmp_path / "cache"), str(2**50))
+    assert on_host(tmp_path, "free-space.sh", str(tmp_path / "cache"), "1").returncode == 0
+    full = on_host(tmp_path, "free-space.sh", str(tmp_path / "cache"), str(2**50))
     assert full.returncode == 1
     assert f"no space left in {tmp_path}/cache: " in full.stderr
 

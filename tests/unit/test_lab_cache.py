@@ -6,7 +6,7 @@ import pytest
 
 from consul_docker_host.testbed.distributions import read_distributions
 from consul_docker_host.testbed.images import KEPT, REPOSITORY, system_recipe
-from tests.support.cache import DAY, recipes, rooms, states_of
+from tests.support.cache import DAY, recipes, sections, states_of
 
 BASE = system_recipe(read_distributions()[0]).tag
 FORMER = f"{BASE[:-12]}{'0' * 12}"
@@ -60,7 +60,7 @@ def test_an_image_that_a_current_base_does_not_name_by_chance_is_not_its_own() -
     assert not [(each, other) for each in names for other in names if each != other and other.startswith(f"{each}-")]
 
 
-def test_every_room_s_answer_is_a_name_without_a_path() -> None:
-    for room, answer in rooms().items():
-        assert answer["current"], room
-        assert not [name for name in answer["current"] if "/" in name], room
+def test_every_section_s_answer_is_a_name_without_a_path() -> None:
+    for section, answer in sections().items():
+        assert answer["current"], section
+        assert not [name for name in answer["current"] if "/" in name], section

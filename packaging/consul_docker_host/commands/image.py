@@ -82,7 +82,7 @@ def make_image(  # noqa: PLR0913 - one for each option
     lacks_consul = not with_ and proof and format != "tar"
 
     def make() -> dict[str, object]:
-        wanted = {"has_proof": proof, "is_emulated": accel == "tcg"}
+        wanted = {"has_boot_test": proof, "is_emulated": accel == "tcg"}
         with for_project_owner(work.into(out)), image.open_place(work.into(out), request, **wanted) as place:
 
             def pack(program: Path) -> Path:

@@ -1,1 +1,1 @@
-"""Basics without knowledge of Consul or packages, which every room may use: errors, programs, paths, locks, reports."""
+"""Basics without knowledge of Consul or packages, shared by all subpackages: errors, programs, paths, locks, reports."""

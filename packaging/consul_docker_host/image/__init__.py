@@ -16,13 +16,13 @@ from consul_docker_host.core.report import say, stage, table
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image.bake import WITH_US, Root, clamp_times, fill_root
+from consul_docker_host.image.boot_test import run_boot_test
 from consul_docker_host.image.bootstrap import base_key, base_of, lay_over
 from consul_docker_host.image.disk import convert, place_boot_files, plan_layout, write_disk
 from consul_docker_host.image.emulation import emulating
 from consul_docker_host.image.foreign import Disk, copy_disk, has_consul, open_root, put_back
 from consul_docker_host.image.machine import check_machine
 from consul_docker_host.image.manifest import Manifest, digest_of, read_tree, spdx
-from consul_docker_host.image.proof import prove
 from consul_docker_host.image.request import ImageFormat, Request
 from consul_docker_host.package.changelog import read_changelog, source_date_epoch
 
@@ -39,12 +39,12 @@ class Place:
 
 
 @contextlib.contextmanager
-def open_place(work: Workspace, request: Request, *, has_proof: bool, is_emulated: bool) -> Iterator[Place]:
-    """Yield the place for one image, after all checks of this machine; ``has_proof`` and ``is_emulated`` as below."""
+def open_place(work: Workspace, request: Request, *, has_boot_test: bool, is_emulated: bool) -> Iterator[Place]:
+    """Yield the place for one image, after all checks of this machine; ``has_boot_test`` and ``is_emulated`` as below."""
     folder = work.dist / "images"
-    has_proof = has_proof and request.format is not ImageFormat.TAR
+    has_boot_test = has_boot_test and request.format is not ImageFormat.TAR
     with scratch_folder(folder) as scratch:
-        check_machine(request, folder, has_proof=has_proof, is_emulated=is_emulated)
+        check_machine(request, folder, has_boot_test=has_boot_test, is_emulated=is_emulated)
         with emulating(request.architecture, scratch / "emulation") as emulated:
             yield Place(scratch=scratch, emulated=emulated)
 
@@ -55,13 +55,13 @@ def make_image(
     place: Place,
     *,
     fresh: bool,
-    has_proof: bool,
+    has_boot_test: bool,
     is_emulated: bool,
     consul: Callable[[], Path] | None = None,
 ) -> tuple[Path, ...]:
     """Build the image in dist/images/ with the files that describe it, and return the paths, the image first.
 
-    Its files appear in dist/images/ only when all of them are complete and the boot test has succeeded. ``has_proof``:
+    Its files appear in dist/images/ only when all of them are complete and the boot test has succeeded. ``has_boot_test``:
     it has one; ``is_emulated``: without hardware virtualisation. ``consul`` returns Consul's deb, for an existing image
     that has no Consul.
     """
@@ -83,8 +83,8 @@ def make_image(
         from_base = time.monotonic()
         made = fill_image(work, request, disk, image, epoch=epoch, emulated=emulated, consul=consul)
     written = time.monotonic()
-    if has_proof and request.format is not ImageFormat.TAR:
-        prove(work, request, image, scratch=scratch, is_emulated=is_emulated)
+    if has_boot_test and request.format is not ImageFormat.TAR:
+        run_boot_test(work, request, image, scratch=scratch, is_emulated=is_emulated)
     if request.format is ImageFormat.GCE:
         image = pack_disk(image, scratch / f"{request.stem}.{request.format.suffix}", epoch=epoch)
     targets = place_image(work.dist / "images", image, made, epoch=epoch)

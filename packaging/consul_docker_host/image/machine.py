@@ -9,8 +9,8 @@ from pathlib import Path
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.run import find_program
+from consul_docker_host.image.boot_test import missing_emulator
 from consul_docker_host.image.emulation import PACKAGE, is_missing
-from consul_docker_host.image.proof import missing_emulator
 from consul_docker_host.image.request import ImageFormat, Request
 from consul_docker_host.image.sudo import sudo_command
 
@@ -34,21 +34,21 @@ BASE_TOOLS = {
 }
 DISK_TOOLS = ("mkfs.ext4", "mkfs.vfat", "mcopy", "sfdisk", "qemu-img")
 # Space for a root of Debian with a Docker engine, its disk, and the files beside them.
-ROOM = 6 << 30
+FREE_SPACE = 6 << 30
 
 
-def check_machine(request: Request, folder: Path, *, has_proof: bool = False, is_emulated: bool = True) -> None:
+def check_machine(request: Request, folder: Path, *, has_boot_test: bool = False, is_emulated: bool = True) -> None:
     """Raise BuildError if this machine cannot build the image: root, tools, disk space.
 
-    ``has_proof``: the image is boot-tested as well; ``is_emulated``: without hardware virtualisation.
+    ``has_boot_test``: the image is boot-tested as well; ``is_emulated``: without hardware virtualisation.
     """
     mistakes = Mistakes()
     with mistakes.collected():
         refuse_user()
     with mistakes.collected():
-        refuse_missing_tools(request, has_proof=has_proof)
+        refuse_missing_tools(request, has_boot_test=has_boot_test)
     with mistakes.collected():
-        if has_proof and not is_emulated and request.architecture != own_architecture():
+        if has_boot_test and not is_emulated and request.architecture != own_architecture():
             reason = f"this machine cannot boot an image for {request.architecture} by it"
             raise BuildError(f"--accel kvm: {reason}", hint="leave --accel out")
     with mistakes.collected():
@@ -62,7 +62,7 @@ def refuse_user() -> None:
         raise BuildError("making an image needs root: its files belong to root", hint=f"run: {sudo_command()}")
 
 
-def refuse_missing_tools(request: Request, *, has_proof: bool) -> None:
+def refuse_missing_tools(request: Request, *, has_boot_test: bool) -> None:
     """Raise BuildError with the packages of everything that building this image needs and that is not installed."""
     tools = {name: TOOLS[name] for name in TOOLS if request.format is not ImageFormat.TAR or name not in DISK_TOOLS}
     if request.base is not None:
@@ -70,7 +70,7 @@ def refuse_missing_tools(request: Request, *, has_proof: bool) -> None:
     missing = {package for name, package in tools.items() if find_program(name) is None}
     if is_missing(request.architecture):
         missing.add(PACKAGE)
-    emulator = missing_emulator(request.architecture) if has_proof else set()
+    emulator = missing_emulator(request.architecture) if has_boot_test else set()
     if names := sorted(missing | emulator):
         listed = ", ".join(f"{name} (for the boot test)" if name in emulator else name for name in names)
         ending = "" if missing else ", or use --no-proof and test the image yourself"
@@ -80,8 +80,8 @@ def refuse_missing_tools(request: Request, *, has_proof: bool) -> None:
 def refuse_small_disk(folder: Path) -> None:
     """Raise BuildError if the disk has too little space to build an image."""
     free = shutil.disk_usage(folder).free
-    if free < ROOM:
-        reason = f"{folder} has {free / 2**30:.1f} GiB free, but building an image needs {ROOM >> 30} GiB"
+    if free < FREE_SPACE:
+        reason = f"{folder} has {free / 2**30:.1f} GiB free, but building an image needs {FREE_SPACE >> 30} GiB"
         raise BuildError(
             f"no space left: {reason}", hint="free some disk space, or put the checkout and XDG_CACHE_HOME elsewhere"
         )

@@ -50,7 +50,7 @@ class State(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answer:
-    """What an owner would use today, by name; with ``is_all`` nothing else in its room is of use."""
+    """What an owner would use today, by name; with ``is_all`` nothing else in its section is of use."""
 
     current: frozenset[str]
     is_all: bool = True
@@ -113,8 +113,8 @@ def ask_labs(work: Workspace, *arguments: str, seconds: float = LAB_SECONDS) -> 
     argv = [sys.executable, "-m", "tests.support.cache", *arguments]
     answered = json.loads(run(argv, cwd=work.root, env={"PYTHONPATH": paths}, timeout=seconds).stdout)
     answers = {
-        room: Answer(current=frozenset(answer["current"]), is_all=answer["is_all"])
-        for room, answer in answered["rooms"].items()
+        section: Answer(current=frozenset(answer["current"]), is_all=answer["is_all"])
+        for section, answer in answered["sections"].items()
     }
     images = [
         EngineImage(tag=image["tag"], size=image["size"], used=image["used"], state=State(image["state"]))
@@ -124,14 +124,14 @@ def ask_labs(work: Workspace, *arguments: str, seconds: float = LAB_SECONDS) -> 
 
 
 def entries_of(cache: Path, answers: Mapping[str, Answer], *, now: float) -> list[Entry]:
-    """Return everything in the cache, room by room; locks belong to what they lock."""
+    """Return everything in the cache, section by section; locks belong to what they lock."""
     entries = []
-    for room in sorted(path for path in cache.iterdir() if path.is_dir()) if cache.is_dir() else []:
-        if room.name in WHOLE:
-            entries.append(entry_of(room, State.current))
+    for section in sorted(path for path in cache.iterdir() if path.is_dir()) if cache.is_dir() else []:
+        if section.name in WHOLE:
+            entries.append(entry_of(section, State.current))
             continue
-        members = [path for path in sorted(room.iterdir()) if not is_lock(path)]
-        states = states_of(members, answers.get(room.name), now=now)
+        members = [path for path in sorted(section.iterdir()) if not is_lock(path)]
+        states = states_of(members, answers.get(section.name), now=now)
         for path, state in zip(members, states, strict=True):
             entries.append(entry_of(path, state))
             if state is State.current and path.is_dir():

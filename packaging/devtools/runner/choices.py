@@ -20,7 +20,7 @@ DEFAULT_ARGS = dict.fromkeys(("unit", "package"), "-m 'not slow'")
 QUICK = ("lint", "unit", "package", "install")
 # Of the installs, one on the current Debian, whose host must have everything that the documentation promises.
 QUICK_ARGS = {"install": "tests/install/test_host.py --distro=debian-13"}
-# What proves a package of other settings; all other tests know the defaults.
+# What tests a package of other settings; all other tests know the defaults.
 FLAVOUR = ("verify", "install", "deploy", "vm")
 FLAVOUR_ARGS = {name: f"tests/{name}/test_flavour.py --long" for name in FLAVOUR[1:]}
 QUICK_FLAVOUR = ("verify", "install")

@@ -17,7 +17,7 @@ from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.images import APT_OPTIONS, MMDEBSTRAP_SECONDS
 from tests.support.first_boot.archives import Archives
 from tests.support.first_boot.seed import seed, trusting
-from tests.support.machines.disk import BOOT_HOOKS, LEFT_OUT, ROOM, UNPACK, Disk, write_image
+from tests.support.machines.disk import BOOT_HOOKS, CACHE_SECTION, LEFT_OUT, UNPACK, Disk, write_image
 from tests.support.machines.guest import ONE_PROCESSOR, Plan
 
 HERE = Path(__file__).parent
@@ -65,7 +65,7 @@ def cloud_disk_name(distribution: Distribution) -> str:
 
 def cloud_disk(distribution: Distribution) -> Disk:
     """Return the disk, from the cache after the first time."""
-    kept = cache_folder(ROOM, cloud_disk_name(distribution))
+    kept = cache_folder(CACHE_SECTION, cloud_disk_name(distribution))
     disk = Disk(root=kept / "root.img", kernel=kept / "vmlinuz", initrd=kept / "initrd")
     with Lock(kept / "lock"), tempfile.TemporaryDirectory(dir=kept) as name:
         if not disk.root.exists():

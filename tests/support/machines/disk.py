@@ -24,7 +24,7 @@ from consul_docker_host.testbed.consul import consul_package, package_path
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.images import APT_OPTIONS, MMDEBSTRAP_SECONDS
 
-ROOM = "vm"  # of the cache
+CACHE_SECTION = "vm"  # of the cache
 SIZE = "6G"  # sparse
 SYSTEM = (
     *("systemd-sysv", "dbus", "udev", "kmod", "ifupdown", "isc-dhcp-client", "iproute2", "procps", "netbase"),
@@ -111,7 +111,7 @@ def disk_name(distribution: Distribution) -> str:
 def guest_disk(distribution: Distribution) -> Disk:
     """Return the distribution's disk, from the cache after the first time."""
     consul = consul_package()
-    folder = cache_folder(ROOM, disk_name(distribution))
+    folder = cache_folder(CACHE_SECTION, disk_name(distribution))
     disk = Disk(root=folder / "root.img", kernel=folder / "vmlinuz", initrd=folder / "initrd")
     with Lock(folder / "lock"):
         if not disk.root.exists():

@@ -31,7 +31,7 @@ from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import cache_folder, cache_path, content_key, file_digest
 from consul_docker_host.testbed.speed import scaled
 from tests.support.machines import hosts, refresh
-from tests.support.machines.disk import ROOM, Disk
+from tests.support.machines.disk import CACHE_SECTION, Disk
 from tests.support.machines.guest import CONSOLE, OVERLAY, PROGRAM, Guest, Plan, new_guest
 from tests.support.machines.lan import Lan
 
@@ -78,7 +78,7 @@ def resumed(scene: Scene, lan: Lan, folder: Path) -> Iterator[tuple[Guest, ...]]
     The first call for a scene, and each after a change of its content, boots and settles them.
     """
     name = f"{PREFIX}{scene.name}-{scene_key(scene, version=emulator_version())}"
-    snapshot = cache_folder(ROOM) / name
+    snapshot = cache_folder(CACHE_SECTION) / name
     folder = Path(tempfile.mkdtemp(dir=folder))
     with contextlib.ExitStack() as stack:
         with Lock(snapshot.parent / f"{PREFIX}{scene.name}.lock", waiting=f"waiting for {name} ..."):
@@ -169,7 +169,7 @@ def _keep_layer(guest: Guest, saved: Path) -> None:
 def snapshots(scene: str = "") -> list[Path]:
     """Return the snapshots in the cache, of one scene or of all, the last used first."""
     found = []
-    for path in cache_path(ROOM).glob(f"{PREFIX}*"):
+    for path in cache_path(CACHE_SECTION).glob(f"{PREFIX}*"):
         match = NAME.fullmatch(path.name)
         if match and scene in {"", match["scene"]}:
             found.append(path)

@@ -29,10 +29,10 @@ def folder_name(suite: str) -> str:
 
 def podman_root(suite: str) -> Path:
     """Return the root with the programs, made on the first call."""
-    room = cache_folder("podman")
-    folder = room / folder_name(suite)
+    section = cache_folder("podman")
+    folder = section / folder_name(suite)
     if not folder.is_dir():
-        with tempfile.TemporaryDirectory(dir=room) as beside:
+        with tempfile.TemporaryDirectory(dir=section) as beside:
             run.run(
                 [*command(suite), f"{beside}/root"],
                 timeout=SECONDS,

@@ -103,7 +103,7 @@ def packages_of(function: str, module: str) -> set[str]:
     reached: set[str] = set()
     while waiting:
         need = waiting.pop()
-        # Whoever imports a module imports the rooms above it.
+        # Whoever imports a module imports the packages above it.
         above = need.rpartition(".")[0]
         if need not in reached and not need.startswith("program "):
             waiting += [above] if above else []

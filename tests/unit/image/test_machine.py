@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.image import emulation, machine, proof
+from consul_docker_host.image import boot_test, emulation, machine
 from consul_docker_host.image.machine import check_machine
 from consul_docker_host.image.request import ImageFormat
 from tests.unit.image.test_disk import REQUEST
@@ -24,7 +24,7 @@ def _own_architecture(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_machine_lacks_several_things_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(machine, "find_program", lambda _: None)
-    monkeypatch.setattr(machine, "ROOM", 1 << 62)
+    monkeypatch.setattr(machine, "FREE_SPACE", 1 << 62)
     with pytest.raises(BuildError, match=r"(?s)needs root.*\nnot installed: .*\nno space left: "):
         check_machine(REQUEST, tmp_path)
 
@@ -38,7 +38,7 @@ def test_a_machine_that_cannot_make_it_says_why(tmp_path: Path, monkeypatch: pyt
     with pytest.raises(BuildError, match=r"not installed: mtools\n  apt-get install mtools"):
         check_machine(REQUEST, tmp_path)
     monkeypatch.setattr(machine, "find_program", Path)
-    monkeypatch.setattr(machine, "ROOM", 1 << 60)
+    monkeypatch.setattr(machine, "FREE_SPACE", 1 << 60)
     with pytest.raises(BuildError, match="no space left"):
         check_machine(REQUEST, tmp_path)
 
@@ -57,9 +57,9 @@ FOREIGN = dataclasses.replace(REQUEST, architecture="arm64")
 def test_all_that_another_architecture_needs_is_in_one_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(emulation, "REGISTRATIONS", tmp_path)
     monkeypatch.setattr(emulation, "runs", lambda _: False)
-    monkeypatch.setattr(proof, "EMULATORS", {"arm64": ("no-such-qemu", "virt", str(tmp_path / "none"), "")})
+    monkeypatch.setattr(boot_test, "EMULATORS", {"arm64": ("no-such-qemu", "virt", str(tmp_path / "none"), "")})
     with pytest.raises(BuildError) as caught:
-        check_machine(FOREIGN, tmp_path, has_proof=True)
+        check_machine(FOREIGN, tmp_path, has_boot_test=True)
     assert str(caught.value) == (
         "not installed: qemu-efi-aarch64 (for the boot test), qemu-system-arm (for the boot test), qemu-user-static\n"
         "  apt-get install qemu-efi-aarch64 qemu-system-arm qemu-user-static"
@@ -68,7 +68,7 @@ def test_all_that_another_architecture_needs_is_in_one_command(tmp_path: Path, m
         check_machine(FOREIGN, tmp_path)
     monkeypatch.setattr(emulation, "runs", lambda _: True)
     with pytest.raises(BuildError, match=r"install qemu-efi-aarch64 qemu-system-arm, or use --no-proof and test"):
-        check_machine(FOREIGN, tmp_path, has_proof=True)
+        check_machine(FOREIGN, tmp_path, has_boot_test=True)
 
 
 @pytest.mark.slow
@@ -77,5 +77,5 @@ def test_a_processor_boots_no_other_architecture_by_itself(tmp_path: Path, monke
     monkeypatch.setattr(machine, "is_missing", lambda _: False)
     monkeypatch.setattr(machine, "missing_emulator", lambda _: set())
     with pytest.raises(BuildError, match="--accel kvm: this machine cannot boot an image for arm64 by it"):
-        check_machine(FOREIGN, tmp_path, has_proof=True, is_emulated=False)
-    check_machine(FOREIGN, tmp_path, has_proof=True)
+        check_machine(FOREIGN, tmp_path, has_boot_test=True, is_emulated=False)
+    check_machine(FOREIGN, tmp_path, has_boot_test=True)

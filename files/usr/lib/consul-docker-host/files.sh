@@ -72,8 +72,8 @@ copy_of() { [ ! -e "$1" ] || cp -p "$1" "$2"; }
 # overwrite FILE NEW: write NEW's content into FILE if there is enough space; otherwise print the
 # reason and leave FILE unchanged
 overwrite() {
-    room=$(df -Pk "$1" | awk 'END { print $4 }')
-    if [ "$room" -le $(($(wc -c <"$2") / 1024)) ] || ! cp "$1" "$2-old"; then
+    free=$(df -Pk "$1" | awk 'END { print $4 }')
+    if [ "$free" -le $(($(wc -c <"$2") / 1024)) ] || ! cp "$1" "$2-old"; then
         say 'not enough space'
         return 1
     fi

@@ -46,7 +46,7 @@ LOCKS = ("images/debian-12.lock", "vm/debian-12-eeeeeeeeeeee/lock", "image-bases
 
 
 def put(name: str, *, age: float = 0.0) -> Path:
-    """Write a file into the cache; it and its directories up to the room are that old."""
+    """Write a file into the cache; it and its directories up to the section are that old."""
     path = cache_path(name)
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(b"x" * 5000)
@@ -179,7 +179,7 @@ def test_the_newest_of_a_kind_stays_however_old_it_is(filled: Path) -> None:
     assert (found["vm/snapshot-333333333333"], found["vm/snapshot-444444444444"]) == (State.current, State.outdated)
 
 
-def test_the_builder_s_modules_answer_for_their_rooms() -> None:
+def test_the_builder_s_modules_answer_for_their_sections() -> None:
     answers = builder_answers(Workspace())
     assert cached_fpm_folder().name in answers["fpm"].current
     assert consul_folder().name in answers["consul"].current

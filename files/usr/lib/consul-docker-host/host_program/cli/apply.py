@@ -7,7 +7,7 @@ from host_program.reconcile import Mode, Reconciliation
 from host_program.settings import Host
 from host_program.system import changes
 from host_program.system.output import PROGRAM, report, warn
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 
 WAIT_SECONDS = 60
 
@@ -25,6 +25,6 @@ def main(host: Host, arguments: list[str]) -> int:
         report(problem)
     # A package manager never waits for Consul.
     is_awaited = reconciliation.is_consul_started and reconciliation.mode is Mode.ADMINISTRATOR
-    if is_awaited and not wait_until_ready(reconciliation.host, WAIT_SECONDS * patience()):
+    if is_awaited and not wait_until_ready(reconciliation.host, WAIT_SECONDS * timeout_factor()):
         warn(f"Consul is not ready yet; see {PROGRAM} check")
     return 0 if is_ok and reconciliation.is_ok else changes.REPORTED

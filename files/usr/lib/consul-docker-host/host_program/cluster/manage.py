@@ -11,7 +11,7 @@ from host_program.consul.client import SECONDS as SECONDS  # noqa: PLC0414 - exp
 from host_program.consul.client import Client
 from host_program.consul.credentials import MANAGEMENT
 from host_program.settings import Host
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 
 PAUSE = 0.2
 
@@ -33,7 +33,7 @@ def call(host: Host, method: str, path: str, document: object = None, *, by: str
 
 def wait_until(is_done: Callable[[], object], seconds: float) -> bool:
     """Call a function until it returns a true value, and return whether it did so in time."""
-    end = time.monotonic() + seconds * patience()
+    end = time.monotonic() + seconds * timeout_factor()
     while not is_done():
         if time.monotonic() >= end:
             return False

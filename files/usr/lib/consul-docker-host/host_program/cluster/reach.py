@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from host_program.cluster.join_token import NEW_ONE, JoinToken
 from host_program.system.output import Failure, shorten
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 from host_program.system.threads import Future
 
 SECONDS = 3.0
@@ -70,7 +70,7 @@ def _probe(token: JoinToken, server: str) -> Probe:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(cadata=token.ca)
     try:
-        with socket.create_connection((server, int(token.ports.split()[0])), SECONDS * patience()) as plain:
+        with socket.create_connection((server, int(token.ports.split()[0])), SECONDS * timeout_factor()) as plain:
             plain.sendall(WITHOUT_CERTIFICATE)
             with context.wrap_socket(plain, server_hostname=f"server.{token.datacenter}.{token.domain}") as secure:
                 return Probe(server, secure.getsockname()[0])

@@ -12,7 +12,7 @@ from host_program.consul.api import ALIVE
 from host_program.consul.client import Client
 from host_program.system.http import with_port
 from host_program.system.output import Failure, shorten
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 
 # Long enough for several elections with Consul's default timing.
 SECONDS = 45.0
@@ -51,7 +51,7 @@ def is_listening(address: str) -> bool:
     """Return whether a server accepts connections at its ADDRESS:PORT."""
     name, _, port = address.rpartition(":")
     try:
-        with socket.create_connection((name.strip("[]"), int(port)), timeout=2 * patience()):
+        with socket.create_connection((name.strip("[]"), int(port)), timeout=2 * timeout_factor()):
             return True
     except (OSError, ValueError):
         return False
@@ -62,7 +62,7 @@ def remove(caller: Client, own: str) -> None:
 
     The removal needs the present quorum, so the server must still run unless it was removed before.
     """
-    end = time.monotonic() + SECONDS * patience()
+    end = time.monotonic() + SECONDS * timeout_factor()
     reason = "no leader was elected"
     has_transferred = False
     while time.monotonic() < end:

@@ -15,7 +15,7 @@ from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
 from host_program.system.http import Address
 from host_program.system.output import PROGRAM, Failure, shorten
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 
 CATALOGUE_SECONDS = 30.0
 PAUSE = 0.1
@@ -96,7 +96,7 @@ def last_instances(node: Node, idents: Collection[str]) -> list[str]:
 
 def wait_for_catalogue(node: Node, idents: Collection[str], *, is_on: bool) -> None:
     """Wait until the catalogue has, or lacks, the maintenance of these services; an empty ID stands for the node."""
-    end = time.monotonic() + CATALOGUE_SECONDS * patience()
+    end = time.monotonic() + CATALOGUE_SECONDS * timeout_factor()
     while True:
         # A container that has ended meanwhile takes its maintenance with it.
         at_agent = {each.service for each in maintenance.read(node.host, node.place)} if is_on else idents

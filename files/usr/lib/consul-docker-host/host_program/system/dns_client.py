@@ -7,7 +7,7 @@ import socket
 import struct
 from typing import NamedTuple
 
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 
 A, NS, TXT, AAAA = 1, 2, 16, 28
 INTERNET, CHAOS = 1, 3
@@ -57,7 +57,7 @@ def resolve(address: str, port: int, name: str) -> Reply | None:
 def exchange(address: tuple[str, int], question: bytes, seconds: float) -> bytes:
     """Send a packet and return the answer; empty without an answer in time."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as link:
-        link.settimeout(seconds * patience())
+        link.settimeout(seconds * timeout_factor())
         try:
             link.connect(address)
             link.send(question)

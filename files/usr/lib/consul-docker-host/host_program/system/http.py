@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple, Union
 
 from host_program.system import sockets
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 
 if TYPE_CHECKING:
     import socket
@@ -83,7 +83,7 @@ def exchange(
     at: Address, sent: bytes, seconds: float, *, is_own: bool = True, users: frozenset[int] = frozenset()
 ) -> bytes:
     """Send a request and return the answer; raise OSError if the server refuses it or does not answer in time."""
-    end = time.monotonic() + seconds * patience()
+    end = time.monotonic() + seconds * timeout_factor()
     with opened(at, seconds, is_own=is_own, users=users) as link:
         return _converse(link, sent, end)
 
@@ -100,7 +100,7 @@ def opened(
     target = target_of(at)
     if is_own and isinstance(target, tuple) and not sockets.is_local(target[0]):
         raise OSError(errno.EADDRNOTAVAIL, "is not an address of this host")
-    seconds *= patience()
+    seconds *= timeout_factor()
     with connect(target, time.monotonic() + seconds) as link:
         if users and _owner(link, target, seconds) not in users:
             raise PermissionError(errno.EACCES, "is a program of another user")

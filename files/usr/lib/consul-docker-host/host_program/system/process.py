@@ -41,7 +41,7 @@ def run(*argv: str, seconds: float = 5.0, text: str = "", has_terminal: bool = T
     One that runs as another user may not have this program's terminal: what it writes there is typed for root
     (TIOCSTI, CVE-2016-2779).
     """
-    seconds *= patience()
+    seconds *= timeout_factor()
     # Rendering before a start of Consul rarely runs another program, and this import takes a third of its time.
     import subprocess  # noqa: PLC0415
 
@@ -67,7 +67,7 @@ def run(*argv: str, seconds: float = 5.0, text: str = "", has_terminal: bool = T
     return Done(completed.returncode, completed.stdout, completed.stderr)
 
 
-def patience() -> float:
+def timeout_factor() -> float:
     """Return by what the time limits of programs are longer than usual: 1 to 100."""
     try:
         return min(max(float(os.environ.get(PATIENCE, "1")), 1.0), 100.0)
@@ -151,3 +151,6 @@ def widen_path() -> None:
     folders = os.environ.get("PATH", os.defpath).split(os.pathsep)
     missing = [folder for folder in ("/usr/local/sbin", "/usr/local/bin", "/snap/bin") if folder not in folders]
     os.environ["PATH"] = os.pathsep.join(folders + missing)
+
+
+patience = timeout_factor  # its name in release 0.2

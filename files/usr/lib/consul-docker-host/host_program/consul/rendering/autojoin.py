@@ -23,7 +23,7 @@ from host_program.consul.config.redact import without_secrets
 from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.settings import Host, is_address
 from host_program.system.files import read_text, write_private
-from host_program.system.process import background, have, patience
+from host_program.system.process import background, have, timeout_factor
 
 PROVIDER = "provider="
 SECONDS = 15.0
@@ -98,7 +98,7 @@ def _ask_cloud(host: Host, asked: list[str]) -> list[str]:
         log = f"{directory}/log"
         command = ("consul", "agent", f"-config-file={directory}/agent.json")
         with background(*command, log=log, environment=os.environ) as process:
-            end = time.monotonic() + SECONDS * patience()
+            end = time.monotonic() + SECONDS * timeout_factor()
             while time.monotonic() < end and process.poll() is None:
                 text = read_text(log)
                 if joining := JOINING.search(text):

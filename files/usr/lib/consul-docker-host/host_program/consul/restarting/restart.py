@@ -18,7 +18,7 @@ from host_program.system import systemd
 from host_program.system.changes import Change, command, remove
 from host_program.system.files import locked
 from host_program.system.output import PROGRAM, Failure, say, warn
-from host_program.system.process import patience, run
+from host_program.system.process import run, timeout_factor
 
 if TYPE_CHECKING:
     from host_program.consul.restarting.turn import Turn
@@ -92,7 +92,13 @@ def _restart(host: Host, theirs: agent_config.AgentConfig, request: Change) -> N
     (_had_leader.add if api.ask(host, "status/leader").text() else _had_leader.discard)(host.root)
     own = turn.Turn(host, effective.extend(host, theirs).config, is_attended=True)
     try:
-        in_turn(host, own, request.execute, seconds=UNSAFE_SECONDS * patience(), longest=TURNS_SECONDS * patience())
+        in_turn(
+            host,
+            own,
+            request.execute,
+            seconds=UNSAFE_SECONDS * timeout_factor(),
+            longest=TURNS_SECONDS * timeout_factor(),
+        )
     except Failure as failure:
         text = f"consul is not restarted: {failure}; correct that, then: {APPLY}, or {_at_once(host)}"
         note(host, text)
@@ -133,7 +139,7 @@ def in_turn(host: Host, own: Turn, request: Callable[[], object], *, seconds: fl
 
 
 def _wait_until_back(host: Host, own: Turn) -> None:
-    end = time.monotonic() + START_SECONDS * patience()
+    end = time.monotonic() + START_SECONDS * timeout_factor()
     while has_job(host) or not own.is_back():
         if time.monotonic() > end:
             warn(f"Consul is not back in its cluster yet; see {PROGRAM} check")

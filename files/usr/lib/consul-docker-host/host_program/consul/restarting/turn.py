@@ -19,7 +19,7 @@ from host_program.consul.lock import Lock, RefusedError
 from host_program.consul.restarting import outdated, restart_checks
 from host_program.settings import Host
 from host_program.system.output import Failure, shorten
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 from host_program.system.sockets import is_local
 
 KEY = "consul-docker-host/restart"
@@ -96,7 +96,7 @@ class Turn:
             # Only the time that was observed counts: on a busy machine, one round of requests outlasts an election.
             if self._leaderless_since is None:
                 self._leaderless_since = time.monotonic()
-            is_recent = time.monotonic() - self._leaderless_since < ELECTION_SECONDS * patience()
+            is_recent = time.monotonic() - self._leaderless_since < ELECTION_SECONDS * timeout_factor()
             may_elect = is_recent and len(up) + 1 > len(self._peers) // 2
             return NO_LEADER if may_elect or not self.is_attended else ""
         self._leaderless_since = None

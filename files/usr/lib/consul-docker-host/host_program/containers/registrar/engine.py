@@ -18,7 +18,7 @@ from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
 from host_program.system.docker import PODMAN_SOCKET, SOCKET, may_ask, request
 from host_program.system.http import ANSWER_LIMIT, END_OF_HEAD, NOT_FOUND, OK, connect, parse, receive
-from host_program.system.process import have, patience
+from host_program.system.process import have, timeout_factor
 from host_program.system.threads import for_each
 
 SOCKETS = (SOCKET, PODMAN_SOCKET)
@@ -231,7 +231,7 @@ def _get(host: Host, path: str, read: Callable[[Iterable[bytes]], T]) -> T | Non
     """
     begin = time.monotonic()
     try:
-        parts = _exchange(host, path, begin + SECONDS * patience())
+        parts = _exchange(host, path, begin + SECONDS * timeout_factor())
         status = parse(next(parts, b""))[0]
         if status in {OK, NOT_FOUND}:
             return read(parts) if status == OK else None

@@ -11,7 +11,7 @@ from host_program.health.probes.docker import Asked
 from host_program.health.probes.published import Target
 from host_program.settings import Host
 from host_program.system import netns
-from host_program.system.process import patience
+from host_program.system.process import timeout_factor
 from host_program.system.sockets import is_local
 from host_program.system.threads import Future
 
@@ -35,7 +35,7 @@ def look(host: Host, asked: Sequence[Asked], targets: Sequence[Target]) -> Reach
 
     def connects() -> bool:
         try:
-            socket.create_connection((target.address, target.port), SECONDS * patience()).close()
+            socket.create_connection((target.address, target.port), SECONDS * timeout_factor()).close()
         except OSError:
             return False
         return True

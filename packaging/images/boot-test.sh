@@ -52,7 +52,7 @@ units() {
 }
 
 answers() {
-    python3 -IB /run/proof_answers.py "$@"
+    python3 -IB /run/boot_test_answers.py "$@"
 }
 
 # Without a preloaded image the link of Registrator may be broken, because there is no registry.
@@ -84,12 +84,12 @@ outside_names() {
 # shellcheck disable=SC2046 # the options must be split into words
 in_container() {
     docker run --rm --volume /usr:/usr:ro \
-        --volume /run/proof_answers.py:/run/proof_answers.py:ro \
+        --volume /run/boot_test_answers.py:/run/boot_test_answers.py:ro \
         $(consul-docker-host env --docker) proof:latest "$@"
 }
 
 asks_in_container() {
-    in_container python3 -IB /run/proof_answers.py "$@"
+    in_container python3 -IB /run/boot_test_answers.py "$@"
 }
 
 # The test's image contains the host's own programs, so that no registry is needed.

@@ -1,4 +1,4 @@
-"""proof_answers.py COMMAND ARGUMENT...: checks JSON and HTTP for proof.sh; the image's own Python runs it.
+"""boot_test_answers.py COMMAND ARGUMENT...: checks JSON and HTTP for boot-test.sh; the image's own Python runs it.
 
 has URL TEXT      fails unless the answer contains the text
 healthy yes|no    reads the report of `consul-docker-host check --json` and fails with each broken link;
@@ -33,7 +33,7 @@ def find_broken(has_registrator: str) -> str:
         links = json.load(sys.stdin)["links"]
     except (ValueError, KeyError) as error:
         return f"check printed no report: {error}"
-    # An image is proven alone: it joins no cluster, and no name server of a network answers.
+    # An image is tested alone: it joins no cluster, and no name server of a network answers.
     broken = [link for link in links if link["state"] == "broken" and link["name"] not in {"joined", "upstreams"}]
     if has_registrator == "no":
         broken = [link for link in broken if link["name"] != "registrator"]

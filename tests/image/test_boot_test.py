@@ -1,4 +1,4 @@
-"""Scenario: an image boots and proves its promises before it is called done, by a BIOS too, of either suite."""
+"""Scenario: an image passes its boot test before it is called done, by a BIOS too, of either suite."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# room.sh DIRECTORY KIB: creates the directory, and fails if its disk has less free space, because
+# free-space.sh DIRECTORY KIB: creates the directory, and fails if its disk has less free space, because
 # ssh's file transfer itself would only report "Failure".
 set -e
 mkdir -p "$1"

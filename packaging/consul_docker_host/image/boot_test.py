@@ -1,6 +1,6 @@
 """Boot-test an image before the build succeeds: a copy boots by its own boot loader, with data for its first boot.
 
-packaging/images/proof.sh checks the running copy and reports to this process; the image itself is only read.
+packaging/images/boot-test.sh checks the running copy and reports to this process; the image itself is only read.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ LINE = re.compile(r"proof: (ok|broken|skipped) (.*?)\r?$", re.MULTILINE)
 # A check of the script that runs in the machine.
 CHECK = re.compile(r"^\s*check ['\"]", re.MULTILINE)
 TAIL = 25
-SCRIPTS = ("proof.sh", "proof_answers.py", "first-boot.sh")
+SCRIPTS = ("boot-test.sh", "boot_test_answers.py", "first-boot.sh")
 # Architecture -> QEMU's program, its machine, and the paths of Debian's firmware (code, variables).
 EMULATORS = {
     "amd64": ("qemu-system-x86_64", "q35", "/usr/share/OVMF/OVMF_CODE_4M.fd", "/usr/share/OVMF/OVMF_VARS_4M.fd"),
@@ -102,7 +102,7 @@ def write_seed(seed: Path, *, name: str, user_data: Sequence[str | dict[str, Any
         run(["mcopy", "-i", str(seed), str(user), str(meta), "::/"])
 
 
-def prove(work: Workspace, request: Request, image: Path, *, scratch: Path, is_emulated: bool) -> None:
+def run_boot_test(work: Workspace, request: Request, image: Path, *, scratch: Path, is_emulated: bool) -> None:
     """Boot the image and print its checks; raise BuildError if one fails."""
     folder = Path(tempfile.mkdtemp(prefix="proof-", dir=scratch))
     machine = Machine(architecture=request.architecture, is_bios=request.is_bios, is_emulated=is_emulated)
@@ -115,7 +115,7 @@ def prove(work: Workspace, request: Request, image: Path, *, scratch: Path, is_e
     scripts = {f"/run/{name}": (work.packaging / "images" / name).read_text(encoding="utf-8") for name in SCRIPTS}
     commands = [f"sh /run/first-boot.sh {request.size // 1024}"]
     write_seed(folder / "seed.img", name="proof", user_data=[cloud_config(scripts, commands)])
-    total = len(CHECK.findall(scripts["/run/proof.sh"]))
+    total = len(CHECK.findall(scripts["/run/boot-test.sh"]))
     with stage(f"booting {image.name}"):
         boot_to_end(machine.argv(folder, disk, folder / "seed.img"), folder, total=total)
     report = text_of(folder / "report")

@@ -1,4 +1,4 @@
-"""The proof of an image: how QEMU boots its copy, what a first boot is given, and what is made of what it shows."""
+"""The boot test of an image: how QEMU boots its copy, what a first boot is given, and what is made of what it shows."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ import pytest
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.image import proof
-from consul_docker_host.image.proof import LINE, Machine, boot_to_end, cloud_config, missing_emulator, write_seed
+from consul_docker_host.image import boot_test
+from consul_docker_host.image.boot_test import LINE, Machine, boot_to_end, cloud_config, missing_emulator, write_seed
 from tests.unit.image.test_disk import REQUEST
 
 DISK, SEED = Path("/x/disk.qcow2"), Path("/x/seed.img")
@@ -33,10 +33,10 @@ def test_bios_has_no_firmware_files_and_kvm_is_the_host_s_processor() -> None:
 
 
 def test_what_is_missing_to_boot_an_image_is_named_by_its_packages(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(proof, "find_program", lambda _: None)
-    monkeypatch.setitem(proof.EMULATORS, "arm64", ("qemu-system-aarch64", "virt", "/nowhere/code.fd", ""))
+    monkeypatch.setattr(boot_test, "find_program", lambda _: None)
+    monkeypatch.setitem(boot_test.EMULATORS, "arm64", ("qemu-system-aarch64", "virt", "/nowhere/code.fd", ""))
     assert missing_emulator("arm64") == {"qemu-system-arm", "qemu-efi-aarch64"}
-    monkeypatch.setattr(proof, "find_program", Path)
+    monkeypatch.setattr(boot_test, "find_program", Path)
     assert missing_emulator("arm64") == {"qemu-efi-aarch64"}
 
 
@@ -61,7 +61,7 @@ def test_a_seed_is_a_disk_that_nocloud_reads(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [seed]
 
 
-def prove_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def boot_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Judge an image whose guest writes this text to its port."""
     image = tmp_path / "x.raw"
     image.write_bytes(bytes(1 << 20))
@@ -69,12 +69,12 @@ def prove_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> No
     def booted(_: object, folder: Path, *, total: int) -> None:
         assert total >= 10, "as many as the script has"
         (folder / "report").write_text(text)
-        proof.show_checks(folder / "report", 0, 2)
+        boot - test.show_checks(folder / "report", 0, 2)
         (folder / "console.log").write_text("the console's last line\n")
 
-    monkeypatch.setattr(proof, "boot_to_end", booted)
+    monkeypatch.setattr(boot_test, "boot_to_end", booted)
     monkeypatch.setattr("shutil.copyfile", lambda *_: None)
-    proof.prove(Workspace(), REQUEST, image, scratch=tmp_path, is_emulated=True)
+    boot_test.run_boot_test(Workspace(), REQUEST, image, scratch=tmp_path, is_emulated=True)
 
 
 @pytest.mark.slow
@@ -82,7 +82,7 @@ def prove_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> No
 def test_an_image_that_keeps_every_promise_is_accepted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    prove_with("proof: ok one\r\nproof: skipped two: no image\nproof: end\n", tmp_path, monkeypatch)
+    boot_with("proof: ok one\r\nproof: skipped two: no image\nproof: end\n", tmp_path, monkeypatch)
     assert [line.split() for line in capsys.readouterr().out.splitlines() if line.startswith("  ")] == [
         ["1", "of", "2:", "ok", "one"],
         ["2", "of", "2:", "skipped", "two:", "no", "image"],
@@ -93,24 +93,24 @@ def test_an_image_that_keeps_every_promise_is_accepted(
 @pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
 def test_a_broken_promise_is_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(BuildError, match="1 of 2 checks failed"):
-        prove_with("proof: ok one\nproof: broken two: why\nproof: end\n", tmp_path, monkeypatch)
+        boot_with("proof: ok one\nproof: broken two: why\nproof: end\n", tmp_path, monkeypatch)
 
 
 @pytest.mark.slow
 @pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
 def test_a_boot_that_never_ends_shows_its_console(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(BuildError, match="the console's last line"):
-        prove_with("proof: ok one\n", tmp_path, monkeypatch)
+        boot_with("proof: ok one\n", tmp_path, monkeypatch)
 
 
-def test_a_line_of_the_proof_is_a_state_and_what_was_shown() -> None:
+def test_a_line_of_the_boot_test_is_a_state_and_what_was_shown() -> None:
     assert LINE.findall("noise\nproof: ok a b\r\nproof: end\n") == [("ok", "a b")]
 
 
 def test_a_machine_that_does_not_end_is_killed_when_its_time_is_over(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(proof, "BOOT_SECONDS", 0.5)
+    monkeypatch.setattr(boot_test, "BOOT_SECONDS", 0.5)
     boot_to_end(["sh", "-c", f"echo $$ >{tmp_path}/pid; exec sleep 60"], tmp_path, total=1)
     assert not Path("/proc", (tmp_path / "pid").read_text().strip()).exists()
 
@@ -119,8 +119,8 @@ def test_each_check_is_shown_once_and_as_soon_as_it_is_there(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     report = tmp_path / "report"
-    shown = proof.show_checks(report, 0, 3)
+    shown = boot - test.show_checks(report, 0, 3)
     for text in ("proof: ok one\nproof: bro", "proof: ok one\nproof: broken two: why\n"):
         report.write_text(text)
-        shown = proof.show_checks(report, shown, 3)
+        shown = boot - test.show_checks(report, shown, 3)
     assert capsys.readouterr().out == "  1 of 3: ok        one\n  2 of 3: broken    two: why\n"
