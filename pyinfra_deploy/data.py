@@ -203,11 +203,11 @@ def value_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     for name in LISTS:
         if isinstance(data[name], str):
             yield name, f"{data[name]!r} is a string; write a list: [{data[name]!r}]"
-    unknown_links = [link for link in data["cdh_may_break"] if link not in LINKS]
-    if unknown_links and not isinstance(data["cdh_may_break"], str):
+    unknown_items = [item for item in data["cdh_may_break"] if item not in LINKS]
+    if unknown_items and not isinstance(data["cdh_may_break"], str):
         yield (
             "cdh_may_break",
-            f"{', '.join(map(repr, unknown_links))}: is not a link of the check; known: {', '.join(LINKS)}",
+            f"{', '.join(map(repr, unknown_items))}: is not an item of the check; known: {', '.join(LINKS)}",
         )
 
 

@@ -313,7 +313,7 @@ class Check(FactBase[dict[str, Any] | None]):
     """The report of the host's own check; None if it is not installed."""
 
     def command(self) -> str:
-        """Run the check; a broken link is an answer, not an error."""
+        """Run the check; a broken item is an answer, not an error."""
         return script.command("check.sh", NAME)
 
     def process(self, output: list[str]) -> dict[str, Any] | None:

@@ -186,7 +186,7 @@ def install(data: dict[str, Any]) -> OperationMeta:
 
 
 def must_be_ok(data: dict[str, Any]) -> tuple[str, ...]:
-    """Return the links where a warning is not enough: a host with a cluster must have joined it."""
+    """Return the items where a warning is not enough: a host with a cluster must have joined it."""
     return ("joined",) if data["cdh_join"] or data["cdh_role"] == "server" or has_membership(data) else ()
 
 

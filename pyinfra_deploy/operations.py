@@ -90,15 +90,15 @@ class MissingPackageError(DeployError, FileNotFoundError):
 
 
 def is_fine(check: Mapping[str, Any] | None, may_break: Iterable[str], must_be_ok: Iterable[str]) -> bool:
-    """Return whether a host is healthy: only links in ``may_break`` are broken, and those in ``must_be_ok`` are ok.
+    """Return whether a host is healthy: only items in ``may_break`` are broken, and those in ``must_be_ok`` are ok.
 
-    A link that is starting or stopping is not healthy yet.
+    An item that is starting or stopping is not healthy yet.
     """
     if not check:
         return False
-    states = {link["name"]: link["state"] for link in check["links"]}
+    states = {item["name"]: item["state"] for item in check["links"]}
     bad = {name for name, state in states.items() if state not in {"ok", "warn"}} - set(may_break)
-    # While an agent leaves its cluster, the check lacks the link "joined".
+    # While an agent leaves its cluster, the check lacks the item "joined".
     return bool(states) and not bad and all(states.get(name) == "ok" for name in must_be_ok)
 
 
@@ -387,7 +387,7 @@ def restart_reasons() -> list[str]:
     # A comparison needs the check anyway, and that says just "runs" only if there is no such reason.
     if not host.state.is_executing:
         links = (known(Check) or {}).get("links", ())
-        if all(link.get("text") == "runs" for link in links if link["name"] == "consul"):
+        if all(item.get("text") == "runs" for item in links if item["name"] == "consul"):
             return []
     reasons: list[str] = known(OutdatedAgent)
     return reasons

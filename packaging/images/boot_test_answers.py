@@ -1,8 +1,8 @@
 """boot_test_answers.py COMMAND ARGUMENT...: checks JSON and HTTP for boot-test.sh; the image's own Python runs it.
 
 has URL TEXT      fails unless the answer contains the text
-healthy yes|no    reads the report of `consul-docker-host check --json` and fails with each broken link;
-                  without Registrator's image ("no") the link of Registrator may be broken
+healthy yes|no    reads the report of `consul-docker-host check --json` and fails with each broken item;
+                  without Registrator's image ("no") the item of Registrator may be broken
 """
 
 from __future__ import annotations
@@ -28,16 +28,16 @@ def find_text(url: str, text: str) -> str:
 
 
 def find_broken(has_registrator: str) -> str:
-    """Return a line for each broken link; empty if there is none."""
+    """Return a line for each broken item; empty if there is none."""
     try:
         links = json.load(sys.stdin)["links"]
     except (ValueError, KeyError) as error:
         return f"check printed no report: {error}"
     # An image is tested alone: it joins no cluster, and no name server of a network answers.
-    broken = [link for link in links if link["state"] == "broken" and link["name"] not in {"joined", "upstreams"}]
+    broken = [item for item in links if item["state"] == "broken" and item["name"] not in {"joined", "upstreams"}]
     if has_registrator == "no":
-        broken = [link for link in broken if link["name"] != "registrator"]
-    return "\n".join(f"{link['name']}: {link['text']}" for link in broken)
+        broken = [item for item in broken if item["name"] != "registrator"]
+    return "\n".join(f"{item['name']}: {item['text']}" for item in broken)
 
 
 COMMANDS: dict[str, Callable[..., str]] = {"has": find_text, "healthy": find_broken}

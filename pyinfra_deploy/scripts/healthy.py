@@ -1,7 +1,7 @@
 """healthy.py TIMEOUT MAY MUST: waits at most TIMEOUT seconds until the host's own check finds nothing broken.
 
-    MAY    names of links that may be broken, or be starting or stopping, a JSON list
-    MUST   names of links where a warning is not enough, a JSON list
+    MAY    names of items that may be broken, or be starting or stopping, a JSON list
+    MUST   names of items where a warning is not enough, a JSON list
 
 The package does not wait for restarts, which are systemd jobs, so this waits until none is left: until then the check
 may report the former state. A program that keeps crashing is well in between, so the same ones must still run at a
@@ -34,21 +34,21 @@ def output_of(*argv: str, seconds: float = 30.0) -> str:
     return done.stdout.decode(errors="replace")
 
 
-def bad_links(may: list[str], must: list[str]) -> list[str]:
-    """Return a line for each link that is not in the required state."""
+def bad_items(may: list[str], must: list[str]) -> list[str]:
+    """Return a line for each item that is not in the required state."""
     check = output_of("consul-docker-host", "check", "--json", seconds=CHECK_SECONDS)
     if not check:
         return ["check: gives no answer -> consul-docker-host check"]
     try:
         links = json.loads(check)["links"]
         bad = [
-            f"{link['name']}: {link['text']} -> {link['remedy']}"
-            for link in links
-            if (link["state"] not in {"ok", "warn"} and link["name"] not in may)
-            or (link["state"] != "ok" and link["name"] in must)
+            f"{item['name']}: {item['text']} -> {item['remedy']}"
+            for item in links
+            if (item["state"] not in {"ok", "warn"} and item["name"] not in may)
+            or (item["state"] != "ok" and item["name"] in must)
         ]
         # While an agent leaves its cluster, the check has no such link.
-        absent = set(must) - {link["name"] for link in links}
+        absent = set(must) - {item["name"] for item in links}
         return bad or [f"{name}: gives no answer yet -> consul-docker-host check" for name in sorted(absent)]
     except (ValueError, KeyError, TypeError) as error:
         return [f"check: its answer cannot be read: {type(error).__name__}: {error} -> consul-docker-host check"]
@@ -72,7 +72,7 @@ def main(timeout: str, may: str, must: str) -> int:
     while True:
         before = running_programs()
         is_restarting = has_restart()
-        bad = bad_links(json.loads(may), json.loads(must))
+        bad = bad_items(json.loads(may), json.loads(must))
         is_well = not bad and not is_restarting and not has_restart() and running_programs() == before
         if is_well and before == former:
             return 0

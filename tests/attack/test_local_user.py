@@ -73,7 +73,7 @@ def test_no_token_reaches_a_local_users_program_in_consuls_place(without_guard: 
     stranger.wait_until(f"{DIG} db.service.consul @{ADDRESS} | grep -qx 10.6.6.6", 20, what="the program answers")
     assert stranger.run([NAME, "status"], check=False, seconds=60).returncode in {0, 1, 2}
     report = json.loads(stranger.run([NAME, "check", "--json"], check=False, seconds=60).stdout)
-    found = next(link for link in report["links"] if link["name"] == "api")
+    found = next(item for item in report["links"] if item["name"] == "api")
     assert (found["state"], "a program of nobody" in found["text"]) == ("broken", True)
     stranger.run("curl -s -m 2 http://169.254.1.1:8500/marker", check=False)
     stranger.wait_until("grep -qs marker /var/tmp/caught", 10, what="the program receives what is sent")
@@ -85,7 +85,7 @@ def test_only_root_uses_the_agent_for_root(server: Host) -> None:
     assert (refused.returncode, "needs root" in refused.output) == (1, True)
     server.run(f"systemd-run --unit=holder {NAME} consul monitor")
     directory = f"/run/{NAME}/root-agent-1"
-    # Whether Consul gives the snapshot depends on the ACLs that the scenario before has left; the agent lives either way.
+    # Whether Consul gives the snapshot depends on the ACLs that the last test has left; the agent lives either way.
     server.run(f"systemd-run --collect --unit=saver {NAME} consul snapshot save /var/tmp/s")
     server.wait_until(f"test -d {directory}", 20)
     assert server.output(f"stat -c '%a %U' {directory}") == "700 root"

@@ -1,4 +1,4 @@
-"""Scenario: a fleet of one server and two clients, from nothing through changes and versions to removal, in this order."""
+"""A fleet of one server and two clients, from nothing through changes and versions to removal, in this order."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_a_first_deploy_makes_healthy_hosts_of_three_distributions(fleet: Fleet)
         assert of(report, host)["before"] == ""
         assert of(report, host)["after"].startswith(VERSION)
         checked = json.loads(host.run([NAME, "check", "--json"], check=False).stdout)
-        assert {link["name"]: link["state"] for link in checked["links"]}["joined"] == "ok"
+        assert {item["name"]: item["state"] for item in checked["links"]}["joined"] == "ok"
 
 
 def test_a_second_run_and_a_dry_run_change_nothing(fleet: Fleet) -> None:

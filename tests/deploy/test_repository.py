@@ -1,4 +1,4 @@
-"""Scenario: hosts that take their packages from a signed repository: versions, channels, wrong key, removal, in order."""
+"""Hosts that take their packages from a signed repository: versions, channels, wrong key, removal, in order."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import ROOT, write_text
 from devtools.docs.markdown import page, plain, table
-from host_program.health.checks import LINKS
+from host_program.health.checks import CHECKS
 from tests.host.faults import Fault
 
 PAGE = ROOT / "docs" / "reference" / "check.md"
@@ -57,9 +57,9 @@ def text_of(faults: Mapping[str, Fault], rows: list[str]) -> str:
     """Return the page with those rows that belong to a fault; of several for one fault, the last."""
     known = {row.split(" | ")[0]: row for row in rows if row.startswith("| ")}
     parts = [INTRODUCTION]
-    for link, check in LINKS.items():
-        parts += [f"## {link}", purpose(check.__module__)]
-        firsts = [row_of(name, EMPTY).split(" | ")[0] for name, fault in faults.items() if fault.link == link]
+    for item, check in CHECKS.items():
+        parts += [f"## {item}", purpose(check.__module__)]
+        firsts = [row_of(name, EMPTY).split(" | ")[0] for name, fault in faults.items() if fault.item == item]
         if own := [known[first] for first in firsts if first in known]:
             parts.append("\n".join([*table(HEADS, []).splitlines(), *own]))
     return page("What check reports", "tests/host/faults*.py", *parts, command=REWRITE)
@@ -69,7 +69,7 @@ EMPTY = {"state": "", "text": "", "remedy": ""}
 
 
 def purpose(module: str) -> str:
-    """Return the sentence of a link's module behind its name, such as "Consul's HTTP API at our address."."""
+    """Return the sentence of an item's module behind its name, such as "Consul's HTTP API at our address."."""
     source = ROOT / "files/usr/lib/consul-docker-host" / f"{module.replace('.', '/')}.py"
     text = (ast.get_docstring(ast.parse(source.read_text(encoding="utf-8"))) or "").splitlines()[0]
     rest = text.partition('"')[2].partition('"')[2].lstrip(":, ")

@@ -14,10 +14,10 @@ class Fault:
     """One thing that is not as it should be, and the one line that has to name it.
 
     ``answers`` are the fakes' changed answers, ``files`` changed files of the host, ``lacks`` a program that is not
-    there; ``also_not_ok`` are the links that cannot be well either.
+    there; ``also_not_ok`` are the items that cannot be well either.
     """
 
-    link: str
+    item: str
     state: str
     text: str
     remedy: str

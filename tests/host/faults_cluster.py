@@ -91,7 +91,7 @@ def unsigned(reason: str, text: str, remedy: str) -> Fault:
     line = '[ERROR] agent.auto_config: AutoEncrypt.Sign RPC failed: addr=10.0.0.%d:8300 error="%s"\n'
     refused = "rpcinsecure: error establishing connection: dial tcp <nil>->10.0.0.7:8300: connect: connection refused"
     return Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text=f"has no API or DNS until a server signs its certificate{text}",
         remedy=remedy,
@@ -110,7 +110,7 @@ def own_certificate(text: str) -> tuple[tuple[str, str], ...]:
 
 FAULTS = {
     "the host's address has changed": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="advertises 10.0.0.5, which this host no longer has",
         remedy="consul-docker-host apply",
@@ -126,7 +126,7 @@ FAULTS = {
         "x509: certificate has expired or is not yet valid", ": 10.0.0.6:8300: x509: ", "compare the clocks"
     ),
     "a cluster that had three servers has two": Fault(
-        link="servers",
+        item="servers",
         state="warn",
         text="the cluster had three servers and has 2",
         remedy="to accept fewer: consul-docker-host consul kv delete consul-docker-host/three-servers",
@@ -134,21 +134,21 @@ FAULTS = {
         files=membership("server"),
     ),
     "a client has a newer Consul than its servers": Fault(
-        link="servers",
+        item="servers",
         state="warn",
         text="the client host-b (2.0.3) has a newer Consul than the server host-a (1.22.7)",
         remedy="upgrade Consul on the servers, one at a time; or install Consul 1.22 on the client",
         answers=(running("2.0.3", is_server=False), versions("1.22.7", "2.0.3", "2.1.0")),
     ),
     "a server has an older Consul than clients": Fault(
-        link="servers",
+        item="servers",
         state="warn",
         text="the clients host-c (2.1.0), host-b (2.0.3) have a newer Consul than the server host-a (1.22.7)",
         remedy="upgrade Consul on the servers",
         answers=(versions("1.22.7", "2.0.3", "2.1.0"),),
     ),
     "a client of Consul 2.1 has an agent token without operator:read": Fault(
-        link="consul",
+        item="consul",
         state="warn",
         text="cannot read the feature gates, and logs that every 5 s: its token lacks operator:read",
         remedy="give the policy consul-docker-host-agent the rules of /usr/share/consul-docker-host/policies/agent.hcl",
@@ -156,7 +156,7 @@ FAULTS = {
         files=membership("client"),
     ),
     "Consul 1.14 has a service in a file, and the default token may not register it": Fault(
-        link="consul",
+        item="consul",
         state="warn",
         text="cannot register ssh: this Consul registers the services of files with the default token",
         remedy="upgrade to Consul 1.15 or later",
@@ -164,7 +164,7 @@ FAULTS = {
         files=(*membership("server"), *settings("CONSUL_ACCESS=read\n"), DENYING, SERVICES),
     ),
     "two of three servers are down": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="no quorum: a leader needs 2 servers; 1 of 3 alive; down: host-b host-c",
         remedy="consul-docker-host recover",
@@ -172,7 +172,7 @@ FAULTS = {
         also_not_ok=AFTER_JOINED,
     ),
     "the servers have no leader, and so cannot verify tokens": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="no quorum: the 3 servers have no leader",
         remedy="consul-docker-host recover",
@@ -181,7 +181,7 @@ FAULTS = {
         also_not_ok=f"api {AFTER_JOINED} registrator",
     ),
     "the servers are alive, but have no leader": Fault(
-        link="joined",
+        item="joined",
         state="warn",
         text="the servers are electing one; 3 of 3 alive",
         remedy="open TCP port 8300",
@@ -189,14 +189,14 @@ FAULTS = {
         also_not_ok=AFTER_JOINED,
     ),
     "init or restore was interrupted": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="has not finished",
         remedy="consul-docker-host init, or consul-docker-host restore FILE",
         files=(*membership("server"), (f"{DIRECTORY}/forming", "")),
     ),
     "an unattended join makes its first attempt": Fault(
-        link="joined",
+        item="joined",
         state="starting",
         text="is joining with its token",
         remedy="again",
@@ -205,10 +205,10 @@ FAULTS = {
         also_not_ok=AFTER_JOINED,
     ),
     "a host of another cluster has a join token": Fault(
-        link="joined", state="warn", text="in another cluster", remedy="set JOIN_TOKEN_FILE=", files=TOKEN
+        item="joined", state="warn", text="in another cluster", remedy="set JOIN_TOKEN_FILE=", files=TOKEN
     ),
     "an unattended join fails": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="not joined with the configured join token: the token has expired",
         remedy="the host keeps trying",
@@ -221,28 +221,28 @@ FAULTS = {
         also_not_ok=AFTER_JOINED,
     ),
     "one of three servers is down": Fault(
-        link="servers",
+        item="servers",
         state="warn",
         text="2 of 3 alive; down: host-c",
         remedy="force-leave -prune NODE",
         answers=(*servers(ALIVE, ALIVE, FAILED), ("agent.self", CLIENT)),
     ),
     "autopilot has removed one of three servers": Fault(
-        link="servers",
+        item="servers",
         state="warn",
         text="only 2 of the 3 servers",
         remedy="set BOOTSTRAP_EXPECT=2",
         answers=servers(ALIVE, ALIVE, LEFT, peers=2, expect="3"),
     ),
     "a certificate in Consul's own configuration expires soon": Fault(
-        link="certificates",
+        item="certificates",
         state="warn",
         text="/etc/ssl/consul.pem (tls.defaults.cert_file) expires in 29 days",
         remedy="systemctl reload consul.service",
         files=own_certificate(pem(days=29.5)),
     ),
     "CERT_FILE has expired": Fault(
-        link="certificates",
+        item="certificates",
         state="broken",
         text="/etc/ssl/consul.pem (CERT_FILE) expired on 2023-11-14 22:13 UTC",
         remedy="consul-docker-host apply",
@@ -253,21 +253,21 @@ FAULTS = {
         ),
     ),
     "the certificate of a server of init was not renewed": Fault(
-        link="certificates",
+        item="certificates",
         state="warn",
         text="server.pem (CERT_FILE) expires in 20 days",
         remedy="systemctl start consul-docker-host-upkeep.service",
         files=membership("server", server=pem(days=20.5)),
     ),
     "the CA of init expires soon": Fault(
-        link="certificates",
+        item="certificates",
         state="warn",
         text="ca.pem (CA_FILE) expires in 20 days",
         remedy="openssl x509",
         files=membership("client", ca=pem(days=20.5)),
     ),
     "the Connect root expires soon": Fault(
-        link="certificates",
+        item="certificates",
         state="warn",
         text="the Connect root CA expires in 20 days",
         remedy="connect ca set-config",
@@ -280,7 +280,7 @@ FAULTS = {
         ),
     ),
     "the last backup has failed": Fault(
-        link="backup",
+        item="backup",
         state="warn",
         text="the last backup failed: BACKUP_COMMAND: exited with 7",
         remedy="systemctl start consul-docker-host-backup.service",

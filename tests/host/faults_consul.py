@@ -27,92 +27,92 @@ LONG_AWAY = (
 )
 FAULTS = {
     "a line without =": Fault(
-        link="settings", state="warn", text="consul-docker-host:2: ", remedy="apply", files=settings("# x\nNONSENSE\n")
+        item="settings", state="warn", text="consul-docker-host:2: ", remedy="apply", files=settings("# x\nNONSENSE\n")
     ),
     "a typing mistake in a key": Fault(
-        link="settings",
+        item="settings",
         state="warn",
         text='consul-docker-host:1: "RETRY-JOINS" is not a known key',
         remedy="(did you mean RETRY_JOIN?), then: consul-docker-host apply",
         files=settings("RETRY-JOINS=10.0.0.1\n"),
     ),
     "a wrong value": Fault(
-        link="settings", state="warn", text="HOST_IP: ", remedy="set HOST_IP=", files=settings("HOST_IP=no\n")
+        item="settings", state="warn", text="HOST_IP: ", remedy="set HOST_IP=", files=settings("HOST_IP=no\n")
     ),
     "a wrong line for the gossip key, TLS, ACLs or access": Fault(
-        link="settings", state="broken", text="last good protections", remedy="set ACL=", files=settings("ACL=on\n")
+        item="settings", state="broken", text="last good protections", remedy="set ACL=", files=settings("ACL=on\n")
     ),
     "a number of servers on a client": Fault(
-        link="settings", state="warn", text="no effect", remedy="ROLE=server", files=settings("BOOTSTRAP_EXPECT=3\n")
+        item="settings", state="warn", text="no effect", remedy="ROLE=server", files=settings("BOOTSTRAP_EXPECT=3\n")
     ),
     "the interface is missing": Fault(
-        link="link",
+        item="link",
         state="broken",
         text="dummy0 is missing",
         remedy="restart consul-docker-host-link",
         answers=(("link", ""),),
     ),
     "the interface is down": Fault(
-        link="link",
+        item="link",
         state="broken",
         text="dummy0 is down",
         remedy="restart consul-docker-host-link",
         answers=(("link", "3: dummy0: <BROADCAST,NOARP> mtu 1500 state DOWN\n"),),
     ),
     "the address is missing": Fault(
-        link="address",
+        item="address",
         state="broken",
         text="not on dummy0",
         remedy="restart consul-docker-host-link",
         answers=(("address", ""),),
     ),
     "another interface has the address, too": Fault(
-        link="address",
+        item="address",
         state="warn",
         text="also on cali0",
         remedy=f"address delete {ADDRESS}/32 dev cali0",
         answers=(("address", DATA["address"] + f"9: cali0    inet {ADDRESS}/32 scope link cali0\n"),),
     ),
     "only another interface has the address": Fault(
-        link="address",
+        item="address",
         state="broken",
         text="but on cali0",
         remedy="restart consul-docker-host-link",
         answers=(("address", f"9: cali0    inet {ADDRESS}/32 scope link cali0\n"),),
     ),
     "the other end of a tunnel has the address": Fault(
-        link="address",
+        item="address",
         state="warn",
         text="is used twice: tun0 leads to 169.254.1.0/30",
         remedy="build the package with another link.address",
         answers=(("networks-of-address", "169.254.1.0/30 dev tun0 proto kernel scope link src 169.254.1.2 \n"),),
     ),
     "the rules are missing": Fault(
-        link="guard",
+        item="guard",
         state="broken",
         text="reachable from the network",
         remedy="restart consul-docker-host-guard",
         answers=(("guard", ""),),
     ),
     "the guard's unit failed": Fault(
-        link="guard",
+        item="guard",
         state="broken",
         text="consul-docker-host-guard failed",
         remedy="restart consul-docker-host-guard",
         answers=(("guard", ""), ("units", units(guard="loaded failed failed"))),
     ),
     "the guard's unit failed, and the rules were loaded later": Fault(
-        link="guard",
+        item="guard",
         state="warn",
         text="consul-docker-host-guard failed",
         remedy="restart consul-docker-host-guard",
         answers=(("units", units(guard="loaded failed failed")),),
     ),
     "nft is missing": Fault(
-        link="guard", state="broken", text="nft is not installed", remedy="install nftables", lacks="nft"
+        item="guard", state="broken", text="nft is not installed", remedy="install nftables", lacks="nft"
     ),
     "Consul is missing": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="not installed",
         remedy="install consul",
@@ -121,10 +121,10 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "Consul's program was removed while it runs": Fault(
-        link="consul", state="warn", text="would fail to restart", remedy="install consul", lacks="consul"
+        item="consul", state="warn", text="would fail to restart", remedy="install consul", lacks="consul"
     ),
     "Consul is stopped": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="is stopped",
         remedy="systemctl start consul.service",
@@ -132,7 +132,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "the file that Consul's unit requires is missing": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="does not start without /etc/consul.d/consul.hcl",
         remedy="data_dir",
@@ -144,7 +144,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "Consul is masked": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="is masked",
         remedy="systemctl unmask consul.service && systemctl start consul.service",
@@ -153,7 +153,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "Consul keeps crashing": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="==> disk error",
         remedy="journalctl -u consul.service",
@@ -161,7 +161,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "a server that seems to have been away": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="refuses to start: by /srv/consul/server_metadata.json it was away for longer than server_rejoin_age_max",
         remedy="delete server_metadata.json in Consul's data directory",
@@ -170,7 +170,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "a file in /etc/consul.d is not JSON": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="/etc/consul.d/web.json:2: ",
         remedy="fix that file",
@@ -179,7 +179,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "a file in /etc/consul.d has an unknown key": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="cannot start: /etc/consul.d/x.hcl: 1 error: * invalid key servce",
         remedy="fix that file",
@@ -193,14 +193,14 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "a file in /etc/consul.d was broken while Consul runs": Fault(
-        link="consul",
+        item="consul",
         state="warn",
         text="would fail to restart: /etc/consul.d/web.json:1",
         remedy="fix that file",
         files=(("etc/consul.d/web.json", "{"),),
     ),
     "no default route": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="no default route",
         remedy="HOST_IP=",
@@ -208,7 +208,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "several network cards and no default route": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="Multiple private IPv4 addresses found",
         remedy="consul-docker-host set HOST_IP=ADDRESS",
@@ -216,14 +216,14 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "several network cards and no default route, while Consul runs": Fault(
-        link="consul",
+        item="consul",
         state="warn",
         text="would fail to restart: Multiple private IPv4 addresses found",
         remedy="consul-docker-host set HOST_IP=ADDRESS",
         answers=(("consul", f"Config validation failed: {SEVERAL}\n"),),
     ),
     "another program has port 8500": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text=f"{ADDRESS}:8500 is held by python3 (process 77)",
         remedy="kill 77",
@@ -231,7 +231,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "another service has port 8600": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="0.0.0.0:8600 is held by nsd",
         remedy="systemctl disable --now nsd.service",
@@ -239,14 +239,14 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "the API does not answer": Fault(
-        link="api",
+        item="api",
         state="broken",
         text="a request to http://169.254.1.1:8500 timed out",
         remedy="run the check again",
         answers=(("agent.self", ""),),
     ),
     "ACLs deny requests without a token": Fault(
-        link="api",
+        item="api",
         state="broken",
         text="(ACL)",
         remedy="AGENT_TOKEN_FILE=",
@@ -254,7 +254,7 @@ FAULTS = {
         also_not_ok="registrator",
     ),
     "not joined": Fault(
-        link="joined",
+        item="joined",
         state="warn",
         text="no server is configured",
         remedy="consul-docker-host init; or join one with its token: consul-docker-host join -",
@@ -262,7 +262,7 @@ FAULTS = {
         also_not_ok="dns dnsmasq resolver",
     ),
     "not joined where the site's servers know Consul's names": Fault(
-        link="joined",
+        item="joined",
         state="warn",
         text="until then the site's name servers answer Consul's names",
         remedy="RETRY_JOIN=",
@@ -270,7 +270,7 @@ FAULTS = {
         answers=(("agent.self", CLIENT), ("status.leader", ""), ("dns-8600-name", EMPTY)),
     ),
     "no server answers": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="no answer from 10.0.0.9",
         remedy="correct RETRY_JOIN: consul-docker-host set RETRY_JOIN=",
@@ -282,7 +282,7 @@ FAULTS = {
         also_not_ok="dns dnsmasq resolver",
     ),
     "a server whose peers do not answer": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="not joined: 10.0.0.9:8301: connection refused",
         remedy="start it on that host, or correct RETRY_JOIN: consul-docker-host set RETRY_JOIN=",
@@ -291,7 +291,7 @@ FAULTS = {
         also_not_ok="dns dnsmasq resolver",
     ),
     "a server that has joined only itself": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="not joined: no answer from 10.0.0.5 10.0.0.9",
         remedy="start the servers, or correct RETRY_JOIN: consul-docker-host set RETRY_JOIN=",
@@ -300,7 +300,7 @@ FAULTS = {
         also_not_ok="dns dnsmasq resolver",
     ),
     "a server that waits for a third one": Fault(
-        link="joined",
+        item="joined",
         state="warn",
         text="no leader yet: 3 servers",
         remedy="start the other servers; all of them need the same BOOTSTRAP_EXPECT=",
@@ -309,7 +309,7 @@ FAULTS = {
         also_not_ok="dns dnsmasq resolver",
     ),
     "no leader": Fault(
-        link="joined",
+        item="joined",
         state="warn",
         text="no leader yet: 3 servers",
         remedy="on each server: consul-docker-host set RETRY_JOIN=",
@@ -318,7 +318,7 @@ FAULTS = {
         also_not_ok="dns dnsmasq resolver",
     ),
     "Consul's DNS does not answer": Fault(
-        link="dns",
+        item="dns",
         state="broken",
         text="does not answer at 169.254.1.1:8600",
         remedy="systemctl restart consul.service",

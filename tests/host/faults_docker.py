@@ -43,7 +43,7 @@ def engine_info(version: str, firewall: str = "") -> str:
 def cut_off_by_nftables(place: str, *, saved: str = "") -> Fault:
     """Return the fault of a table of nftables, with the place of its rules; ``saved`` is the text of nftables.conf."""
     return Fault(
-        link="container",
+        item="container",
         state="broken",
         text="packets are dropped by chain inet fw in of nftables (policy drop)",
         remedy=f"nft insert rule inet fw in ip daddr {ADDRESS} accept; and the same in {place}",
@@ -55,7 +55,7 @@ def cut_off_by_nftables(place: str, *, saved: str = "") -> Fault:
 
 FAULTS = {
     "dnsmasq is stopped": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="is stopped",
         remedy="systemctl start dnsmasq.service",
@@ -63,7 +63,7 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "dnsmasq is masked": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="is masked",
         remedy="systemctl unmask dnsmasq.service && systemctl start dnsmasq.service",
@@ -71,7 +71,7 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "dnsmasq hangs": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="a query to 169.254.1.1:53 timed out",
         remedy="run the check again",
@@ -79,7 +79,7 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "a file in /etc/dnsmasq.d is wrong": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="cannot start: bad option at line 2 of /etc/dnsmasq.d/x.conf",
         remedy="remove that line",
@@ -87,14 +87,14 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "a file in /etc/dnsmasq.d is wrong, while dnsmasq runs": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="warn",
         text="would fail to restart: bad option at line 2",
         remedy="remove that line",
         answers=(("dnsmasq", "\ndnsmasq: bad option at line 2 of /etc/dnsmasq.d/x.conf\n"),),
     ),
     "a file in /etc/dnsmasq.d has been wrong since before the installation": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="answers without Consul's names, and would fail to restart: bad option at line 2 of /etc/dnsmasq.d/x.conf",
         remedy="fix or remove that line, then: consul-docker-host apply",
@@ -104,14 +104,14 @@ FAULTS = {
         ),
     ),
     "an option of dnsmasq changes Consul's answers": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="warn",
         text="min-cache-ttl=3600 in /etc/dnsmasq.d/lan.conf:2",
         remedy="remove that line, then: systemctl restart dnsmasq",
         files=(("etc/dnsmasq.d/lan.conf", "# lan\nmin-cache-ttl=3600\n"),),
     ),
     "two options of dnsmasq exclude each other": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="bind-interfaces in /etc/dnsmasq.d/lan.conf",
         remedy="remove that line",
@@ -120,7 +120,7 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "a container has port 53": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="0.0.0.0:53 is held by docker-proxy",
         remedy="docker ps --filter publish=53 names the container; recreate it with its port at",
@@ -128,14 +128,14 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "the site's name server is dead": Fault(
-        link="upstreams",
+        item="upstreams",
         state="broken",
         text="outside names are not answered: no answer from 10.0.0.2",
         remedy="set UPSTREAMS=",
         answers=(("dns-53-outside", SILENT),),
     ),
     "dnsmasq serves only DHCP": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="does not answer at port 53: port=0 in /etc/dnsmasq.d/pxe.conf:1",
         remedy="remove that line, then: systemctl restart dnsmasq",
@@ -144,7 +144,7 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "a drop-in replaces the command of dnsmasq's unit": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text=f"does not answer at {ADDRESS}: /x.conf:3 starts dnsmasq without our arguments",
         remedy="remove its ExecStart lines, then: systemctl daemon-reload",
@@ -153,14 +153,14 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "the same, and dnsmasq answers at the address": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="warn",
         text="UPSTREAMS and DNS_LISTEN in /etc/default/consul-docker-host have no effect: /x.conf:3 starts dnsmasq",
         remedy="remove its ExecStart lines",
         files=((LIMITS, "command /x.conf:3 starts dnsmasq without our arguments\n"),),
     ),
     "dnsmasq filters answers": Fault(
-        link="resolver",
+        item="resolver",
         state="warn",
         text="it is not changed, because dnsmasq removes answers of the network's servers (stop-dns-rebind in /x:1)",
         remedy="remove that line, then: consul-docker-host apply; or, if this host needs none of these answers",
@@ -168,14 +168,14 @@ FAULTS = {
         files=(("etc/resolv.conf", "nameserver 10.0.0.2\n"), (LIMITS, "filter stop-dns-rebind in /x:1\n")),
     ),
     "dnsmasq and systemd-resolved ask each other": Fault(
-        link="upstreams",
+        item="upstreams",
         state="broken",
         text="dnsmasq asks systemd-resolved at 127.0.0.53, which asks dnsmasq",
         remedy="remove the line server=127.0.0.53",
         answers=(("dns-53-outside", "5"), ("dns-53-servers", "169.254.1.1#8600 5 0\n127.0.0.53#53 16 0\n")),
     ),
     "dnsmasq forwards to systemd-resolved": Fault(
-        link="resolver",
+        item="resolver",
         state="warn",
         text="because dnsmasq asks systemd-resolved, which would ask dnsmasq (server=127.0.0.53 in /x:1)",
         remedy="remove that line, then: consul-docker-host set UPSTREAMS=",
@@ -187,7 +187,7 @@ FAULTS = {
         ),
     ),
     "Tailscale removes the line from resolv.conf": Fault(
-        link="resolver",
+        item="resolver",
         state="warn",
         text="it is not changed, because Tailscale removes the line again",
         remedy="tailscale set --accept-dns=false",
@@ -198,7 +198,7 @@ FAULTS = {
         ),
     ),
     "NetBird keeps resolv.conf as it is": Fault(
-        link="resolver",
+        item="resolver",
         state="warn",
         text="it is not changed, because NetBird removes the line again",
         remedy="netbird up --disable-dns",
@@ -209,7 +209,7 @@ FAULTS = {
         ),
     ),
     "programs ask another server before systemd-resolved": Fault(
-        link="resolver",
+        item="resolver",
         state="warn",
         text="is not found: programs ask 10.0.0.2 first, not systemd-resolved",
         remedy=f"put {ADDRESS} before the other servers of DNS=",
@@ -220,14 +220,14 @@ FAULTS = {
         ),
     ),
     "no name server is known": Fault(
-        link="upstreams",
+        item="upstreams",
         state="warn",
         text="dnsmasq has no server for them",
         remedy="set UPSTREAMS=",
         answers=(("dns-53-outside", "5"), ("dns-53-servers", "169.254.1.1#8600 5 0\n")),
     ),
     "no name server is known, and a drop-in replaces dnsmasq's command": Fault(
-        link="upstreams",
+        item="upstreams",
         state="warn",
         text="dnsmasq has no server for them",
         remedy='fix "dnsmasq" first',
@@ -236,7 +236,7 @@ FAULTS = {
         also_not_ok="dnsmasq",
     ),
     "unbound has port 53 of all addresses": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="0.0.0.0:53 is held by unbound",
         remedy="interface: 127.0.0.1",
@@ -244,7 +244,7 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "BIND has port 53": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="169.254.1.1:53 is held by named",
         remedy="listen-on { !169.254.1.1; any; };",
@@ -252,7 +252,7 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "BIND has port 53, and its process cannot be seen": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="does not answer at 169.254.1.1:53: named.service listens there",
         remedy="listen-on { !169.254.1.1; any; };",
@@ -261,7 +261,7 @@ FAULTS = {
         also_not_ok="resolver",
     ),
     "another program has port 53": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="169.254.1.1:53 is held by perl",
         remedy="kill 77",
@@ -269,7 +269,7 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "dnsmasq is missing": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="broken",
         text="not installed",
         remedy="install dnsmasq",
@@ -278,41 +278,41 @@ FAULTS = {
         also_not_ok=AFTER_DNSMASQ,
     ),
     "the host does not ask dnsmasq": Fault(
-        link="resolver", state="warn", text="is not found", remedy="consul-docker-host apply", answers=(("getent", ""),)
+        item="resolver", state="warn", text="is not found", remedy="consul-docker-host apply", answers=(("getent", ""),)
     ),
     "the variable is missing": Fault(
-        link="environment",
+        item="environment",
         state="warn",
         text="missing in /etc/environment",
         remedy="consul-docker-host apply",
         files=(("etc/environment", ""),),
     ),
     "Docker is missing": Fault(
-        link="docker", state="warn", text="no docker command", remedy="docker-cli", lacks="docker"
+        item="docker", state="warn", text="no docker command", remedy="docker-cli", lacks="docker"
     ),
     "Docker is stopped": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="is stopped",
         remedy="systemctl start docker.service",
         answers=(("units", units(docker="loaded inactive dead")),),
     ),
     "Docker is masked": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="is masked",
         remedy="systemctl unmask docker",
         answers=(("units", units(docker="masked inactive dead")),),
     ),
     "Docker does not answer": Fault(
-        link="docker",
+        item="docker",
         state="broken",
         text="does not answer: Cannot connect to the Docker daemon",
         remedy="journalctl -u docker",
         answers=(("docker", "Cannot connect to the Docker daemon\n"),),
     ),
     "the docker command and the engine have different versions": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="the docker command does not fit the engine (29.0.4): client version 1.41 is too old",
         remedy="install both in one version",
@@ -325,28 +325,28 @@ FAULTS = {
         ),
     ),
     "Docker 29.1.0": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="29.1.0 has a fault: containers on networks of your own find no names but those of other containers there",
         remedy="upgrade Docker to 29.1.1 or later",
         answers=(("info", engine_info("29.1.0", "iptables")),),
     ),
     "an old Docker": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="answers, but 19.03.15 is older than any version that this package is tested with (20.10)",
         remedy="upgrade Docker",
         answers=(("info", engine_info("19.03.15")),),
     ),
     "Docker's package and its snap": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="docker.service and snap.docker.dockerd.service both run",
         remedy="stop one of them: snap stop --disable docker",
         answers=(("units", units(snap="loaded active running")),),
     ),
     "daemon.json is not valid": Fault(
-        link="docker",
+        item="docker",
         state="broken",
         text="/etc/docker/daemon.json:2: ",
         remedy="systemctl restart docker",
@@ -354,28 +354,28 @@ FAULTS = {
         answers=(("units", units(docker="loaded failed failed")),),
     ),
     "daemon.json is not valid, while Docker runs": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="would fail to restart: not valid JSON: /etc/docker/daemon.json:2: ",
         remedy="fix that line",
         files=(("etc/docker/daemon.json", '{\n  "dns": [,]\n}\n'),),
     ),
     "a firewall drops packets from containers": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="packets are dropped by chain INPUT of iptables (policy DROP)",
         remedy=f"iptables -I INPUT -d {ADDRESS} -j ACCEPT",
         answers=(("iptables", table("DROP")), ("networks", "")),
     ),
     "Docker's snap is stopped": Fault(
-        link="docker",
+        item="docker",
         state="warn",
         text="snap.docker.dockerd.service is stopped",
         remedy="systemctl start snap.docker.dockerd.service",
         answers=(("units", units(docker="not-found inactive dead", snap="loaded inactive dead")),),
     ),
     "Registrator's image, with Docker's snap": Fault(
-        link="registrator",
+        item="registrator",
         state="warn",
         text="does not run with Docker's snap",
         remedy="install docker.io or docker-ce",
@@ -391,21 +391,21 @@ FAULTS = {
         files=THE_IMAGE,
     ),
     "the registrar is stopped": Fault(
-        link="registrator",
+        item="registrator",
         state="broken",
         text="is stopped",
         remedy="systemctl start consul-docker-host-registrator.service",
         answers=(NO_REGISTRATOR, ("units", units(registrator="loaded inactive dead"))),
     ),
     "the registrar keeps crashing": Fault(
-        link="registrator",
+        item="registrator",
         state="broken",
         text="keeps crashing",
         remedy="journalctl -u consul-docker-host-registrator.service",
         answers=(NO_REGISTRATOR, ("units", units(registrator="loaded activating auto-restart"))),
     ),
     "Registrator's image missing": Fault(
-        link="registrator",
+        item="registrator",
         state="broken",
         text="image is not on this host: fayrus/registrator",
         remedy="docker pull fayrus/registrator",
@@ -413,14 +413,14 @@ FAULTS = {
         files=THE_IMAGE,
     ),
     "the registrar cannot ask the container engine": Fault(
-        link="registrator",
+        item="registrator",
         state="warn",
         text="the catalogue cannot be compared: ",
         remedy='fix "consul" and "docker" first',
         answers=(("engine", ""),),
     ),
     "ACLs, without a token for the registrar": Fault(
-        link="registrator",
+        item="registrator",
         state="warn",
         text="Consul requires a token: containers are not registered",
         remedy="consul-docker-host set REGISTRATOR_TOKEN_FILE=FILE (a token of the policy "
@@ -428,28 +428,28 @@ FAULTS = {
         answers=(("agent.services", ""), ("agent.checks", ""), ("http_code", "403")),
     ),
     "a misspelt option of the registrar": Fault(
-        link="registrator",
+        item="registrator",
         state="warn",
         text="/etc/default/consul-docker-host:1: REGISTRATOR_OPTIONS: -explict is not an option",
         remedy="correct or remove it: consul-docker-host set REGISTRATOR_OPTIONS=",
         files=settings("REGISTRATOR_OPTIONS=-explict\n"),
     ),
     "the agent cannot remove a service from the catalogue": Fault(
-        link="registrator",
+        item="registrator",
         state="warn",
         text="the catalogue and DNS have services whose containers have ended: gone",
         remedy="set AGENT_TOKEN_FILE=",
         answers=(("catalog.node.host-a?stale", '{"Services": {"gone": {"Meta": {"docker-container": "0"}}}}'),),
     ),
     "another Registrator": Fault(
-        link="registrator",
+        item="registrator",
         state="warn",
         text="another Registrator registers the same containers: container 0123456789ab",
         remedy="to keep it in place of ours: systemctl restart consul-docker-host-registrator.service",
         files=OTHER_REGISTRATOR,
     ),
     "the Registrator that ran before the package has ended": Fault(
-        link="registrator",
+        item="registrator",
         state="warn",
         text="is not started: another program registered the containers, and has ended since",
         remedy="consul-docker-host apply",
@@ -457,7 +457,7 @@ FAULTS = {
         answers=(NO_REGISTRATOR,),
     ),
     "a container is published only on 127.0.0.1": Fault(
-        link="registrator",
+        item="registrator",
         state="warn",
         text="published only on 127.0.0.1, which other hosts cannot reach: web",
         remedy="SERVICE_IGNORE=1",
@@ -465,14 +465,14 @@ FAULTS = {
         files=THE_IMAGE,
     ),
     "a container is registered at 127.x": Fault(
-        link="registrator",
+        item="registrator",
         state="broken",
         text="127.x, which other hosts cannot reach: web",
         remedy="systemctl restart consul-docker-host-registrator.service",
         answers=(("agent.services", f'{{"h:web:80": {SERVICE.replace("10.0.0.5", "127.0.1.1")}}}'),),
     ),
     "a container is registered at 127.x, because HOST_IP is wrong": Fault(
-        link="registrator",
+        item="registrator",
         state="broken",
         text="127.x",
         remedy="set HOST_IP=",
@@ -480,14 +480,14 @@ FAULTS = {
         answers=(("agent.services", f'{{"h:web:80": {SERVICE.replace("10.0.0.5", "127.0.0.1")}}}'),),
     ),
     "a proxy in /etc/environment": Fault(
-        link="environment",
+        item="environment",
         state="warn",
         text=f"/etc/environment sets a proxy, which also gets the requests for {ADDRESS}",
         remedy="consul-docker-host apply",
         files=(("etc/environment", f"CONSUL_HTTP_ADDR={ADDRESS}:8500\nHTTP_PROXY=http://proxy:1\nno_proxy=a\n"),),
     ),
     "a proxy in a file that shells read after ours": Fault(
-        link="environment",
+        item="environment",
         state="warn",
         text="/etc/profile.d/proxy.sh sets a proxy",
         remedy=f"add {ADDRESS} to no_proxy in /etc/profile.d/proxy.sh",
@@ -498,7 +498,7 @@ FAULTS = {
         ),
     ),
     "a proxy for all services": Fault(
-        link="environment",
+        item="environment",
         state="warn",
         text="/etc/systemd/system.conf.d/proxy.conf sets a proxy",
         remedy="systemctl daemon-reexec",
@@ -507,7 +507,7 @@ FAULTS = {
         ),
     ),
     "a proxy for all containers": Fault(
-        link="environment",
+        item="environment",
         state="warn",
         text=f"/root/.docker/config.json sets a proxy, which also gets the requests for {ADDRESS} of new containers",
         remedy=f'add "{ADDRESS}" to noProxy in /root/.docker/config.json',
@@ -517,7 +517,7 @@ FAULTS = {
         ),
     ),
     "ufw drops packets from containers": Fault(
-        link="container",
+        item="container",
         state="broken",
         text=f"web gets no answer from {ADDRESS}, but the host does: packets are dropped by chain INPUT of iptables",
         remedy=f"ufw allow to {ADDRESS}",
@@ -525,7 +525,7 @@ FAULTS = {
         also_not_ok="docker",
     ),
     "the last rule of iptables rejects packets from containers": Fault(
-        link="container",
+        item="container",
         state="broken",
         text="dropped by chain LAST of iptables (-j REJECT --reject-with icmp-host-prohibited)",
         remedy=f"iptables -I INPUT -d {ADDRESS} -j ACCEPT; and the same in /etc/iptables/rules.v4",
@@ -549,7 +549,7 @@ FAULTS = {
         also_not_ok="docker",
     ),
     "a firewall lets containers reach only DNS": Fault(
-        link="container",
+        item="container",
         state="broken",
         text=f"web gets no answer from {ADDRESS}:8500, but the host does: packets are dropped by chain INPUT of ",
         remedy=f"iptables -I INPUT -d {ADDRESS} -j ACCEPT",
@@ -560,7 +560,7 @@ FAULTS = {
         also_not_ok="docker",
     ),
     "a container that the guard refuses, because a firewall drops its queries": Fault(
-        link="container",
+        item="container",
         state="broken",
         text="packets are dropped by chain INPUT of iptables (policy DROP)",
         remedy=f"; and the same in the firewall's own configuration, then: {APPLY}",
@@ -569,7 +569,7 @@ FAULTS = {
         also_not_ok="docker guard",
     ),
     "a container that the guard still refuses": Fault(
-        link="container",
+        item="container",
         state="broken",
         text="the guard refuses its DNS queries, because a firewall dropped them",
         remedy=APPLY,
@@ -585,7 +585,7 @@ FAULTS = {
         "the firewall's own", saved="table inet other { }\n"
     ),
     "the containers' bridge is in no zone of firewalld": Fault(
-        link="container",
+        item="container",
         state="broken",
         text="packets are dropped by chain inet firewalld filter_INPUT of nftables (policy drop)",
         remedy="firewall-cmd --zone=trusted --add-interface=docker0 && "
@@ -594,7 +594,7 @@ FAULTS = {
         also_not_ok="docker",
     ),
     "the containers' bridge is in a zone of firewalld": Fault(
-        link="container",
+        item="container",
         state="broken",
         text="packets are dropped by chain inet firewalld filter_INPUT of nftables (policy drop)",
         remedy=f"firewall-cmd --zone=public --add-rich-rule='rule family=ipv4 destination address={ADDRESS} accept'",
@@ -602,14 +602,14 @@ FAULTS = {
         also_not_ok="docker",
     ),
     "an unknown rule drops packets from containers": Fault(
-        link="container",
+        item="container",
         state="broken",
         text="no rule of iptables or nftables is known to drop its queries",
         remedy="BRIDGES='docker0'",
         answers=CUT_OFF,
     ),
     "the firewall of a cloud's image rejects link-local addresses": Fault(
-        link="address",
+        item="address",
         state="broken",
         text=f"this host does not reach {ADDRESS}: packets are dropped by chain InstanceServices of iptables "
         "(-d 169.254.0.0/16 -p udp -j REJECT --reject-with icmp-port-unreachable)",

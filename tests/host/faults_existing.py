@@ -57,7 +57,7 @@ def failed(reason: str) -> tuple[tuple[str, str], ...]:
 
 def not_joined(reason: str, text: str, remedy: str, *, own: str = "RETRY_JOIN=10.0.0.9\n", site: str = "") -> Fault:
     return Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text=f"not joined: {text}",
         remedy=remedy,
@@ -69,7 +69,7 @@ def not_joined(reason: str, text: str, remedy: str, *, own: str = "RETRY_JOIN=10
 
 FAULTS = {
     "HTTPS does not answer": Fault(
-        link="api",
+        item="api",
         state="broken",
         text="no answer to HTTPS at 127.0.0.1:8501",
         remedy="systemctl restart consul.service",
@@ -77,7 +77,7 @@ FAULTS = {
         answers=(("agent.self", ""),),
     ),
     "HTTPS requires a client certificate, and the agent has none": Fault(
-        link="api",
+        item="api",
         state="broken",
         text="HTTPS at 127.0.0.1:8501 requires a client certificate (verify_incoming)",
         remedy=AT_SOCKET,
@@ -85,7 +85,7 @@ FAULTS = {
         answers=(("agent.self", ""),),
     ),
     "HTTP is off, and Consul still starts": Fault(
-        link="api",
+        item="api",
         state="broken",
         text="HTTP is off: ports.http = 0 in /etc/consul.d/site.hcl:1",
         remedy=AT_SOCKET,
@@ -93,7 +93,7 @@ FAULTS = {
         answers=(("agent.self", ""), ("units", units(consul="loaded activating start"))),
     ),
     "a private API has a plain HTTP port until Consul restarts": Fault(
-        link="api",
+        item="api",
         state="warn",
         text=f"still serves plain HTTP at {ADDRESS}:8500",
         remedy="older settings: systemctl restart consul.service",
@@ -103,7 +103,7 @@ FAULTS = {
         ),
     ),
     "the API has another port than Registrator's image uses": Fault(
-        link="api",
+        item="api",
         state="warn",
         text=f"answers at http://{ADDRESS}:8555, where Registrator's image does not find it",
         remedy="consul-docker-host set REGISTRATOR_ENGINE=native",
@@ -114,7 +114,7 @@ FAULTS = {
         answers=(("http-at", f"{ADDRESS} 8555"),),
     ),
     "the API has moved since CONSUL_HTTP_ADDR was set": Fault(
-        link="environment",
+        item="environment",
         state="warn",
         text="CONSUL_HTTP_ADDR in /etc/environment is from before Consul's API moved",
         remedy="consul-docker-host apply",
@@ -125,7 +125,7 @@ FAULTS = {
         answers=(("http-at", f"{ADDRESS} 8555"),),
     ),
     "the API has another port and address": Fault(
-        link="api",
+        item="api",
         state="broken",
         text="but at http://127.0.0.1:8555: client_addr",
         remedy=f"add {ADDITION} to client_addr, then: systemctl restart consul.service",
@@ -133,7 +133,7 @@ FAULTS = {
         answers=(("http-at", "127.0.0.1 8555"),),
     ),
     "ACLs, with the agent's token in a file of /etc/consul.d": Fault(
-        link="api",
+        item="api",
         state="warn",
         text=f"answers at http://{ADDRESS}:8500, but describes itself only to those who have a token",
         remedy="consul-docker-host set AGENT_TOKEN_FILE=FILE (the token of acl.tokens.agent "
@@ -143,7 +143,7 @@ FAULTS = {
         also_not_ok="registrator",
     ),
     "the API has another address": Fault(
-        link="api",
+        item="api",
         state="broken",
         text='but at http://127.0.0.1:8500: addresses.http = "127.0.0.1" in /etc/consul.d/site.hcl:1',
         remedy=f"add {ADDITION} to addresses.http, then: systemctl restart consul.service",
@@ -151,7 +151,7 @@ FAULTS = {
         answers=(("http-at", "127.0.0.1 8500"),),
     ),
     "the API has another address until Consul restarts": Fault(
-        link="api",
+        item="api",
         state="broken",
         text="but at http://127.0.0.1:8500",
         remedy="older settings: systemctl restart consul.service",
@@ -162,7 +162,7 @@ FAULTS = {
         answers=(("http-at", "127.0.0.1 8500"),),
     ),
     "DNS is off": Fault(
-        link="dns",
+        item="dns",
         state="broken",
         text="it is off: ports.dns = 0 in /etc/consul.d/site.hcl:1",
         remedy="make it 8600",
@@ -171,7 +171,7 @@ FAULTS = {
         also_not_ok="resolver",
     ),
     "DNS has another address": Fault(
-        link="dns",
+        item="dns",
         state="broken",
         text='it listens at 127.0.0.1:8600: addresses.dns = "127.0.0.1" in /etc/consul.d/site.hcl:1',
         remedy=f"add {ADDITION} to addresses.dns",
@@ -180,7 +180,7 @@ FAULTS = {
         also_not_ok="resolver",
     ),
     "ACLs, without a token for DNS": Fault(
-        link="dns",
+        item="dns",
         state="warn",
         text="Consul's DNS answers at port 8600, but does not know consul.service.consul",
         remedy="consul-docker-host set DNS_TOKEN_FILE=FILE (DNS needs a token with "
@@ -190,7 +190,7 @@ FAULTS = {
         also_not_ok="dnsmasq resolver",
     ),
     "ACLs, and a Consul before 1.17 without a default token": Fault(
-        link="dns",
+        item="dns",
         state="warn",
         text="does not know consul.service.consul",
         remedy="this Consul answers DNS queries with the default token: upgrade to Consul 1.17 or later",
@@ -199,7 +199,7 @@ FAULTS = {
         also_not_ok="dnsmasq resolver",
     ),
     "ACLs, with a token for DNS that has no rights": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         state="warn",
         text="does not know consul.service.consul",
         remedy="give the token of acl.tokens.dns in /etc/consul.d/site.hcl:5 the rules of "
@@ -209,7 +209,7 @@ FAULTS = {
         also_not_ok="dns resolver",
     ),
     "ACLs, with a token in DNS_TOKEN_FILE that has no rights": Fault(
-        link="dns",
+        item="dns",
         state="warn",
         text="does not know consul.service.consul",
         remedy="give the token of DNS_TOKEN_FILE= in /etc/default/consul-docker-host the rules of ",
@@ -222,14 +222,14 @@ FAULTS = {
         also_not_ok="dnsmasq resolver settings",
     ),
     "Consul leaves its cluster": Fault(
-        link="consul",
+        item="consul",
         state="stopping",
         text="is leaving its cluster",
         remedy="systemctl start consul.service",
         answers=(("agent.self", DATA["agent.self"].replace('"10.0.0.5"}', '"10.0.0.5", "Status": 2}')),),
     ),
     "Consul is being stopped": Fault(
-        link="consul",
+        item="consul",
         state="stopping",
         text="is leaving its cluster",
         remedy="systemctl start consul.service",
@@ -237,7 +237,7 @@ FAULTS = {
         also_not_ok=AFTER_CONSUL,
     ),
     "Consul waits for its restart": Fault(
-        link="consul",
+        item="consul",
         state="warn",
         text="consul waits to be restarted: another server of the cluster is being restarted",
         remedy="systemctl restart consul.service",
@@ -249,7 +249,7 @@ FAULTS = {
         ),
     ),
     "Consul is not restarted, and its API has older settings": Fault(
-        link="api",
+        item="api",
         state="broken",
         text="but at http://127.0.0.1:8500",
         remedy='fix "consul" first',
@@ -262,7 +262,7 @@ FAULTS = {
         also_not_ok="consul",
     ),
     "Consul is not restarted, and its DNS has older settings": Fault(
-        link="dns",
+        item="dns",
         state="broken",
         text=f"Consul's DNS does not answer at {ADDRESS}:8600",
         remedy='fix "consul" first',
@@ -271,7 +271,7 @@ FAULTS = {
         also_not_ok="consul resolver",
     ),
     "another unit runs Consul": Fault(
-        link="api",
+        item="api",
         state="broken",
         text=f"no answer at http://{ADDRESS}:8500, but at http://127.0.0.1:8500",
         remedy='fix "consul" first',
@@ -280,7 +280,7 @@ FAULTS = {
         also_not_ok="consul",
     ),
     "a script starts Consul": Fault(
-        link="settings",
+        item="settings",
         state="warn",
         text="DATACENTER= NODE_NAME= have no effect on Consul: "
         f"/{UNIT}:4 runs /opt/start-consul, not consul agent itself",
@@ -288,7 +288,7 @@ FAULTS = {
         files=(*existing("", "/opt/start-consul"), *settings("DATACENTER=eu-1\nNODE_NAME=a\n")),
     ),
     "a flag of Consul's unit overrides the file": Fault(
-        link="settings",
+        item="settings",
         state="warn",
         text='DATACENTER= has no effect on Consul: -datacenter "eu-1" in consul.service overrides it',
         remedy=f"remove -datacenter from the command in /{UNIT}:4, then: systemctl daemon-reload && "
@@ -301,7 +301,7 @@ FAULTS = {
         ),
     ),
     "containers can read the gossip key": Fault(
-        link="api",
+        item="api",
         state="warn",
         text="containers can read the gossip key",
         remedy="consul-docker-host set CONSUL_ACCESS=dns",
@@ -309,7 +309,7 @@ FAULTS = {
         answers=(("agent.self", DATA["agent.self"][:-1] + ', "DebugConfig": {"HTTPBlockEndpoints": []}}'),),
     ),
     "a drop-in replaces the command of Consul's unit": Fault(
-        link="settings",
+        item="settings",
         state="warn",
         text="has no effect on Consul: the command in /etc/systemd/system/consul.service.d/zz-own.conf:3 does not read",
         remedy="mv /etc/systemd/system/consul.service.d/zz-own.conf /etc/systemd/system/consul.service.d/override.conf"
@@ -323,7 +323,7 @@ FAULTS = {
         ),
     ),
     "a value is missing in a file of /etc/consul.d, while Consul runs": Fault(
-        link="consul",
+        item="consul",
         state="warn",
         text="would fail to restart: /etc/consul.d/site.hcl:3: expected a value",
         remedy="fix that file",
@@ -372,7 +372,7 @@ FAULTS = {
         own="RETRY_JOIN=10.0.0.9\nDATACENTER=dc1\n",
     ),
     "another host has the same name": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="the node at 10.0.0.11:8301 has this host's name",
         remedy="consul-docker-host set NODE_NAME=NAME (another name)",
@@ -387,7 +387,7 @@ FAULTS = {
         also_not_ok=AFTER_JOINED,
     ),
     "cloud auto-join with an unknown provider": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="not joined: provider=foo secret_key=(hidden): discover: unknown provider foo",
         remedy="correct retry_join in /etc/consul.d/site.hcl:1",
@@ -402,7 +402,7 @@ FAULTS = {
         also_not_ok=AFTER_JOINED,
     ),
     "systemd has locked the cloud's metadata": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="provider=aws tag_key=consul tag_value=server: systemd keeps programs from the cloud's metadata",
         remedy="systemd.imds.network=unlocked",
@@ -411,7 +411,7 @@ FAULTS = {
         also_not_ok=AFTER_JOINED,
     ),
     "a cluster without a leader": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="joined 3 servers, but they have no leader",
         remedy="on the servers",

@@ -22,14 +22,14 @@ PUBLIC = (
 )
 FAULTS = {
     "Consul listens at a public address": Fault(
-        link="exposure",
+        item="exposure",
         state="warn",
         text="Consul listens for other hosts at the public address 198.51.101.7",
         remedy="consul-docker-host set HOST_INTERFACE=NAME",
         answers=(PUBLIC, described(DebugConfig={"BindAddr": "0.0.0.0"})),  # noqa: S104 - nothing is bound
     ),
     "Docker publishes at a former address": Fault(
-        link="exposure",
+        item="exposure",
         state="warn",
         text="Docker publishes ports at 10.0.0.4, but this host advertises 10.0.0.5",
         remedy="consul-docker-host docker-bind on",
@@ -39,7 +39,7 @@ FAULTS = {
         ),
     ),
     "the private network is not up": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text="waits: this host has no IPv4 address on wg0 yet",
         remedy="bring that interface up",
@@ -48,21 +48,21 @@ FAULTS = {
         also_not_ok="dns resolver",
     ),
     "the host is drained": Fault(
-        link="maintenance",
+        item="maintenance",
         state="warn",
         text="drained, so not in DNS: this host",
         remedy="consul-docker-host undrain",
         answers=in_maintenance("_node_maintenance", "consul-docker-host drain"),
     ),
     "somebody has put a service into maintenance": Fault(
-        link="maintenance",
+        item="maintenance",
         state="warn",
         text="in maintenance, so not in DNS: h:web:80 (new disk)",
         remedy="consul maint -disable -service=ID",
         answers=in_maintenance("_service_maintenance:h:web:80", "new disk"),
     ),
     "another node has this host's ID": Fault(
-        link="joined",
+        item="joined",
         state="broken",
         text="the node host-c at 10.0.0.7 has this host's node ID",
         remedy="on the copy: rm /opt/consul/node-id && systemctl restart consul.service",
@@ -72,7 +72,7 @@ FAULTS = {
         ),
     ),
     "this disk is a copy of a member's": Fault(
-        link="consul",
+        item="consul",
         state="broken",
         text=f"is not started: {COPY['refusal']}",
         remedy="on a server: consul-docker-host leave",
@@ -81,7 +81,7 @@ FAULTS = {
         also_not_ok="dns resolver",
     ),
     "a busy Consul answers only at its second address": Fault(
-        link="api",
+        item="api",
         state="broken",
         text=f"a request to http://{ADDRESS}:8500 timed out",
         remedy="run the check again",
@@ -91,7 +91,7 @@ FAULTS = {
         ),
     ),
     "the registrar is being started": Fault(
-        link="registrator",
+        item="registrator",
         state="starting",
         text="consul-docker-host-registrator.service is starting",
         remedy="run the check again",

@@ -46,7 +46,7 @@ def test_a_service_cannot_forge_a_line_of_the_report(connected: HealthyHost) -> 
     assert is_clean(output)
     assert [line.split()[:2] for line in output.splitlines()] == [line.split()[:2] for line in plain]
     report = json.loads(connected.run("check", "--json", "--prometheus", str(file), code=2).stdout)
-    assert all(text.isprintable() for link in report["links"] for text in link.values())
+    assert all(text.isprintable() for item in report["links"] for text in item.values())
     lines = [line for line in file.read_text().splitlines() if not line.startswith("#")]
     assert all(
         re.fullmatch(r"consul_docker_host_[a-z_]+(\{(link|by)=\"[a-z]+\"\})? (\d+|0\.5)", line) for line in lines

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from host_program.cli.commands import COMMANDS, INTERNAL
-from host_program.health.checks import LINKS
+from host_program.health.checks import CHECKS
 from tests.host.conftest import REPOSITORY
 
 PROGRAM = REPOSITORY / "files/usr/lib/consul-docker-host"
@@ -80,4 +80,4 @@ def test_no_bytecode_is_left_beside_the_program() -> None:
 
 def test_every_module_of_a_check_is_an_item() -> None:
     modules = {path.stem for path in (PROGRAM / "host_program/health/checks").glob("*.py")}
-    assert modules == {*LINKS, "__init__", "reasons"}
+    assert modules == {*CHECKS, "__init__", "reasons"}

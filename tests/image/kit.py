@@ -64,13 +64,13 @@ echo "boot $boot end: $(cut -d' ' -f1 /proc/uptime)"
 """
 # Switches a machine off when it has told how it is: its end is one in good order, and the next boot a cold one.
 OFF = 'echo "off: soon"; systemd-run --quiet --on-active=2 systemctl poweroff\n'
-# Prints the state of check's report, with the links that are not ok; leaves out those that SILENT names.
+# Prints the state of check's report, with the items that are not ok; leaves out those that SILENT names.
 STATE = """
 import json, sys
-links = [link for link in json.load(sys.stdin)["links"] if link["name"] not in SILENT]
-amiss = [link for link in links if link["state"] != "ok"]
-state = max((link["state"] for link in amiss), key=["warn", "starting", "stopping", "broken"].index, default="ok")
-told = "; ".join(f"{link['name']}: {link['text']}" for link in amiss)
+links = [item for item in json.load(sys.stdin)["links"] if item["name"] not in SILENT]
+amiss = [item for item in links if item["state"] != "ok"]
+state = max((item["state"] for item in amiss), key=["warn", "starting", "stopping", "broken"].index, default="ok")
+told = "; ".join(f"{item['name']}: {item['text']}" for item in amiss)
 print(f"{state}: {told}" if told else state)
 """
 UNIT = """[Unit]

@@ -1,4 +1,4 @@
-"""Scenario: an image for the architecture that this machine has not: made among emulated programs, booted, and tested."""
+"""An image for the architecture that this machine has not: made among emulated programs, booted, and tested."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Scenario: a stock image, with nothing of ours in it, becomes a host at its first boot by a snippet; times are told."""
+"""A stock image, with nothing of ours in it, becomes a host at its first boot by a snippet; times are told."""
 
 from __future__ import annotations
 

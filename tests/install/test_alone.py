@@ -1,4 +1,4 @@
-"""Scenario: without Consul and Docker the package installs with one line, does what it can, and says what is lacking."""
+"""Without Consul and Docker the package installs with one line, does what it can, and says what is lacking."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def test_names_of_consul_fail_at_once(host: Host) -> None:
 def test_the_check_says_what_is_missing(host: Host) -> None:
     result = host.run("consul-docker-host check --json", check=False)
     answer = json.loads(result.stdout)
-    links = {link["name"]: link for link in answer["links"]}
+    links = {item["name"]: item for item in answer["links"]}
     assert (result.returncode, answer["ok"]) == (2, False)
     assert links["consul"]["state"] == "broken"
     assert "install" in links["consul"]["remedy"]

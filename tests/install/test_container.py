@@ -1,4 +1,4 @@
-"""Scenario: a container on the host finds the same as the host, with two flags of `docker run`; a neighbour finds nothing.
+"""A container on the host finds the same as the host, with two flags of `docker run`; a neighbour finds nothing.
 
 A network namespace on a bridge named docker0 stands in for a container: its resolv.conf is what --dns writes, its
 environment what --env-file reads.

@@ -1,4 +1,4 @@
-"""Scenario: what goes wrong on an existing host is named at once, takes nothing else along, and heals when it is mended.
+"""What goes wrong on an existing host is named at once, takes nothing else along, and heals when it is mended.
 
 The faults follow each other on the shared host; each is mended by the remedy that the check gave, word for word, or by
 taking back the file. Nobody restarts anything beyond that.
@@ -61,16 +61,16 @@ def check(host: Host) -> tuple[list[Line], dict[str, Any]]:
     report: dict[str, Any] = json.loads(result.stdout)
     jsonschema.validate(report, SCHEMA)
     assert result.returncode == {"ok": 0, "broken": 2}.get(report["state"], 1)
-    return [Line(**link) for link in report["links"]], report
+    return [Line(**item) for item in report["links"]], report
 
 
 def faulty_lines(host: Host) -> list[Line]:
-    """Return the lines of the links that are not well. Docker is not on these hosts, which the check says."""
+    """Return the lines of the items that are not well. Docker is not on these hosts, which the check says."""
     return [line for line in check(host)[0] if line.state != "ok" and line.name != "docker"]
 
 
 def faults(host: Host) -> set[str]:
-    """Return the names of these links."""
+    """Return the names of these items."""
     return {line.name for line in faulty_lines(host)}
 
 
@@ -215,7 +215,7 @@ def test_an_unknown_key_of_consul_is_named_with_its_file(server: Host) -> None:
 
 
 @pytest.mark.long
-def test_a_consul_that_is_skipped_in_silence_is_told(server: Host) -> None:
+def test_check_reports_missing_consul_hcl(server: Host) -> None:
     """HashiCorp's unit wants its main file."""
     with mended(server, "mv /etc/consul.d/consul.away /etc/consul.d/consul.hcl; systemctl restart consul"):
         server.run("mv /etc/consul.d/consul.hcl /etc/consul.d/consul.away; systemctl restart consul")
@@ -329,7 +329,7 @@ def test_the_walk_ends_in_time_when_all_hang(server: Host) -> None:
 def test_an_ordinary_user_sees_what_it_can(server: Host) -> None:
     user = "setpriv --reuid=65534 --regid=65534 --clear-groups"
     result = server.run(f"{user} {NAME} check --json", check=False)
-    lines = {link["name"]: link for link in json.loads(result.stdout)["links"]}
+    lines = {item["name"]: item for item in json.loads(result.stdout)["links"]}
     assert {name for name, line in lines.items() if line["state"] == "broken"} == set()
     assert lines["guard"]["text"] == "only root can check this"
     assert {lines[name]["state"] for name in ("link", "address", "consul", "api", "joined", "dns", "dnsmasq")} == {"ok"}

@@ -81,7 +81,7 @@ def app(server: Host) -> Iterator[None]:
 def lines(host: Host) -> dict[str, dict[str, str]]:
     """Return the lines of the check by their names."""
     report = json.loads(host.run([NAME, "check", "--json"], check=False).stdout)
-    return {link["name"]: link for link in report["links"]}
+    return {item["name"]: item for item in report["links"]}
 
 
 def test_the_image_of_registrator_is_missed_until_it_is_there(server: Host) -> None:

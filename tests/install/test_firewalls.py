@@ -120,7 +120,7 @@ def host(
 def lines(host: Host) -> dict[str, dict[str, str]]:
     """Return the lines of the check by their names."""
     report = json.loads(host.run([NAME, "check", "--json"], check=False).stdout)
-    return {link["name"]: link for link in report["links"]}
+    return {item["name"]: item for item in report["links"]}
 
 
 def test_a_bridge_that_nobody_names_is_blocked_and_named_with_the_setting(host: Host) -> None:

@@ -111,7 +111,7 @@ def test_the_guard_protects_this_address(flavour: Flavour) -> None:
 def test_the_check_finds_nothing_wrong(flavour: Flavour) -> None:
     report = json.loads(flavour.host.run(f"{NAME} check --json", check=False).stdout)
     assert report["ok"] is True, report
-    assert {link["name"] for link in report["links"] if link["state"] != "ok"} <= {"docker", "registrator"}, report
+    assert {item["name"] for item in report["links"] if item["state"] != "ok"} <= {"docker", "registrator"}, report
 
 
 def test_a_removal_takes_the_address_and_the_names_away(

@@ -202,7 +202,7 @@ def test_a_guard_that_cannot_be_loaded_is_told_and_stops_nothing(server: Host) -
     wait_for_consul(server)
     assert server.service(f"{NAME}-guard").is_failed
     result = server.run([NAME, "check", "--json"], check=False)
-    guard = next(link for link in json.loads(result.stdout)["links"] if link["name"] == "guard")
+    guard = next(item for item in json.loads(result.stdout)["links"] if item["name"] == "guard")
     assert (result.returncode, guard["state"]) == (2, "broken")
     assert f"{NAME}-guard" in guard["remedy"]
     server.run(f"ip address del {ADDRESS}/32 dev dummy0")

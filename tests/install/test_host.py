@@ -124,5 +124,5 @@ def test_the_check_finds_nothing_wrong(server: Host) -> None:
     report = json.loads(result.stdout)
     assert report["ok"] is True, result.output
     # These hosts have no Docker, which is worth a warning.
-    assert {link["name"] for link in report["links"] if link["state"] != "ok"} == {"docker"}
+    assert {item["name"] for item in report["links"] if item["state"] != "ok"} == {"docker"}
     assert result.returncode == 1

@@ -1,6 +1,6 @@
 """Scenario: `./inv build` is all that a newcomer types, on a machine with Python and nothing else.
 
-This scenario needs the network: the launcher fetches python3-venv from Debian and the locked packages from Python's index.
+It needs the network: the launcher fetches python3-venv from Debian and the locked packages from Python's index.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Scenario: the guide for hosts that were set up by hand leads to the package's own set-up, and Consul keeps its data."""
+"""The guide for hosts that were set up by hand leads to the package's own set-up, and Consul keeps its data."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def test_every_step_leaves_the_host_working(host: Host) -> None:
 
 def test_the_check_finds_nothing_but_the_missing_engine(host: Host) -> None:
     host.wait_until(
-        lambda: {name for name, link in links(host).items() if link["state"] != "ok"} == {"docker"},
+        lambda: {name for name, item in links(host).items() if item["state"] != "ok"} == {"docker"},
         30,
         what="all other links are ok",
     )

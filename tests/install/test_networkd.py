@@ -1,4 +1,4 @@
-"""Scenario: on a host whose links systemd-networkd manages, networkd goes on as before and nothing waits for our link."""
+"""On a host whose links systemd-networkd manages, networkd goes on as before and nothing waits for our link."""
 
 from __future__ import annotations
 

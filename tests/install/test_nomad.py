@@ -147,7 +147,7 @@ def host(
 def lines(host: Host) -> dict[str, dict[str, str]]:
     """Return the lines of the check by their names."""
     report = json.loads(host.run([NAME, "check", "--json"], check=False).stdout)
-    return {link["name"]: link for link in report["links"]}
+    return {item["name"]: item for item in report["links"]}
 
 
 def test_the_install_leaves_the_registration_to_nomad(host: Host, installer: Installer) -> None:
@@ -177,7 +177,7 @@ def test_a_task_on_nomads_bridge_finds_consul_and_is_found(host: Host) -> None:
 
 def test_the_check_and_the_plan_tell_who_registers(host: Host) -> None:
     found = lines(host)
-    assert [name for name, link in found.items() if link["state"] != "ok"] == []
+    assert [name for name, item in found.items() if item["state"] != "ok"] == []
     assert found["registrator"]["text"].startswith("is not started: nomad registers the containers (")
     assert "nomad registers this host's containers" in host.output([NAME, "plan"])
 

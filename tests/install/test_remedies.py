@@ -1,4 +1,4 @@
-"""Scenario: a host of a cluster is broken in ten ways, and works again once somebody does what `check` prints, as written.
+"""A host of a cluster is broken in ten ways, and works again once somebody does what `check` prints, as written.
 
 The documentation has the same remedies. What no remedy can know, such as the address of a server, the reader knows.
 """
@@ -47,36 +47,36 @@ def changed(key: str, value: str) -> str:
 
 FAULTS = {
     "no server is named": Fault(
-        link="joined",
+        item="joined",
         text="no server is configured",
         damage=f"{NAME} unset RETRY_JOIN; {FORGET}",
     ),
-    "a wrong server": Fault(link="joined", text="not joined: ", damage=changed("RETRY_JOIN", "NOBODY")),
-    "another datacenter": Fault(link="joined", text="wrong datacenter", damage=changed("DATACENTER", "eu-9")),
+    "a wrong server": Fault(item="joined", text="not joined: ", damage=changed("RETRY_JOIN", "NOBODY")),
+    "another datacenter": Fault(item="joined", text="wrong datacenter", damage=changed("DATACENTER", "eu-9")),
     "a name that another host has": Fault(
-        link="joined", text="this host's name", damage=changed("NODE_NAME", "SERVER")
+        item="joined", text="this host's name", damage=changed("NODE_NAME", "SERVER")
     ),
     "no gossip key": Fault(
-        link="joined",
+        item="joined",
         text="Remote state is encrypted",
         damage=f"{NAME} unset GOSSIP_KEY_FILE; {FORGET}",
     ),
     "a typing mistake": Fault(
-        link="settings",
+        item="settings",
         text='"RETRY-JOINS" is not a known key',
         damage=f"sed -i s/^RETRY_JOIN=/RETRY-JOINS=/ {SETTINGS}",
     ),
     "a wrong file of Consul": Fault(
-        link="consul", text="cannot start", damage="echo '{' >/etc/consul.d/web.json; systemctl restart consul"
+        item="consul", text="cannot start", damage="echo '{' >/etc/consul.d/web.json; systemctl restart consul"
     ),
     "a wrong line for dnsmasq": Fault(
-        link="dnsmasq",
+        item="dnsmasq",
         text="cannot start",
         damage="printf '# own\\nfrobnicate=1\\n' >/etc/dnsmasq.d/own.conf; systemctl restart dnsmasq",
     ),
-    "dnsmasq is masked": Fault(link="dnsmasq", text="is masked", damage="systemctl mask --now dnsmasq"),
+    "dnsmasq is masked": Fault(item="dnsmasq", text="is masked", damage="systemctl mask --now dnsmasq"),
     "a dead name server": Fault(
-        link="upstreams",
+        item="upstreams",
         text="outside names are not answered",
         damage=f"{NAME} set UPSTREAMS=NOBODY",
     ),
@@ -112,7 +112,7 @@ def client(cluster: Cluster) -> Host:
 
 def faults(host: Host) -> dict[str, dict[str, str]]:
     """Return the links that are not ok; Docker is not on these hosts."""
-    return {name: link for name, link in links(host).items() if link["state"] != "ok" and name != "docker"}
+    return {name: item for name, item in links(host).items() if item["state"] != "ok" and name != "docker"}
 
 
 def wait_until_well(host: Host) -> None:
@@ -156,10 +156,10 @@ def test_what_check_prints_leads_to_the_cure(cluster: Cluster, client: Host, ups
 
     def is_named() -> bool:
         # An agent that has just started is not asked whether it has joined.
-        lines.append(links(client).get(fault.link, {"text": "", "remedy": ""}))
+        lines.append(links(client).get(fault.item, {"text": "", "remedy": ""}))
         return fault.text in lines[-1]["text"]
 
-    client.wait_until(is_named, SECONDS, what=f"{fault.link}: {fault.text}")
+    client.wait_until(is_named, SECONDS, what=f"{fault.item}: {fault.text}")
     print(f"{lines[-1]['text']}\n-> {lines[-1]['remedy']}")
     assert skeleton(lines[-1]["remedy"]) in skeleton(PAGE)
     values = {

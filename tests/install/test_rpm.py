@@ -1,4 +1,4 @@
-"""Scenario: on a system that rpm manages, install and erase leave nothing behind, however often, whoever built the rpm."""
+"""On a system that rpm manages, install and erase leave nothing behind, however often, whoever built the rpm."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Scenario: an rpm goes up and down a version while everything runs on, and the administrator's will outlives it all."""
+"""An rpm goes up and down a version while everything runs on, and the administrator's will outlives it all."""
 
 from __future__ import annotations
 

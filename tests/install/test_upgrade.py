@@ -1,4 +1,4 @@
-"""Scenario: upgrade and downgrade between versions that differ in files, units and conffiles, beside a running Consul."""
+"""Upgrade and downgrade between versions that differ in files, units and conffiles, beside a running Consul."""
 
 from __future__ import annotations
 

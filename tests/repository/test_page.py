@@ -118,7 +118,7 @@ def test_every_link_leads_to_a_part_of_the_page_or_a_file_of_the_repository(wind
     links = window.run("return [...document.querySelectorAll('a')].map(a => a.getAttribute('href'))")
     assert len(links) > 5
     parts = window.run("return [...document.querySelectorAll('[id]')].map(part => `#${part.id}`)")
-    assert [link for link in links if link not in parts and not (site.trees["rotated"] / link).is_file()] == []
+    assert [item for item in links if item not in parts and not (site.trees["rotated"] / item).is_file()] == []
 
 
 def test_nothing_comes_from_elsewhere(window: Browser, address: str) -> None:

@@ -1,4 +1,4 @@
-"""Scenario: real zypper, of openSUSE and SUSE, reads the repository that is made for dnf, and verifies its signatures."""
+"""Real zypper, of openSUSE and SUSE, reads the repository that is made for dnf, and verifies its signatures."""
 
 from __future__ import annotations
 

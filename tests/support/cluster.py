@@ -85,7 +85,7 @@ def both(cluster: Cluster) -> set[tuple[str, ...]]:
 def links(host: Host, *, user: str = "") -> dict[str, dict[str, str]]:
     """Return the links of the chain by name, as the check sees them."""
     answer = json.loads(host.run([NAME, "check", "--json"], check=False, user=user).stdout)
-    return {link["name"]: link for link in answer["links"]}
+    return {item["name"]: item for item in answer["links"]}
 
 
 def base_lines(cluster: Cluster, host: Host) -> str:

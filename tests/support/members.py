@@ -64,4 +64,4 @@ def voters(server):
 def findings(host):
     """Return the lines of `check` that are not ok, but that of the missing Docker."""
     report = json.loads(host.run([NAME, "check", "--json"], check=False).stdout)
-    return [link for link in report["links"] if link["state"] != "ok" and link["name"] != "docker"]
+    return [item for item in report["links"] if item["state"] != "ok" and item["name"] != "docker"]

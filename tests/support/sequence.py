@@ -1,4 +1,4 @@
-"""Scenarios whose tests follow each other on one machine: a test that is started in the middle fails by the missing step.
+"""Scenarios whose tests follow each other on one machine: one that is started in the middle names the missing step.
 
 ``pytestmark = pytest.mark.sequence`` says so of a file. What ran before and failed counts as run.
 """

@@ -1,4 +1,4 @@
-"""Scenario: two hosts without HashiCorp's package, Consul's agent in a container on both, and ACLs that deny by default.
+"""Two hosts without HashiCorp's package, Consul's agent in a container on both, and ACLs that deny by default.
 
 The tests follow each other, as the hosts' life does: no image yet, a cluster, Docker stopped and started, a boot, the
 removal.
@@ -110,7 +110,7 @@ def test_a_host_without_the_image_resolves_and_says_what_is_missing(a: Guest) ->
     assert OUTSIDE_ADDRESS in a.output(f"{DIG} {OUTSIDE_NAME}")
     assert a.output(f"systemctl is-active {AGENT}") == "active"
     links = json.loads(a.run(f"{NAME} check --json", check=False, seconds=90).stdout)["links"]
-    (consul,) = [link for link in links if link["name"] == "consul"]
+    (consul,) = [item for item in links if item["name"] == "consul"]
     assert (consul["state"], AGENT in consul["remedy"]) == ("broken", True)
 
 
@@ -147,7 +147,7 @@ def test_both_are_members_and_the_check_says_so(pair: Pair) -> None:
     assert {(each["Name"], each["Status"]) for each in json.loads(listed)} == {("host-a", 1), ("host-b", 1)}
     for guest in (pair.a, pair.b):
         links = json.loads(guest.run(f"{NAME} check --json", check=False, seconds=90).stdout)["links"]
-        states = {link["name"]: link["state"] for link in links}
+        states = {item["name"]: item["state"] for item in links}
         assert {states[name] for name in ("consul", "api", "joined", "dns", "dnsmasq", "settings")} == {"ok"}, links
 
 

@@ -116,10 +116,10 @@ def links_of_a_sound_host(guest: Guest) -> dict[str, str]:
 
     def is_sound() -> bool:
         links[:] = ask_check(guest)
-        return all(link["state"] == "ok" for link in links)
+        return all(item["state"] == "ok" for item in links)
 
     guest.wait_until(is_sound, 60, what="check finds every link well")
-    return {link["name"]: link["text"] for link in links}
+    return {item["name"]: item["text"] for item in links}
 
 
 def test_the_check_asks_inside_a_container(a: Guest, b: Guest) -> None:

@@ -77,10 +77,10 @@ def check(host: Guest) -> dict[str, str]:
 
     def has_answer() -> bool:
         links[:] = ask_check(host)
-        return not any("did not answer in time" in link["text"] for link in links)
+        return not any("did not answer in time" in item["text"] for item in links)
 
     host.wait_until(has_answer, 60, what="check got its answers in time")
-    return {link["name"]: link["state"] for link in links}
+    return {item["name"]: item["state"] for item in links}
 
 
 def test_an_install_without_consul_does_what_it_can(host: Guest, before: str, tmp_path: Path) -> None:

@@ -76,7 +76,7 @@ def test_answers_from_a_wrong_future_are_forgotten(host: Guest, lan: Lan) -> Non
     """By itself dnsmasq would give them for ten years."""
     with installed_on("2036-02-03", host, lan):
         assert_works(host, lan)
-        assert [link for link in ask_check(host) if link["state"] == "broken"] == []
+        assert [item for item in ask_check(host) if item["state"] == "broken"] == []
         assert host.failed_units() == ""
 
 

@@ -1,4 +1,4 @@
-"""Scenario: one Debian 13 with the package in its image, and what administrators, distributions and neighbours do to it.
+"""One Debian 13 with the package in its image, and what administrators, distributions and neighbours do to it.
 
 All of it is long: `test_boot` and `test_host` have the faults that every change must survive.
 """

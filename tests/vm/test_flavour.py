@@ -39,7 +39,7 @@ def assert_healthy(host: Guest) -> None:
     """Wait until the host's own check finds its cluster, and nothing broken: programs start one after the other."""
 
     def is_healthy() -> bool:
-        states = {link["name"]: link["state"] for link in ask_check(host)}
+        states = {item["name"]: item["state"] for item in ask_check(host)}
         return states.get("joined") == "ok" and "broken" not in states.values()
 
     host.wait_until(is_healthy, 120, what="the check finds a cluster of one, and nothing broken")

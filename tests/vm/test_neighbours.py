@@ -59,7 +59,7 @@ def host(lab: Lab) -> Guest:
 def lines(host: Guest) -> dict[str, dict[str, str]]:
     """Return the lines of the check by their names."""
     report = json.loads(host.run(f"{NAME} check --json", check=False).stdout)
-    return {link["name"]: link for link in report["links"]}
+    return {item["name"]: item for item in report["links"]}
 
 
 def assert_both_are_there(host: Guest) -> None:

@@ -47,6 +47,6 @@ def host(lab: Lab) -> Iterator[Guest]:
 def test_every_link_is_ok_and_the_engine_is_named(host: Guest) -> None:
     wait_for_registrator(host)
     links = ask_check(host)
-    assert [link for link in links if link["state"] != "ok"] == []
-    (docker,) = [link["text"] for link in links if link["name"] == "docker"]
+    assert [item for item in links if item["state"] != "ok"] == []
+    (docker,) = [item["text"] for item in links if item["name"] == "docker"]
     assert docker == f"answers; docker-dns: off; version {VERSION} with nftables"

@@ -42,7 +42,7 @@ def host(lab: Lab) -> Iterator[Guest]:
 
 def test_every_link_is_ok(host: Guest) -> None:
     links = ask_check(host)
-    assert [link for link in links if link["state"] != "ok"] == []
+    assert [item for item in links if item["state"] != "ok"] == []
 
 
 def test_containers_find_names_on_docker_s_network_and_on_a_users_own(host: Guest) -> None:

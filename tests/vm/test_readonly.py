@@ -1,4 +1,4 @@
-"""Scenario: hosts whose /usr or /etc is no place for packages: a confext and Ignition's files, merged by real systemd."""
+"""Hosts whose /usr or /etc is no place for packages: a confext and Ignition's files, merged by real systemd."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def test_ignition_s_files_make_a_host_whose_usr_is_merged(host: Guest, plan: Pla
     configure(host, ROLE="server", BOOTSTRAP_EXPECT="1")
     wait_for_leader(host)
     answer = json.loads(host.run(f"{NAME} check --json", check=False, seconds=90).stdout)
-    broken = [link for link in answer["links"] if link["state"] == "broken" and link["name"] != "registrator"]
+    broken = [item for item in answer["links"] if item["state"] == "broken" and item["name"] != "registrator"]
     assert broken == []
 
 

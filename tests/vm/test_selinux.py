@@ -59,7 +59,7 @@ def denied(host: Guest) -> list[str]:
 def test_every_link_is_ok(host: Guest) -> None:
     assert host.output("cat /sys/fs/selinux/enforce") == "1"
     assert ":dnsmasq_t:" in host.output("cat /proc/$(pidof dnsmasq)/attr/current")
-    assert [link for link in ask_check(host) if link["state"] != "ok"] == [], host.report()
+    assert [item for item in ask_check(host) if item["state"] != "ok"] == [], host.report()
     assert denied(host) == []
 
 

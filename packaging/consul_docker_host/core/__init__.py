@@ -1,1 +1,1 @@
-"""Basics without knowledge of Consul or packages, shared by all subpackages: errors, programs, paths, locks, reports."""
+"""Errors, programs, paths, locks and reports, shared by all subpackages."""

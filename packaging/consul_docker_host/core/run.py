@@ -1,4 +1,4 @@
-"""The one door to other programs: the only module that imports subprocess."""
+"""Run subprocesses; no other module imports subprocess."""
 
 from __future__ import annotations
 

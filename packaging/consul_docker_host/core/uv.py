@@ -79,7 +79,7 @@ def index_settings(path: Path) -> tuple[list[str], dict[str, str]]:
     ]
     pip: dict[str, str] = {name: ast.literal_eval(value).strip() for pairs in found for name, value in pairs}
     # pip passes over a directory that does not exist.
-    links = [link for link in pip.get("find-links", "").split() if "://" in link or Path(link).exists()]
+    links = [item for item in pip.get("find-links", "").split() if "://" in item or Path(item).exists()]
     variables = {FOR_UV[name]: value.replace("\n", " ") for name, value in pip.items() if name in FOR_UV} | {
         "UV_FIND_LINKS": ",".join(links),
         "UV_HTTP_TIMEOUT": pip.get("timeout", pip.get("default-timeout", "")).partition(".")[0],

@@ -15,7 +15,7 @@ from typing import Any
 from consul_docker_host.fleet.cluster import NoTokenError, invited
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.session import Session, Tell, ask, names_of, run_steps, silent
-from consul_docker_host.fleet.waves import by_datacenter, has_shown, is_sound, servers_in_order, wave_size
+from consul_docker_host.fleet.waves import any_succeeded, by_datacenter, is_sound, servers_in_order, wave_size
 from consul_docker_host.fleet.witness import confirmed
 from pyinfra_deploy.cluster import INIT, JOIN
 from pyinfra_deploy.facts import Api
@@ -225,7 +225,7 @@ class Rollout:
                 self.stop(f"stopped at wave {number + 1}: {bad_names(outcomes)}")
                 return
             # A first host that could not be reached proves nothing, so the next wave is as small as this one.
-            number += has_shown(outcomes)
+            number += any_succeeded(outcomes)
 
 
 def needs_nothing(outcome: Outcome) -> bool:

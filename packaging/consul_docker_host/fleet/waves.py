@@ -50,7 +50,7 @@ def is_sound(wave: Sequence[Outcome]) -> bool:
     return len(wave) < 2 or any(outcome.is_good for outcome in wave)
 
 
-def has_shown(wave: Sequence[Outcome]) -> bool:
+def any_succeeded(wave: Sequence[Outcome]) -> bool:
     """Return whether at least one host succeeded; otherwise the next wave is not larger."""
     return any(outcome.is_good for outcome in wave)
 

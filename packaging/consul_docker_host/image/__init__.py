@@ -40,7 +40,7 @@ class Place:
 
 @contextlib.contextmanager
 def open_place(work: Workspace, request: Request, *, has_boot_test: bool, is_emulated: bool) -> Iterator[Place]:
-    """Yield the place for one image, after all checks of this machine; ``has_boot_test`` and ``is_emulated`` as below."""
+    """Yield the place for one image, after all checks of this machine; the options are those below."""
     folder = work.dist / "images"
     has_boot_test = has_boot_test and request.format is not ImageFormat.TAR
     with scratch_folder(folder) as scratch:
@@ -61,7 +61,7 @@ def make_image(
 ) -> tuple[Path, ...]:
     """Build the image in dist/images/ with the files that describe it, and return the paths, the image first.
 
-    Its files appear in dist/images/ only when all of them are complete and the boot test has succeeded. ``has_boot_test``:
+    Its files appear in dist/images/ only when all are complete and the boot test has passed. ``has_boot_test``:
     it has one; ``is_emulated``: without hardware virtualisation. ``consul`` returns Consul's deb, for an existing image
     that has no Consul.
     """

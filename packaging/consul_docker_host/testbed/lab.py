@@ -1,4 +1,4 @@
-"""The lab of the install tests: a network without a way out, and hosts in it that boot systemd in containers.
+"""Run systemd containers on an isolated network, as the hosts of the tests.
 
 A privileged container is not asked for: many machines refuse it, and systemd needs only two capabilities. How the
 cgroup tree must be given to it differs between machines, so it is tried out, not assumed.

@@ -1,4 +1,4 @@
-"""What a scenario does with a machine, whether it is a container, a guest, or a directory with fake programs.
+"""Define the interface to a machine under test: a container, a guest, or a directory with fake programs.
 
 A machine of a kind implements ``run``, ``put`` and ``report``; all that is asked by commands is written here once.
 """

@@ -21,9 +21,9 @@ def write_junit(folder: Path, result: SuiteResult) -> Path:
     root = ET.Element("testsuites")
     suite = ET.SubElement(root, "testsuite", name=result.suite, time=f"{result.seconds:.3f}")
     for case in result.cases:
-        case = ET.SubElement(suite, "testcase", classname=result.suite, name=case.name, time=f"{case.seconds:.3f}")
+        element = ET.SubElement(suite, "testcase", classname=result.suite, name=case.name, time=f"{case.seconds:.3f}")
         if case.outcome in TAGS:
-            ET.SubElement(case, TAGS[case.outcome], message=case.reason).text = case.text
+            ET.SubElement(element, TAGS[case.outcome], message=case.reason).text = case.text
     return _save(root, report_file(folder, result.suite))
 
 

@@ -149,7 +149,7 @@ def test_apply_does_what_it_can_and_ends_as_a_failure_where_a_setting_is_wrong(h
 
 
 @pytest.mark.needs("iproute2", "dnsmasq-base")
-def test_check_says_for_each_broken_link_what_mends_it(host: FakeHost, tmp_path: Path) -> None:
+def test_check_says_for_each_broken_item_what_mends_it(host: FakeHost, tmp_path: Path) -> None:
     for name in ("curl", "pidof", "docker", "getent", "bash"):
         host.replace(name, "exit 1")
     textfile = tmp_path / "consul.prom"
@@ -157,10 +157,10 @@ def test_check_says_for_each_broken_link_what_mends_it(host: FakeHost, tmp_path:
     report = json.loads(host.call(COMMAND, "check", "--json", "--prometheus", str(textfile), code=2).stdout)
 
     assert report["ok"] is False
-    states = {link["name"]: link["state"] for link in report["links"]}
+    states = {item["name"]: item["state"] for item in report["links"]}
     assert states["settings"] == "ok"
     assert states["link"] == states["dnsmasq"] == "broken"
-    assert all(link["remedy"] for link in report["links"] if link["state"] != "ok")
+    assert all(item["remedy"] for item in report["links"] if item["state"] != "ok")
     assert 'consul_docker_host_link{link="dnsmasq"} 0\n' in textfile.read_text()
 
 

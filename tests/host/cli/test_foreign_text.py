@@ -178,5 +178,5 @@ def test_foreign_text_is_part_of_no_remedy(
         PLACES[place](healthy, "$(reboot)")
     else:
         not_joined(WRONG_DATACENTER % "$(reboot)", "", "").inject(healthy)
-    remedies = [link["remedy"] for link in json.loads(report("check --json")[0])["links"]]
+    remedies = [item["remedy"] for item in json.loads(report("check --json")[0])["links"]]
     assert [remedy for remedy in remedies if "$(reboot)" in remedy] == []

@@ -198,7 +198,7 @@ def test_the_check_names_what_containers_can_take_and_the_line_that_closes_it(
     run = in_process(healthy, monkeypatch, capsys)
     healthy.set_answer("agent.self", answer(None))
     report = json.loads(run("check", "--json", code=1))
-    (found,) = [link for link in report["links"] if link["name"] == "api"]
+    (found,) = [item for item in report["links"] if item["name"] == "api"]
     assert found["state"] == "warn"
     assert "containers can read the gossip key" in found["text"]
     assert "consul-docker-host set CONSUL_ACCESS=open" in found["remedy"]
@@ -384,8 +384,8 @@ def test_a_command_without_arguments_is_a_usage_error(host: FakeHost) -> None:
     assert done.stderr == "consul-docker-host: consul takes a command of Consul, such as: consul keyring -list\n"
 
 
-def test_the_link_of_the_api_is_the_one_that_says_it() -> None:
-    assert checks.LINKS["api"] is check
+def test_the_item_of_the_api_is_the_one_that_says_it() -> None:
+    assert checks.CHECKS["api"] is check
 
 
 def test_a_first_join_is_told_the_setting_that_also_holds_after_a_boot(

@@ -103,7 +103,7 @@ def test_check_asks_for_the_name_in_the_domain_and_at_the_port(
     if has_agent:
         debug = '"DebugConfig": {"DNSDomain": "corp.internal."}, "Config"'
         healthy.set_answer("agent.self", DATA["agent.self"].replace('"Config"', debug))
-    links = {link["name"]: link for link in json.loads(run("check", "--json"))["links"]}
+    links = {item["name"]: item for item in json.loads(run("check", "--json"))["links"]}
     assert links["dns"]["text"] == "Consul's DNS answers at port 8700"
     assert links["dnsmasq"]["text"] == "answers for consul.service.corp.internal"
     assert links["resolver"]["state"] == "ok"
@@ -175,7 +175,7 @@ def test_the_sites_servers_answer_until_the_new_agent_has_joined(
 
 def test_the_agent_answers_as_soon_as_it_has_joined(healthy: HealthyHost, run: Callable[..., str]) -> None:
     healthy.host.write(SITE_NAMES, "")
-    links = {link["name"]: link for link in json.loads(run("check", "--json", code=1))["links"]}
+    links = {item["name"]: item for item in json.loads(run("check", "--json", code=1))["links"]}
     assert links["dns"]["remedy"] == "consul-docker-host apply"
 
     healthy.set_answer("status.leader", "")

@@ -254,9 +254,9 @@ def test_the_check_tells_what_is_wrong_with_a_file(host: FakeHost) -> None:
 
     report = json.loads(host.call(COMMAND, "check", "--json", code=2).stdout)
 
-    told = [link["text"] for link in report["links"] if link["name"] == "settings"]
+    told = [item["text"] for item in report["links"] if item["name"] == "settings"]
     assert [line.split(": ")[1] for line in told] == ["GOSSIP_KEY_FILE", "AGENT_TOKEN_FILE"]
-    assert all(link["state"] == "warn" for link in report["links"] if link["name"] == "settings")
+    assert all(item["state"] == "warn" for item in report["links"] if item["name"] == "settings")
 
 
 VERBS = ("try-restart", "reload")

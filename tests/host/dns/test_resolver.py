@@ -409,7 +409,7 @@ def test_a_file_rewritten_while_it_is_mended_is_mended_once_more(host: FakeHost)
     assert host.read(FILE) == OURS + "nameserver 10.0.0.9\n"
 
 
-def test_who_keeps_rewriting_the_file_is_met_with_growing_pauses(host: FakeHost) -> None:
+def test_resolv_conf_repair_backs_off(host: FakeHost) -> None:
     sleeps = host.fake("sleep")
     for number in range(8):
         host.write(FILE, f"nameserver 10.0.0.{number}\n")

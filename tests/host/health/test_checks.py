@@ -68,12 +68,12 @@ def test_a_fault_is_named_with_its_reason_and_its_remedy(
     fault = FAULTS[name]
     fault.inject(healthy)
     report = check(fault.state)
-    (line,) = [link for link in report["links"] if link["name"] == fault.link]
+    (line,) = [item for item in report["links"] if item["name"] == fault.item]
     assert line["state"] == fault.state
     assert fault.text in line["text"]
     assert fault.remedy in line["remedy"]
     assert not CHANGED_LINE.search(line["remedy"]) or "consul-docker-host apply" in line["remedy"]
-    others = {link["name"] for link in report["links"] if link["state"] != "ok"} - {fault.link}
+    others = {item["name"] for item in report["links"] if item["state"] != "ok"} - {fault.item}
     assert others == set(fault.also_not_ok.split())
     assert_documented(name, line, FAULTS, rewrite=pytestconfig.getoption("rewrite_golden"))
 
@@ -81,8 +81,8 @@ def test_a_fault_is_named_with_its_reason_and_its_remedy(
 @pytest.mark.parametrize("files", [(), THE_IMAGE], ids=["native", "image"])
 def test_a_masked_registrar_is_switched_off_and_not_broken(healthy, check, files):
     answers = (NO_REGISTRATOR, ("image", ""), ("units", units(registrator="masked inactive dead")))
-    Fault(link="registrator", state="ok", text="", remedy="", answers=answers, files=files).inject(healthy)
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "registrator"]
+    Fault(item="registrator", state="ok", text="", remedy="", answers=answers, files=files).inject(healthy)
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "registrator"]
     assert line["text"] == "is switched off: consul-docker-host-registrator.service is masked"
 
 
@@ -95,14 +95,14 @@ def test_the_page_of_the_check_has_these_faults_and_no_others() -> None:
 def make_first_server(healthy: HealthyHost) -> None:
     """Let the host be what `init` has made a moment ago."""
     answers, files = (faults_cluster.with_unit("backup.timer", "active waiting"),), faults_cluster.membership("server")
-    Fault(link="", state="", text="", remedy="", answers=answers, files=files).inject(healthy)
+    Fault(item="", state="", text="", remedy="", answers=answers, files=files).inject(healthy)
     (healthy.host.root / faults_cluster.BACKUP[0]).unlink()
 
 
 def test_nothing_is_wrong_with_a_healthy_host(healthy: HealthyHost, check: Check) -> None:
     make_first_server(healthy)
     report = check("ok")
-    names = [link["name"] for link in report["links"]]
+    names = [item["name"] for item in report["links"]]
     known = SCHEMA["properties"]["links"]["items"]["properties"]["name"]["enum"]
     assert names == [name for name in known if name not in {"maintenance", "exposure"}]
 
@@ -145,7 +145,7 @@ def test_the_engine_is_named_as_far_as_it_names_itself(
     healthy: HealthyHost, check: Check, info: str, shown: str
 ) -> None:
     healthy.set_answer("info", info)
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "docker"]
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "docker"]
     assert line["text"] == f"answers; docker-dns: off{shown}"
 
 
@@ -172,7 +172,7 @@ def test_a_host_with_podman_needs_no_docker(
     answers = {("/run/podman/podman.sock", "/version"): answer}
     monkeypatch.setattr(docker, "ask_socket", lambda _, path, *, socket="", **__: answers.get((socket, path)))
     report = json.loads(command("check", "--json", code=CODES[state]))
-    (line,) = [link for link in report["links"] if link["name"] == "docker"]
+    (line,) = [item for item in report["links"] if item["name"] == "docker"]
     assert (line["state"], line["text"]) == (state, text)
 
 
@@ -195,7 +195,7 @@ def test_a_consul_that_is_not_supported_is_named_with_those_that_are(
     itself = json.loads((healthy.data / "agent.self").read_text())
     itself["Config"]["Version"] = version
     healthy.set_answer("agent.self", json.dumps(itself))
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "consul"]
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "consul"]
     assert line["text"] == text
 
 
@@ -206,12 +206,12 @@ def test_an_engine_that_accepts_questions_and_answers_none_is_all_that_is_broken
     healthy.host.fake("docker", "exec sleep 60")
     healthy.set_answer("engine", "")
     report = check("broken")
-    (line,) = [link for link in report["links"] if link["state"] == "broken"]
+    (line,) = [item for item in report["links"] if item["state"] == "broken"]
     assert (line["name"], line["text"].partition(" after ")[0]) == (
         "docker",
         "Docker does not answer: docker timed out",
     )
-    assert {link["name"] for link in report["links"] if link["state"] != "ok"} <= {"docker", "registrator"}
+    assert {item["name"] for item in report["links"] if item["state"] != "ok"} <= {"docker", "registrator"}
 
 
 @pytest.mark.needs("root")
@@ -223,7 +223,7 @@ def test_containers_of_podman_beside_docker_are_told(
     healthy.host.write("proc/78/comm", "conmon\n")
     healthy.host.write("proc/78/cmdline", f"/usr/bin/conmon\0--exit-command\0{ended_by}\0")
     healthy.host.write("proc/78/cgroup", "0::/machine.slice/libpod-conmon-0123456789ab.scope\n")
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "registrator"]
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "registrator"]
     assert line["text"].endswith("; those of Podman are not registered beside Docker's") is is_told
 
 
@@ -232,7 +232,7 @@ def test_a_refused_bridge_is_named_with_the_line_that_lets_it_in(healthy: Health
     healthy.set_answer("bridges", f"5: {bridge}: <BROADCAST,UP> mtu 1500\n")
     healthy.set_answer("ports", "2: eth0: <UP> mtu 1500 master br-0123456789ab\n")
     healthy.load_rules()
-    (line,) = [link for link in check("warn")["links"] if link["name"] == "guard"]
+    (line,) = [item for item in check("warn")["links"] if item["name"] == "guard"]
     assert line["text"].startswith(f"{bridge} is connected to the network")
     assert f"BRIDGES='{bridge}'" in line["remedy"]
 
@@ -246,13 +246,13 @@ def test_another_name_server_at_the_address_that_knows_consuls_names_is_no_fault
         healthy.set_answer("listen", held(53, "named"))
     else:
         healthy.host.put("run/consul-docker-host/dnsmasq.limits", "held named.service listens there\n")
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "dnsmasq"]
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "dnsmasq"]
     assert "and answers for consul.service.consul; if you want dnsmasq there: set listen-on" in line["text"]
 
 
 def test_a_guard_that_was_switched_off_is_told(healthy: HealthyHost, check: Check) -> None:
     build(healthy.host, guard=False)
-    (line,) = [link for link in check("warn")["links"] if link["state"] != "ok"]
+    (line,) = [item for item in check("warn")["links"] if item["state"] != "ok"]
     assert (line["name"], line["text"][:8]) == ("guard", "disabled")
     assert "guard.enabled = true" in line["remedy"]
 
@@ -260,7 +260,7 @@ def test_a_guard_that_was_switched_off_is_told(healthy: HealthyHost, check: Chec
 def test_a_guard_that_does_not_answer_in_time_is_not_an_open_host(healthy: HealthyHost, check: Check) -> None:
     # The exit code of a program that took too long.
     healthy.host.fake("nft", "exit 124")
-    (line,) = [link for link in check("warn")["links"] if link["state"] != "ok"]
+    (line,) = [item for item in check("warn")["links"] if item["state"] != "ok"]
     assert (line["name"], line["text"]) == ("guard", "nft did not answer in time, so the rules are unknown")
 
 
@@ -269,7 +269,7 @@ def test_a_resolver_that_belongs_to_another_is_left_alone_and_told(healthy: Heal
     file.unlink()
     file.symlink_to("/opt/vpn/resolv.conf")
     healthy.set_answer("getent", "")
-    (line,) = [link for link in check("warn")["links"] if link["state"] != "ok"]
+    (line,) = [item for item in check("warn")["links"] if item["state"] != "ok"]
     assert (line["name"], line["text"].endswith("the file at /opt/vpn/resolv.conf is not changed")) == (
         "resolver",
         True,
@@ -292,7 +292,7 @@ def test_a_container_is_asked_where_one_can_be(
     healthy.host.write(RESOLV_CONF[1:], "nameserver 192.0.2.1\n")
     for name, output in changes.items():
         healthy.set_answer(name, output)
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "container"]
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "container"]
     assert line["text"] == text
 
 
@@ -311,7 +311,7 @@ def test_a_docker_that_stops_answering_is_not_a_host_without_containers(
 ) -> None:
     for name, text in changes.items():
         healthy.set_answer(name, text)
-    (line,) = [link for link in check("warn")["links"] if link["name"] == "container"]
+    (line,) = [item for item in check("warn")["links"] if item["name"] == "container"]
     assert line == {
         "name": "container",
         "state": "warn",
@@ -323,7 +323,7 @@ def test_a_docker_that_stops_answering_is_not_a_host_without_containers(
 def test_a_container_that_is_removed_during_the_check_is_skipped(healthy: HealthyHost, check: Check) -> None:
     healthy.set_answer("inspect", "[]\n")
     healthy.set_answer("no-inspect", "Error response from daemon: No such container: web")
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "container"]
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "container"]
     assert line["text"] == "there is no container on a bridge network to test from"
 
 
@@ -377,7 +377,7 @@ def test_another_unit_may_run_the_agent(healthy: HealthyHost, check: Check) -> N
     healthy.set_answer("units", units(consul="loaded failed failed").replace("consul.service", "agent.service"))
     for name, text in LOOPING[:2]:
         healthy.set_answer(name, text)
-    line = next(link for link in check("broken")["links"] if link["name"] == "consul")
+    line = next(item for item in check("broken")["links"] if item["name"] == "consul")
     assert "agent.service" in line["text"] + line["remedy"]
 
 
@@ -396,7 +396,7 @@ def test_an_agent_that_cannot_become_a_container_says_what_it_waits_for(
     healthy.set_answer("units", units().replace("consul.service", "agent.service"))
     for name, output in {**dict(LOOPING[:2]), **change}.items():
         healthy.set_answer(name, output)
-    (line,) = [link for link in check("broken")["links"] if link["name"] == "consul"]
+    (line,) = [item for item in check("broken")["links"] if item["name"] == "consul"]
     assert text in line["text"]
     assert line["remedy"].endswith(remedy)
 
@@ -420,7 +420,7 @@ def test_consul_judges_its_files_again_only_when_one_is_younger_than_its_start(
 
 def test_a_user_who_may_not_ask_docker_is_referred_to_root(healthy: HealthyHost, check: Check) -> None:
     healthy.set_answer("docker", "permission denied while trying to connect to the Docker daemon socket\n")
-    (line,) = [link for link in check("warn")["links"] if link["state"] != "ok"]
+    (line,) = [item for item in check("warn")["links"] if item["state"] != "ok"]
     assert (line["name"], line["text"]) == ("docker", "only root can check this")
 
 
@@ -430,7 +430,7 @@ def test_a_port_that_systemd_holds_for_a_socket_unit_is_not_freed_by_killing_it(
     healthy.set_answer("listen", f'udp UNCONN 0 0 {ADDRESS}:53 0.0.0.0:* users:(("systemd",pid=1,fd=4))\n')
     healthy.host.write("proc/1/cgroup", "0::/init.scope\n")
     healthy.set_answer("dns-53-name", UNKNOWN)
-    (line,) = [link for link in check("broken")["links"] if link["name"] == "dnsmasq"]
+    (line,) = [item for item in check("broken")["links"] if item["name"] == "dnsmasq"]
     assert (line["text"], "kill" in line["remedy"]) == (f"{ADDRESS}:53 is held by systemd (process 1)", False)
 
 
@@ -443,7 +443,7 @@ def test_a_consul_that_was_just_started_is_starting_unless_it_crashes(
     changed = int((time.monotonic() - age) * 1_000_000)
     fresh = f"Id=consul.service\nStateChangeTimestampMonotonic={changed}\nNRestarts={restarts}\n"
     healthy.set_answer("units", units().replace("Id=consul.service\n", fresh))
-    states = {link["name"]: link["state"] for link in check(state)["links"]}
+    states = {item["name"]: item["state"] for item in check(state)["links"]}
     assert (states["consul"], states["dns"]) == (("starting", "starting") if state == "starting" else ("ok", "broken"))
     assert ("api" in states) is (state == "broken")
 
@@ -456,7 +456,7 @@ def test_the_first_server_of_a_cluster_may_wait_for_the_others(
     changed = int((time.monotonic() - age) * 1_000_000)
     fresh = f"Id=consul.service\nStateChangeTimestampMonotonic={changed}\n"
     healthy.set_answer("units", units().replace("Id=consul.service\n", fresh))
-    (line,) = [link for link in check(state)["links"] if link["name"] == "joined"]
+    (line,) = [item for item in check(state)["links"] if item["name"] == "joined"]
     text = "no leader yet: 3 servers elect one" if state == "starting" else "not joined: 10.0.0.9:8301"
     assert (line["state"], line["text"][: len(text)]) == (state, text)
 
@@ -484,7 +484,7 @@ def test_text_names_the_state_and_the_remedy(connected: HealthyHost) -> None:
 
 
 @pytest.mark.parametrize(("change", "code"), [({}, 0), ({"getent": ""}, 1), ({"link": ""}, 2)])
-def test_the_text_file_for_prometheus_has_the_links_and_the_exit_code(
+def test_the_text_file_for_prometheus_has_the_items_and_the_exit_code(
     connected: HealthyHost, change: dict[str, str], code: int
 ) -> None:
     for name, output in change.items():
@@ -523,7 +523,7 @@ def test_where_nothing_can_be_said_the_exit_code_is_3(
     assert said in connected.run("check", *arguments(connected), code=3).stderr
 
 
-def test_a_package_that_is_incomplete_is_no_broken_link(connected: HealthyHost) -> None:
+def test_a_package_that_is_incomplete_is_no_broken_item(connected: HealthyHost) -> None:
     (connected.host.root / "usr/lib/consul-docker-host/defaults.json").unlink()
     assert "installation is incomplete" in connected.run("check", code=3).stderr
 
@@ -544,12 +544,12 @@ def test_a_server_that_knows_only_the_site_s_names_is_no_fault(
     healthy: HealthyHost, check: Check, code: str, name: str
 ) -> None:
     healthy.set_answer("dns-53-outside", code)
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "upstreams"]
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "upstreams"]
     assert line["text"] == f"10.0.0.2 answers, but with {name} for the root of all names"
 
 
 def upstreams(report: dict[str, Any]) -> dict[str, Any]:
-    (line,) = [link for link in report["links"] if link["name"] == "upstreams"]
+    (line,) = [item for item in report["links"] if item["name"] == "upstreams"]
     return dict(line)
 
 
@@ -557,7 +557,7 @@ def test_a_resolved_that_serves_every_address_is_limited_by_its_own_key(healthy:
     """Its process has another name than its unit."""
     healthy.host.write("run/consul-docker-host/dnsmasq.limits", "held systemd-resolved.service listens there\n")
     healthy.set_answer("dns-53-name", UNKNOWN)
-    (line,) = [link for link in check("broken")["links"] if link["name"] == "dnsmasq"]
+    (line,) = [item for item in check("broken")["links"] if item["name"] == "dnsmasq"]
     assert "DNSStubListenerExtra= in resolved.conf" in line["remedy"]
 
 
@@ -565,7 +565,7 @@ def test_a_server_for_consuls_names_alone_is_not_one_for_outside_names(healthy: 
     """Most guides give dnsmasq this file."""
     healthy.host.write("etc/dnsmasq.d/10-consul", "server=/consul/127.0.0.1#8600\n")
     healthy.set_answer("dns-53-servers", f"127.0.0.1#8600 9 0\n{DATA['dns-53-servers']}")
-    (line,) = [link for link in check("ok")["links"] if link["name"] == "upstreams"]
+    (line,) = [item for item in check("ok")["links"] if item["name"] == "upstreams"]
     assert line["text"] == "outside names are answered by 10.0.0.2"
 
 

@@ -41,7 +41,7 @@ def command(healthy, monkeypatch, capsys):
 
 
 def arrange(healthy, *, answers=(), files=()):
-    Fault(link="", state="", text="", remedy="", answers=answers, files=files).inject(healthy)
+    Fault(item="", state="", text="", remedy="", answers=answers, files=files).inject(healthy)
 
 
 def lines(command, name, code):
@@ -203,5 +203,5 @@ def test_the_timers_command_writes_the_metrics_whatever_the_check_finds(healthy,
 def test_status_shows_a_fault_of_the_cluster_with_its_remedy(healthy, command, name):
     fault = FAULTS[name]
     fault.inject(healthy)
-    line, remedy = command("status").partition(f"\n{fault.link:12} {fault.state}: ")[2].splitlines()[:2]
+    line, remedy = command("status").partition(f"\n{fault.item:12} {fault.state}: ")[2].splitlines()[:2]
     assert (fault.text in line, fault.remedy in remedy) == (True, True)

@@ -1,6 +1,6 @@
 """Images of hosts that were set up once: a scenario's host boots from one instead of being installed again.
 
-Each is made of a host of the lab: set up by the steps that a scenario would take, shut down and committed. It is kept by
+Each is made of a host of the lab: set up by the steps that a test would take, shut down and committed. It is kept by
 the content of all that went into it: the image below it, package, settings, and the modules that take the steps.
 
 What such an image hides from a scenario, and what is done about it:

@@ -69,7 +69,7 @@ def boot_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
     def booted(_: object, folder: Path, *, total: int) -> None:
         assert total >= 10, "as many as the script has"
         (folder / "report").write_text(text)
-        boot - test.show_checks(folder / "report", 0, 2)
+        boot_test.show_checks(folder / "report", 0, 2)
         (folder / "console.log").write_text("the console's last line\n")
 
     monkeypatch.setattr(boot_test, "boot_to_end", booted)
@@ -119,8 +119,8 @@ def test_each_check_is_shown_once_and_as_soon_as_it_is_there(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     report = tmp_path / "report"
-    shown = boot - test.show_checks(report, 0, 3)
+    shown = boot_test.show_checks(report, 0, 3)
     for text in ("proof: ok one\nproof: bro", "proof: ok one\nproof: broken two: why\n"):
         report.write_text(text)
-        shown = boot - test.show_checks(report, shown, 3)
+        shown = boot_test.show_checks(report, shown, 3)
     assert capsys.readouterr().out == "  1 of 3: ok        one\n  2 of 3: broken    two: why\n"

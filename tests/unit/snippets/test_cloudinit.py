@@ -91,7 +91,7 @@ def test_a_snippet_is_ascii_whatever_the_settings_say(work: Workspace) -> None:
     assert "ü" in files(text)["/etc/consul.d/redis.json"]["content"]
 
 
-def test_a_user_s_settings_file_has_no_rival(plan: Plan) -> None:
+def test_inline_snippet_omits_etc_default(plan: Plan) -> None:
     carried = files(cloudinit.inline_snippet(plan, SCRIPTS))
     assert "/etc/default/consul-docker-host" not in carried
     assert "ROLE" in carried["/usr/lib/consul-docker-host/settings"]["content"]

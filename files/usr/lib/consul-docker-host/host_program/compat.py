@@ -84,7 +84,7 @@ GROUPED = {
 MOVED |= {f"consul.{name}": f"consul.{group}.{name}" for group, names in GROUPED.items() for name in names.split()}
 
 # Functions and classes that have left their former module: the new module, and the new name if it differs.
-_CHECKS = "keeps_data_in_memory find_absence find_mistake find_lost_servers find_silence"
+_CHECKS = "keeps_data_in_memory find_mistake find_lost_servers"
 _COMMANDS = "main refuse_settings change_keyring send_to_keyring share_keys"
 LEFT = {
     "agent_api": {"endpoint": "consul.discovery:usual"},
@@ -93,7 +93,11 @@ LEFT = {
     "listeners": dict.fromkeys(("trusted", "stranger"), "consul.account"),
     "plan": {"look": "health.survey", "make": "health.adoption", "is_changeable": "health.adoption"},
     "quorum": {"Api": "consul.client:Client"},
-    "restart_consul": dict.fromkeys(_CHECKS.split(), "consul.restarting.restart_checks"),
+    "restart_consul": {
+        **dict.fromkeys(_CHECKS.split(), "consul.restarting.restart_checks"),
+        "find_absence": "consul.restarting.restart_checks:offline_too_long",
+        "find_silence": "consul.restarting.restart_checks:api_unreachable_reason",
+    },
     "root_agent": dict.fromkeys(_COMMANDS.split(), "consul.admin.command"),
 }
 

@@ -88,16 +88,20 @@ class Reconciliation:
             yield from consul.changes
         if self._may_be_blocked():
             yield from firewall_block.changes(self.host)
-        is_forgotten = self.mode is Mode.ADMINISTRATOR
+        clear_stale_markers = self.mode is Mode.ADMINISTRATOR
         with self._locked(state.DNSMASQ_LOCK):
-            dnsmasq = dns_plan.dnsmasq(self.host, consul_servers=consul.dns_servers, forget_servers=is_forgotten)
+            dnsmasq = dns_plan.dnsmasq(self.host, consul_servers=consul.dns_servers, forget_servers=clear_stale_markers)
             if self.mode is Mode.RENDER:
                 yield from (change for change in dnsmasq.changes if not change.path.startswith(state.DNS_SAVED))
                 return
             yield from dnsmasq.changes
         yield from shell.save(self.host)
         # A registrar that is stopped now has no claim to the containers any more.
-        if is_forgotten and state.OTHER_REGISTRAR.exists(self.host) and not process_table.other_registrars(self.host):
+        if (
+            clear_stale_markers
+            and state.OTHER_REGISTRAR.exists(self.host)
+            and not process_table.other_registrars(self.host)
+        ):
             yield from changes.remove(self.host, "registrator", state.OTHER_REGISTRAR)
         if self.host.built_in.environment and not scripts.ask(self.host, "environment", "check", seconds=30).is_ok:
             yield self._script("environment", "update /etc/environment", "environment", "apply")

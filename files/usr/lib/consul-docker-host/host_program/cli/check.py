@@ -1,4 +1,4 @@
-"""Check the chain from the settings to a container: report for each link whether it works, why not, and how to fix it.
+"""Check the host: report for each item whether it works, why not, and how to fix it.
 
 The exit codes are those of monitoring plugins: 0 ok, 1 warn (also starting and stopping), 2 broken, 3 could not check.
 """
@@ -105,14 +105,14 @@ def as_json(lines: tuple[Line, ...]) -> dict[str, object]:
 def as_prometheus(lines: tuple[Line, ...]) -> str:
     """Return the report for node_exporter's textfile collector; labels are only our own names."""
     text = [
-        "# HELP consul_docker_host_link 1: the link of the chain works, 0: it is broken, 0.5: any state between.",
+        "# HELP consul_docker_host_link 1: the item of the check works, 0: it is broken, 0.5: any state between.",
         "# TYPE consul_docker_host_link gauge",
     ]
-    for name in sorted({line.link for line in lines}):
-        state = worst(line for line in lines if line.link == name)
+    for name in sorted({line.item for line in lines}):
+        state = worst(line for line in lines if line.item == name)
         text.append(f'consul_docker_host_link{{link="{name}"}} {VALUES[state]}')
     text += [
-        "# HELP consul_docker_host_state The exit code of the check: 0: ok, 2: a link is broken, 1: any state between.",
+        "# HELP consul_docker_host_state The exit code of the check: 0: ok, 2: an item is broken, 1: in between.",
         "# TYPE consul_docker_host_state gauge",
         f"consul_docker_host_state {CODES[worst(lines)]}",
     ]

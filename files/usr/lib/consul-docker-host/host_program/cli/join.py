@@ -123,14 +123,14 @@ def report(host: Host) -> None:
         lines = walk(facts)
         open_lines[:] = (line for line in lines if line.finding.state != OK)
         # A client that is newer only by fixes is named, although that is no warning.
-        notes[:] = (line for line in lines if facts.servers.newer and line.link == "servers" and line not in open_lines)
+        notes[:] = (line for line in lines if facts.servers.newer and line.item == "servers" and line not in open_lines)
         return open_lines
 
     def works() -> bool:
-        return all(link in UNRELATED or (found.state == WARN and link != "joined") for link, found in open_lines)
+        return all(item in UNRELATED or (found.state == WARN and item != "joined") for item, found in open_lines)
 
     def is_settled() -> bool:
-        return SETTLING.isdisjoint(line.link for line in open_lines)
+        return SETTLING.isdisjoint(line.item for line in open_lines)
 
     if manage.wait_until(lambda: not look() or works(), CHECK_SECONDS) and not is_settled():
         manage.wait_until(lambda: not look() or is_settled(), SETTLE_SECONDS)

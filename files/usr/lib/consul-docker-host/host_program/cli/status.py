@@ -13,7 +13,7 @@ from host_program.consul.admin import block_list
 from host_program.consul.api import Answer
 from host_program.containers import docker_dns, podman_dns
 from host_program.dns import plan as dns_plan
-from host_program.health.checks import LINKS
+from host_program.health.checks import CHECKS
 from host_program.health.finding import OK
 from host_program.health.probes import gather
 from host_program.settings import FILE, Host
@@ -95,7 +95,7 @@ def cluster_health(host: Host) -> Rows:
     """Yield what `check` says about the agent and its cluster, with the remedies."""
     facts = gather(host)
     for name in (*SHOWN_WITH_FAULT, *SHOWN):
-        for finding in LINKS[name](facts):
+        for finding in CHECKS[name](facts):
             if finding.state != OK:
                 yield name, f"{finding.state}: {output.clean(finding.text)}"
                 yield "", f"-> {output.clean(finding.remedy)}"

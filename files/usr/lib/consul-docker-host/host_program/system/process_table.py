@@ -43,12 +43,12 @@ def agents(host: Prefixed) -> list[Process]:
         process
         for process in _named(host, "consul")
         if "agent" in process.command[1:3]
-        and not _is_persons(host, process.number)
+        and not _started_by_login_user(host, process.number)
         and _is_in_network(host, host.path(f"/proc/{process.number}"), is_container=bool(process.container))
     ]
 
 
-def _is_persons(host: Prefixed, number: int) -> bool:
+def _started_by_login_user(host: Prefixed, number: int) -> bool:
     """Return whether a person has started a process."""
     status, groups = (read_text(host.path(f"/proc/{number}/{name}")) for name in ("status", "cgroup"))
     user = re.search(r"^Uid:\t\d+\t(\d+)", status, re.MULTILINE)

@@ -90,7 +90,10 @@ def decide(host: Host) -> Decision:
     if reason:
         return Decision(Verdict.LEFT_ALONE, f"consul is not restarted and runs as before, because {reason}")
     agent = api.ask(host, "agent/self")
-    servers, silence = find_lost_servers(host, effective_config.config), find_silence(host, effective_config, agent)
+    servers, silence = (
+        find_lost_servers(host, effective_config.config),
+        api_unreachable_reason(host, effective_config, agent),
+    )
     if servers or silence:
         loss = _loss(servers) if servers else f"{silence}; {APPLY} restarts it at once"
         return Decision(Verdict.LEFT_ALONE, f"consul is not restarted and runs as before: {loss}")
@@ -178,11 +181,11 @@ def find_other_address(host: Host, effective_config: Effective) -> str:
 
 
 def _find_fault(host: Host, theirs: AgentConfig, config: AgentConfig) -> str:
-    absence = find_absence(host, config)
+    absence = offline_too_long(host, config)
     return f"{absence}, {SLEPT}; in an hour: {APPLY}" if absence else find_mistake(host, theirs)
 
 
-def find_absence(host: Host, config: AgentConfig) -> str:
+def offline_too_long(host: Host, config: AgentConfig) -> str:
     """Return why a server refuses to start: by its own file it was away for too long."""
     if not config.get("server"):
         return ""
@@ -234,7 +237,7 @@ def find_lost_servers(host: Host, config: AgentConfig) -> list[str]:
     return [server for server in servers if server != agent.text("Member", "Addr")]
 
 
-def find_silence(host: Host, effective_config: Effective, agent: api.Answer) -> str:
+def api_unreachable_reason(host: Host, effective_config: Effective, agent: api.Answer) -> str:
     """Return why it is unknown what a pre-existing Consul would lose in a restart; empty if its API answers.
 
     An API without an HTTP port may be off, or require a certificate; then the configuration must name the cluster.

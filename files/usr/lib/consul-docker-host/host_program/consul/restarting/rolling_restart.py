@@ -46,7 +46,7 @@ def before_removal(host: Host) -> None:
     try:
         if restart_checks.keeps_data_in_memory(theirs):
             raise Failure(restart_checks.IN_MEMORY)
-        if absence := restart_checks.find_absence(host, theirs):
+        if absence := restart_checks.offline_too_long(host, theirs):
             raise Failure(f"it could not start before an hour has passed: {absence}, {restart_checks.SLEPT}")
         if servers := restart_checks.find_lost_servers(host, theirs):
             again += f" && consul join {' '.join(servers)}"

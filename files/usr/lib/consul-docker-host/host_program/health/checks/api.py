@@ -15,7 +15,7 @@ from host_program.system import systemd
 
 
 def check(facts: Facts) -> Iterator[Finding]:
-    """Check its answer; if Consul does not run, the link "consul" reports it."""
+    """Check its answer; if Consul does not run, the item "consul" reports it."""
     built_in, agent = facts.host.built_in, facts.consul.agent
     at = f"http://{built_in.address}:{built_in.http_port}"
     if agent.stranger:

@@ -201,7 +201,7 @@ def _away(facts: Facts) -> Finding | None:
     # Only a silent agent needs this.
     from host_program.consul.restarting import restart_checks  # noqa: PLC0415
 
-    absence = restart_checks.find_absence(facts.host, facts.consul.effective.config)
+    absence = restart_checks.offline_too_long(facts.host, facts.consul.effective.config)
     return broken(f"refuses to start: {absence}", f"{AWAY}; it then starts by itself") if absence else None
 
 

@@ -15,7 +15,7 @@ from host_program.system.output import shorten
 
 
 def check(facts: Facts) -> Iterator[Finding]:
-    """Check the answers; if Docker does not answer, the link "docker" reports it."""
+    """Check the answers; if Docker does not answer, the item "docker" reports it."""
     docker, address = facts.docker, facts.host.built_in.address
     if not docker.is_answering:
         return

@@ -1,4 +1,4 @@
-"""Report why a program does not run and how to start it; several links use this."""
+"""Report why a program does not run and how to start it; several items use this."""
 
 from __future__ import annotations
 

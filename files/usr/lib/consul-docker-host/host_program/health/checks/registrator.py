@@ -27,7 +27,7 @@ OPEN_PORT = re.compile(r"(?:^| )(?:0\.0\.0\.0|\[::\]):")
 
 
 def check(facts: Facts) -> Iterator[Finding]:
-    """Check it and its services; if Docker does not answer, the link "docker" reports it."""
+    """Check it and its services; if Docker does not answer, the item "docker" reports it."""
     if facts.published and facts.published.dead and facts.docker_unit.active in {"inactive", "failed"}:
         names = shorten(" ".join(facts.published.dead))
         yield broken(f"Docker is stopped, but its containers are still in DNS: {names}", "consul-docker-host forget")
@@ -92,14 +92,14 @@ def _heard(facts: Facts) -> Finding:
 def _compared(facts: Facts) -> Finding:
     """Return whether the catalogue is equal to the containers, where the package's own program registers them."""
     published = facts.published
-    # Other links report a Consul that does not answer.
+    # Other items report a Consul that does not answer.
     if published is None or not facts.consul.agent.is_answering:
         return ok("runs")
     if published.is_refused:
         remedy = f"{SET} REGISTRATOR_TOKEN_FILE=FILE (a token of the policy {POLICY})"
         return warn(f"{published.fault}: containers are not registered", remedy)
     if published.fault and not facts.docker.is_answering:
-        # The link "docker" reports a Docker that is stopped, and a host may have Podman for other purposes.
+        # The item "docker" reports a Docker that is stopped, and a host may have Podman for other purposes.
         return ok(f"waits: {published.fault}")
     if published.fault:
         return warn(f"the catalogue cannot be compared: {published.fault}", 'fix "consul" and "docker" first')

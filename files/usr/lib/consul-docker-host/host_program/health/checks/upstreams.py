@@ -16,7 +16,7 @@ NAME_OTHERS = f"{SET} UPSTREAMS=ADDRESSES (the servers of your network)"
 
 
 def check(facts: Facts) -> Iterator[Finding]:
-    """Check whether outside names are answered; if dnsmasq does not answer, the link "dnsmasq" reports it."""
+    """Check whether outside names are answered; if dnsmasq does not answer, the item "dnsmasq" reports it."""
     if facts.upstreams is None or not facts.has_dns:
         return
     answered = "outside names are answered"

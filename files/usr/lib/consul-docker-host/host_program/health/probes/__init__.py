@@ -1,4 +1,4 @@
-"""Gather all facts about a host for the check, once; only the links decide what they mean."""
+"""Gather all facts about a host for the check, once; checks interpret the results."""
 
 from __future__ import annotations
 
