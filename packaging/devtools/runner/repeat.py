@@ -55,7 +55,7 @@ def wanted(work: Workspace, name: str, *, times: str, load: str, is_long: bool) 
     suite = next((suite.name for suite in SUITES.values() if folder in suite.folders), "")
     if mistakes:
         raise BuildError("\n".join(mistakes), hint="./inv --help test.repeat shows the options")
-    return Wanted(story=case, suite=suite, times=count, load=processes, is_long=is_long)
+    return Wanted(case=case, suite=suite, times=count, load=processes, is_long=is_long)
 
 
 def number(text: str, option: str, lowest: int, highest: int, mistakes: list[str]) -> int:
