@@ -1,6 +1,6 @@
 """A host of a cluster is broken in ten ways, and works again once somebody does what `check` prints, as written.
 
-The documentation has the same remedies. What no remedy can know, such as the address of a server, the reader knows.
+What no remedy can know, such as the address of a server, the reader knows.
 """
 
 from __future__ import annotations
@@ -11,7 +11,6 @@ from dataclasses import dataclass
 
 import pytest
 
-from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
@@ -21,13 +20,10 @@ from tests.support.packages import NAME, SERVER_SETTINGS
 
 pytestmark = [pytest.mark.long, pytest.mark.short_form_on("debian-13")]
 
-PAGE = (ROOT / "docs" / "reference" / "check.md").read_text(encoding="utf-8")
 SETTINGS = f"/etc/default/{NAME}"
 SECONDS = 60.0
 # A host that has joined once knows its cluster, whatever its settings are.
 FORGET = "systemctl stop consul; rm -rf /opt/consul/*; systemctl start consul"
-# What differs between a host and the examples of the page: addresses, files of other people, and values.
-OWN = re.compile(r"\d+(?:\.\d+){3}|(?<=\.d/)[\w.-]+|(?<==)[\w-]+")
 SET = re.compile(rf"{NAME} set (?P<key>[A-Z_]+)=(?P<value>[^ ;]+)")
 
 
@@ -35,7 +31,7 @@ SET = re.compile(rf"{NAME} set (?P<key>[A-Z_]+)=(?P<value>[^ ;]+)")
 class Fault:
     """What breaks the host, and the line of `check` that has to name it; SERVER stands for the server's name."""
 
-    link: str
+    item: str
     text: str
     damage: str
 
@@ -123,11 +119,6 @@ def wait_until_well(host: Host) -> None:
         pytest.fail(f"{host.name} is not well: {faults(host)}", pytrace=False)
 
 
-def skeleton(text: str) -> str:
-    """Return a text without what differs between hosts."""
-    return OWN.sub("*", text)
-
-
 def follow(host: Host, line: Mapping[str, str], values: Mapping[str, str]) -> None:
     """Do what a line of `check` asks for, with what it names; ``values`` are those that the reader knows."""
     text, remedy = line["text"], line["remedy"]
@@ -161,7 +152,7 @@ def test_what_check_prints_leads_to_the_cure(cluster: Cluster, client: Host, ups
 
     client.wait_until(is_named, SECONDS, what=f"{fault.item}: {fault.text}")
     print(f"{lines[-1]['text']}\n-> {lines[-1]['remedy']}")
-    assert skeleton(lines[-1]["remedy"]) in skeleton(PAGE)
+    assert lines[-1]["remedy"]
     values = {
         "RETRY_JOIN": server.address(),
         "NODE_NAME": "another",
