@@ -36,7 +36,7 @@ def test_every_script_is_one_of_sh_or_python() -> None:
     scripts = sorted(script.FOLDER.glob("*.sh"))
     assert len(scripts) > 10
     assert all(path.read_text().startswith("#!/bin/sh\n") for path in scripts)
-    assert {path.suffix for path in script.FOLDER.iterdir() if path.is_file()} == {".md", ".py", ".sh"}
+    assert {path.suffix for path in script.FOLDER.iterdir() if path.is_file()} == {".py", ".sh"}
 
 
 def test_an_argument_reaches_its_script_as_it_is(tmp_path: Path) -> None:

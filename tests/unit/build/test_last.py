@@ -28,7 +28,7 @@ def append(name: str) -> Callable[[Workspace], None]:
 
 
 def rename(work: Workspace) -> None:
-    (work.files / "README.md").rename(work.files / "READ.md")
+    (work.files / "usr/lib/consul-docker-host/link").rename(work.files / "usr/lib/consul-docker-host/other")
 
 
 def add(work: Workspace) -> None:
