@@ -75,7 +75,7 @@ note_other_agent() {
 
 # note_existing_consul: leave a mark if Consul already runs on this host, or ran and starts at the
 # next boot. The mark is written now, because with our files even an interrupted installation takes
-# effect at the next boot. Such a Consul keeps its identity: see consul_layers.py.
+# effect at the next boot. Such a Consul keeps its identity: see consul/rendering/layers.py.
 note_existing_consul() {
     ! is_standalone || return 0
     is_existing_consul || {
@@ -91,7 +91,7 @@ note_existing_consul() {
 
 # note_site_names: leave a mark if this host finds Consul's names without an agent, because the
 # site's name servers answer them. They continue to do so until the new agent has joined: see
-# site_names.py.
+# consul/rendering/upstream_fallback.py.
 note_site_names() {
     [ -z "$root" ] && [ -d /run/systemd/system ] || return 0
     # The last dot keeps a search domain that answers every name from answering this one.
