@@ -38,7 +38,7 @@ MARKS = (
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Define what every suite knows."""
     group = parser.getgroup("suites")
-    text = "write what the code makes now into tests/golden and docs/reference/check.md"
+    text = "write what the code makes now into tests/golden"
     group.addoption("--rewrite-golden", action="store_true", help=text)
     group.addoption("--long", action="store_true", help="the long form: more rounds, more cases")
     group.addoption("--part", default="", metavar="FILE", help="run only the groups of a shard, as FILE has them")

@@ -14,7 +14,6 @@ MOVED = {
     "commands.docs": "devtools.commands.docs",
     "commands.release": "devtools.commands.release",
     "commands.test": "devtools.commands.test",
-    "docs.charts": "devtools.docs.charts",
     "docs.commands_page": "devtools.docs.commands_page",
     "docs.figures": "devtools.docs.figures",
     "docs.inventory_keys": "consul_docker_host.commands.inventory_keys",

@@ -104,7 +104,7 @@ def names(server: Host, app: str) -> Iterator[Names]:
 
 
 PASSED, MISSING = "the same answer", "the name does not exist"
-# What a container gets for an answer from outside; docs/reference/dns-security.md has the same table.
+# What a container gets for an answer from outside.
 ANSWERS = {
     (f"A {ADDRESS}",): MISSING,
     ("A 192.0.2.7", f"A {ADDRESS}"): MISSING,

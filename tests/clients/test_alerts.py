@@ -74,7 +74,7 @@ def test_metrics_and_rules_are_valid(promtool):
 
 def test_every_alert_is_tested_and_every_name_documented():
     assert {alert for _, alerts in CASES.values() for alert in alerts} == set(ALERTS)
-    page = (ROOT / "docs/guides/monitoring.md").read_text()
+    page = (ROOT / "docs/operate/monitoring.md").read_text()
     assert [name for name in (*ALERTS, *metrics.MEANINGS) if f"| `{name}" not in page] == []
 
 

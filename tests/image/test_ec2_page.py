@@ -14,7 +14,7 @@ from tests.unit.kit import fake_program
 
 __all__ = ["aws"]  # pytest finds fixtures here
 
-PAGE = ROOT / "docs" / "guides" / "ec2.md"
+PAGE = ROOT / "docs" / "install" / "cloud.md"
 # Other tests install the builder, make and upload images, and run Terraform.
 LEFT_OUT = ("uv ", "sudo ", "cdh image.ami", "terraform ")
 CDH = f'exec {sys.executable} -c "from consul_docker_host.commands.cdh import main; main()" "$@"'

@@ -1,7 +1,7 @@
 """How many requests of an application fail when its hosts reboot or restart something, beside the article's set-up.
 
 `inv bench.traffic` runs this file. A Compose project runs on a client and on one of three servers. Another client sends
-requests by name, through Traefik and through HAProxy, with the files of docs/guides/application.md.
+requests by name, through Traefik and through HAProxy, with the files of docs/operate/application.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What the scenarios of docs/guides/runbook.md share."""
+"""What the scenarios of docs/operate/runbook.md share."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.support import documented
 from tests.support.members import SECONDS
 from tests.support.packages import ADDRESS, NAME
 
-PAGE = Path(__file__).parents[2] / "docs/guides/runbook.md"
+PAGE = Path(__file__).parents[2] / "docs/operate/runbook.md"
 API = f"http://{ADDRESS}:8500/v1"
 BACKUP, BACKUPS, UNIT = "/root/cluster.tar.gz", f"/var/backups/{NAME}", f"{NAME}-backup.service"
 KEYS = {f"kept/{number}": f"value {number}" for number in range(20)}

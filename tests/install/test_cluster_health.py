@@ -15,7 +15,7 @@ from tests.support.packages import NAME
 
 pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
 
-PAGE = ROOT / "docs/guides/monitoring.md"
+PAGE = ROOT / "docs/operate/monitoring.md"
 METRICS = "/var/lib/prometheus/node-exporter/consul-docker-host.prom"
 CRASH = "systemctl kill --signal=KILL consul; systemctl stop consul"
 SECONDS = 90

@@ -40,7 +40,7 @@ PAGES = (
     pytest.param(ROOT / "docs" / "getting-started.md", id="getting started", marks=pytest.mark.long),
 )
 SHOWN = {"host-1": "10.0.0.1", "host-2": "10.0.0.2"}
-GUIDE = ROOT / "docs" / "guides" / "secrets.md"
+GUIDE = ROOT / "docs" / "operate" / "cluster.md"
 KEY = "/etc/consul-secrets/gossip.key"
 BOTH_ALIVE = f'[ "$(consul members -http-addr=http://{ADDRESS}:8500 | grep -c " alive ")" = 2 ]'
 NAME_SERVER = "10.0.0.53"

@@ -1,4 +1,4 @@
-"""The builder is installed outside the checkout, and does what docs/guides/own-project.md says.
+"""The builder is installed outside the checkout, and does what docs/build/package.md says.
 
 The installers fetch the builder's dependencies from Python's index.
 """
@@ -24,7 +24,7 @@ from tests.support.release_site import serving
 
 pytestmark = [pytest.mark.sequence, pytest.mark.timeout(1800)]
 
-PAGE = ROOT / "docs/guides/own-project.md"
+PAGE = ROOT / "docs/build/package.md"
 GIT = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgSign=false"]
 # The same owner of files, without root's privileges.
 UNPRIVILEGED = ["unshare", "--map-user=1000", "--map-group=1000"] if os.getuid() == 0 else []
@@ -160,7 +160,7 @@ def test_the_printed_command_adds_an_extra_and_a_pipeline_publishes_two_versions
     by_git.types("cdh repo.key --folder ../key && cp ../key/*.asc archive.asc && mkdir ../site")
     with (by_git.project / "cdh.toml").open("a") as settings:
         settings.write('[repository]\nkey_file = "archive.asc"\n')
-    publish = block_with(ROOT / "docs/pipelines/README.md", "cdh repo")
+    publish = block_with(ROOT / "docs/build/publish.md", "cdh repo")
     for version in ("1.0.0", "1.0.1"):
         by_git.types(f"site=../site key=../key\nrm -r dist\ncdh build --version {version}\n{publish}")
     published = sorted(path.name for path in by_git.project.parent.glob("site/apt/**/acme-docker-host_*.deb"))

@@ -1,4 +1,4 @@
-"""Scenario: the commands of docs/guides/runbook.md, through the life of a cluster. The tests follow each other."""
+"""Scenario: the commands of docs/operate/runbook.md, through the life of a cluster. The tests follow each other."""
 
 from __future__ import annotations
 

@@ -43,7 +43,7 @@ from tests.support.packages import ADDRESS, DIG, NAME
 pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
 
 HAS_DNS_TOKEN = releases.has(VERSION, releases.DNS_TOKEN)
-GUIDE = ROOT / "docs" / "guides" / "secrets.md"
+GUIDE = ROOT / "docs" / "operate" / "cluster.md"
 SERVICE = '{"service": {"name": "from-file", "port": 7}}'
 # Reads the arguments of every process, for as long as the scenario lasts. Consul's own commands run for longer than the
 # pause. A single process does it: a shell that starts one for each look takes a fifth of a processor from all others.

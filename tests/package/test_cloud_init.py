@@ -30,7 +30,7 @@ from tests.support.programs.cloud_init import CloudInit, read_yaml, unpacked
 from tests.support.user_data import SETTINGS, archive, dump, plain_archive
 from tests.unit.kit import copy_checkout, fake_program, inv
 
-GUIDE = (ROOT / "docs/guides/user-data.md").read_text(encoding="utf-8")
+GUIDE = (ROOT / "docs/install/cloud.md").read_text(encoding="utf-8")
 NAMES = ("inline.yaml", "package.yaml", "repository.yaml")
 LISTS = ("packages", "write_files", "runcmd")
 OWN_SETTINGS = "# mine\nROLE=server\n"

@@ -125,8 +125,8 @@ class Site:
 
 def copy_commands() -> tuple[str, str]:
     """Return the documented two commands that copy a repository to where it is served."""
-    guide = ROOT / "docs" / "guides" / "repository.md"
-    first, second = re.findall(r"^(rsync .+)$", guide.read_text(encoding="utf-8"), re.MULTILINE)
+    guide = ROOT / "docs" / "build" / "publish.md"
+    first, second = re.findall(r"^(rsync .+ HOST:DIR/)$", guide.read_text(encoding="utf-8"), re.MULTILINE)
     return first, second
 
 

@@ -15,7 +15,7 @@ from consul_docker_host.core.workspace import ROOT, Workspace
 
 pytestmark = pytest.mark.slow
 
-GUIDE = (ROOT / "docs/guides/fleet.md").read_text(encoding="utf-8").partition("## In your own pyinfra project")[2]
+GUIDE = (ROOT / "docs/install/fleet.md").read_text(encoding="utf-8").partition("## In your own pyinfra project")[2]
 INVENTORY = """
 data = {"fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": {"installed.sh": "deb"}, "cdh_consul": "none"}
 clients = [("@fake/a", data)]

@@ -33,10 +33,7 @@ SEPARATORS = re.compile(r"&&|\|\||[;|]|\$\(|^\s*sudo |\)|^[A-Z_]+=\S+ (?=\S)")
 # Variables of containers, of Consul, of other programs, and words that stand for something.
 OTHER_VARIABLES = re.compile(
     r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
-    r"|GOGC"
 )
-# A mistake that a page shows.
-NOT_SETTINGS = {"consul.rol"}
 # Files that a host has from the installation or later, and not from the package.
 MADE = re.compile(
     r"/etc/default/consul-docker-host|/etc/apt/.*|/usr/share/keyrings/.*|/var/lib/node_exporter/.*"
@@ -134,10 +131,10 @@ def test_every_setting_exists(path: Path) -> None:
     tops = "|".join(sorted({name for name in names if "." not in name}))
     files = r"(?:service|hcl|json|conf|d|example|env|toml|yaml|md|target|deb|io|tar|token|snap)\b"
     dotted = re.compile(rf"(?<![\w./-])(?:{tops})\.(?!{files})[a-z_]+(?:\.[a-z_]+)*")
-    if path.name in {"check.md", "commands.md"}:  # they have keys of Consul's own files, and of JSON
+    if path.name == "commands.md":  # it has keys of JSON
         return
     for line in code_of(path.read_text(encoding="utf-8")):
-        assert not [word for word in dotted.findall(line) if word not in names | NOT_SETTINGS | DEPRECATED], line
+        assert not [word for word in dotted.findall(line) if word not in names | DEPRECATED], line
 
 
 @pages
@@ -152,8 +149,6 @@ def test_every_file_of_settings_is_valid(path: Path, tmp_path: Path) -> None:
 @pages
 def test_every_key_of_a_host_exists(path: Path) -> None:
     known = {key["name"] for key in data.KEYS}
-    if path.name == "check.md":  # it has keys that are wrong
-        return
     for line in code_of(path.read_text(encoding="utf-8")):
         named = re.findall(r"(?<![\w$/.-])([A-Z][A-Z_]{2,})=", line) + re.findall(r"^([A-Z]+_[A-Z_]+)$", line)
         assert not [word for word in named if word not in known and not OTHER_VARIABLES.fullmatch(word)], line

@@ -34,7 +34,7 @@ def text_of(name):
 
 
 def test_init_knows_every_example_and_where_it_names_the_builder():
-    assert {path.name for path in FOLDER.iterdir()} == {*EXAMPLES, "README.md"}
+    assert {path.name for path in FOLDER.iterdir()} == set(EXAMPLES)
     assert [text_of(name).count(EXAMPLE_SOURCE) for name in EXAMPLES] == [1, 1, 1]
 
 

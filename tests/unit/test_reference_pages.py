@@ -45,6 +45,6 @@ def test_a_limit_is_that_of_the_code(row: str) -> None:
 
 
 def test_the_blocked_endpoints_are_those_of_the_code() -> None:
-    text = (FOLDER / "api-access.md").read_text(encoding="utf-8")
+    text = (FOLDER / "access.md").read_text(encoding="utf-8")
     table = text.partition("| endpoints below `/v1/` |")[2].partition("\n\n")[0]
     assert sorted(f"/v1/{name}" for name in re.findall(r"`([^`]+)`", table)) == sorted(access.BLOCKED)

@@ -50,7 +50,7 @@ REQUESTS = (
 
 
 def promised(request: Request, *, level: str, acl: str, has_token: bool) -> Answer:
-    """Return what docs/security.md promises; ``has_token``: the container sends the management token."""
+    """Return what docs/concepts/security.md promises; ``has_token``: the container sends the management token."""
     if level == "dns":
         return Answer.UNREACHABLE
     is_refused = (

@@ -1,4 +1,4 @@
-"""The Python API: the tasks of cdh for your own tasks.py. docs/guides/own-project.md has examples."""
+"""The Python API: the tasks of cdh for your own tasks.py. docs/build/package.md has examples."""
 
 from __future__ import annotations
 

@@ -17,7 +17,6 @@ from typing import Any
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, table, warn
 from consul_docker_host.core.workspace import Workspace, write_text
-from devtools.docs.charts import number
 from devtools.docs.figures import (
     Bar,
     Curve,
@@ -26,6 +25,7 @@ from devtools.docs.figures import (
     as_benchmark,
     benchmarks_text,
     figures_file,
+    number,
     read_benchmarks,
 )
 from devtools.runner.times import results_folder

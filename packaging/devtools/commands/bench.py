@@ -129,7 +129,7 @@ def bench_test() -> None:
 
 
 def record_figures() -> None:
-    """Write the figures of the last benchmarks to docs/figures.toml, for docs/performance.md."""
+    """Write the figures of the last benchmarks to docs/figures.toml, for docs/concepts/performance.md."""
     from devtools.bench.figures import record
     from devtools.docs.figures import figures_file
 

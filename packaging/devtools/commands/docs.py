@@ -7,6 +7,7 @@ import inspect
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -44,11 +45,11 @@ def build_docs() -> None:
 def generated_pages(work: Workspace) -> Mapping[Path, str]:
     """Return the files that follow from code and data, or have a table that does, with their texts."""
     from consul_docker_host.settings.load import project_settings
-    from devtools.docs.commands_page import host_commands_page, tasks_page
+    from devtools.docs.commands_page import check_page, host_commands_page, tasks_page
     from devtools.docs.figures import read_benchmarks
     from devtools.docs.performance_page import with_results
     from devtools.docs.pictures import draw_pictures
-    from devtools.docs.settings_page import host_keys_page, inventory_keys_page, settings_page
+    from devtools.docs.settings_page import host_keys_page, settings_page
     from pyinfra_deploy.data import KEYS, name_in_inventory
     from pyinfra_deploy.sources import host_module
 
@@ -56,17 +57,18 @@ def generated_pages(work: Workspace) -> Mapping[Path, str]:
     names = {str(key["name"]): name_in_inventory(str(key["name"])) for key in KEYS}
     schemas = sorted((work.root / "tests" / "host").glob("*.schema.json"))
     schema = work.root / "tests" / "host" / "check.schema.json"
-    readme, performance = work.root / "README.md", work.root / "docs" / "performance.md"
+    readme, performance = work.root / "README.md", work.root / "docs" / "concepts" / "performance.md"
+    items = host_module("health.items").NAMES
     return {
         **draw_pictures(work, settings),
-        schema: with_items(schema.read_text(encoding="utf-8"), host_module("health.items").NAMES),
+        schema: with_items(schema.read_text(encoding="utf-8"), items),
         readme: with_platforms(readme.read_text(encoding="utf-8")),
         performance: with_results(performance.read_text(encoding="utf-8"), read_benchmarks(work)),
         folder / "settings.md": settings_page(work),
         folder / "host-keys.md": host_keys_page(settings, names),
-        folder / "inventory-keys.md": inventory_keys_page(),
+        folder / "check.md": check_page({name: host_module(f"health.checks.{name}").__doc__ or "" for name in items}),
         folder / "commands.md": host_commands_page(host_module("cli.commands").COMMANDS, schemas),
-        folder / "tasks.md": tasks_page(list(tasks_with_help())),
+        folder / "tasks.md": tasks_page(tasks_of_cdh()),
     }
 
 
@@ -88,16 +90,20 @@ def checkout_commands() -> Mapping[str, Command]:
     return {**OF_CHECKOUT, "docs": build_docs}
 
 
+def tasks_of_cdh() -> list[TaskHelp]:
+    """Return the tasks that users have, by the names that cdh gives them."""
+    names = {IN_CHECKOUT.get(name, name): name for name in OF_USERS}
+    return [replace(task, name=names[task.name]) for task in tasks_with_help() if task.name in names]
+
+
 def tasks_with_help() -> Iterator[TaskHelp]:
-    """Yield every task, in the order of --list, and say which program has it."""
+    """Yield every task, in the order of --list."""
     from consul_docker_host.commands.options import help_of
     from consul_docker_host.commands.program import sections
     from consul_docker_host.commands.short_flags import hide_deprecated
     from devtools.docs.commands_page import TaskHelp
 
-    of_checkout = checkout_commands()
-    of_users = {IN_CHECKOUT.get(name, name) for name in OF_USERS}
-    tasks = Wiring(prepare=lambda *_: None).collection({**OF_USERS, **of_checkout})
+    tasks = Wiring(prepare=lambda *_: None).collection({**OF_USERS, **checkout_commands()})
     contexts = {str(context.name).removesuffix(".all"): context for context in tasks.to_contexts()}
     for name in (name for names in sections(contexts).values() for name in names):
         # Invoke gives an argument its help only once, so the texts are taken from our own table.
@@ -105,6 +111,4 @@ def tasks_with_help() -> Iterator[TaskHelp]:
         for flags, _ in hide_deprecated(name, contexts[name].help_tuples()):
             option = LONG.findall(flags)[-1]
             options.append((flags, help_of(name, str(contexts[name].args[option].attr_name or option))))
-        ways = ["cdh"] if name in of_users else []
-        ways += ["./inv"] if name in of_checkout else []
-        yield TaskHelp(name=name, text=inspect.getdoc(tasks[name]) or "", options=options, programs=ways)
+        yield TaskHelp(name=name, text=inspect.getdoc(tasks[name]) or "", options=options)

@@ -15,7 +15,7 @@ from consul_docker_host.core.workspace import Workspace
 
 HEAD = """\
 # What the benchmarks measured last. `./inv bench.record` writes this file, and `./inv docs` puts it into
-# docs/performance.md.
+# docs/concepts/performance.md.
 """
 NUMBER = re.compile(r"-?\d+(?:\.\d+)?")
 
@@ -44,7 +44,7 @@ class Figure:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Curve:
-    """A line of a chart, through points in the units that the chart's title names."""
+    """A series of points. ``chart`` is the title of the series that are compared, and names their units."""
 
     chart: str
     name: str
@@ -53,7 +53,7 @@ class Curve:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bar:
-    """A bar of a chart, in the unit that the chart's title names; one that ``is_own`` is the package's."""
+    """One of the values that are compared under the title ``chart``; one that ``is_own`` is the package's."""
 
     chart: str
     name: str
@@ -84,6 +84,11 @@ class Benchmark:
     tables: tuple[Table, ...] = ()
     rounds: int = 0
     seconds: int = 0
+
+
+def number(value: float) -> str:
+    """Return a value with three significant digits, or as a whole number from 100 on."""
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
 def figures_file(work: Workspace) -> Path:

@@ -1,20 +1,15 @@
-"""Put the recorded results into docs/performance.md, each between the two comments that name its command."""
+"""Put the recorded results into docs/concepts/performance.md, each between the two comments that name its command."""
 
 from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 
-from devtools.docs.figures import Benchmark, Figure
+from devtools.docs.figures import Bar, Benchmark, Curve, number
 from devtools.docs.markdown import code, table
 
 RESULTS = re.compile(r"^(<!-- results of (\./inv (\S+).*) -->\n)(?s:.*?)(?=^<!-- end of results -->$)", re.MULTILINE)
-
-
-def picture_name(task: str) -> str:
-    """Return the name of the file with a benchmark's charts."""
-    return f"{task.replace('.', '-')}.svg"
 
 
 def with_results(text: str, benchmarks: Iterable[Benchmark]) -> str:
@@ -30,18 +25,31 @@ def with_results(text: str, benchmarks: Iterable[Benchmark]) -> str:
 
 
 def _results(benchmark: Benchmark, command: str) -> str:
-    parts = []
-    if titles := dict.fromkeys([each.chart for each in benchmark.bars] + [each.chart for each in benchmark.curves]):
-        parts.append(f"![{'; '.join(titles)}](pictures/{picture_name(benchmark.task)})")
+    parts = [*_compared(benchmark.bars), *_series(benchmark.curves)]
     parts += [table(each.rows[0], each.rows[1:]) for each in benchmark.tables]
     if benchmark.figures:
-        parts.append(table(("measured", "result", "goal"), map(_row, benchmark.figures)))
+        parts.append(table(("measured", "result"), [(each.subject, each.value) for each in benchmark.figures]))
     rounds = f", {benchmark.rounds} rounds" if benchmark.rounds > 1 else ""
     minutes = f", {math.ceil(benchmark.seconds / 60)} min" if benchmark.seconds else ""
     return "\n\n".join([*parts, f"*{code(command)}{rounds}{minutes}. {benchmark.day} on {benchmark.machine}.*"])
 
 
-def _row(figure: Figure) -> tuple[str, str, str]:
-    goal = figure.goal.replace("<=", "≤").replace(">=", "≥")
-    verdict = {"met": ", met", "missed": ", **missed**", "": ""}[figure.verdict]
-    return figure.subject, figure.value, goal + verdict
+def _compared(bars: Sequence[Bar]) -> Iterator[str]:
+    """Yield a table with a row for each contender and a column for each title, if there are values."""
+    values = {(each.name, each.chart): number(each.value) for each in bars}
+    titles = list(dict.fromkeys(each.chart for each in bars))
+    names = dict.fromkeys(each.name for each in bars)
+    if bars:
+        yield table(["", *titles], [[name, *(values.get((name, title), "") for title in titles)] for name in names])
+
+
+def _series(curves: Sequence[Curve]) -> Iterator[str]:
+    """Yield a table for each title, with a column for each of its series."""
+    for title in dict.fromkeys(each.chart for each in curves):
+        series = {each.name: dict(each.points) for each in curves if each.chart == title}
+        steps = sorted({step for points in series.values() for step in points})
+        rows = [
+            [number(step), *(number(points[step]) if step in points else "" for points in series.values())]
+            for step in steps
+        ]
+        yield table([title, *series], rows)

@@ -23,15 +23,13 @@ from devtools.docs.markdown import block, code, page, plain, table
 # This table takes any key of Consul.
 FURTHER = "consul.extra"
 INTRODUCTION = (
-    "Write the keys that differ into your project's `cdh.toml`. You can also pass a file, `--settings my.toml`, or a "
-    "single key as `--set consul.datacenter=eu-1`. [Build](../guides/build.md) has examples. A key with a second name "
-    "in capitals is also a [host setting](host-keys.md). Never put secrets in the settings, only the paths of secret "
-    "files on the host."
+    "Write the keys that differ into [your project's `cdh.toml`](../build/package.md#settings). A key with a second"
+    " name in capitals is also a [host setting](host-keys.md)."
 )
 HOST_INTRODUCTION = (
     "`/etc/default/consul-docker-host` has the settings of one host, as `KEY=value` lines"
-    " ([syntax](file-syntax.md)). They override Consul's own files, which override the package's built-in values."
-    " `consul-docker-host set KEY=VALUE` changes a setting and applies it. Upgrades never change the file."
+    " ([syntax](limits.md#the-settings-file)). They override Consul's own files, which override the package's built-in"
+    " values. `consul-docker-host set KEY=VALUE` changes a setting and applies it. Upgrades never change the file."
 )
 
 
@@ -109,17 +107,25 @@ def _default(field: FieldInfo) -> str:
 
 
 def host_keys_page(defaults: Settings, names: Mapping[str, str]) -> str:
-    """Return the page of the keys of /etc/default/consul-docker-host; ``names`` are those in an inventory."""
+    """Return the page of a host's keys and of the deploy's own; ``names`` are the host's keys in an inventory."""
     rows = []
     for key in read_host_keys():
         meaning = _with_values(plain(key.explanation), host_values(key))
         rows.append([f"{code(key.name)}<br>{code(names[key.name])}", code(key.built_in(defaults)), meaning])
+    of_deploy = [
+        [code(name), code(default), plain(meaning)]
+        for name, default, meaning in inventory_keys.rows()
+        if name not in names.values()
+    ]
     return page(
-        "Host settings",
-        "packaging/host-keys.toml",
+        "Host settings and inventory keys",
+        "packaging/host-keys.toml and pyinfra_deploy/data.py",
         HOST_INTRODUCTION,
-        "`consul-docker-host config` prints every value in effect, and where it comes from.",
         table(["key, and its name in an inventory", "built in", "meaning"], rows),
+        "## Keys of the deploy",
+        f"{inventory_keys.INTRODUCTION} The keys for the gossip key, certificates and ACL tokens name local files,"
+        " which the deploy copies to the host. An inventory also takes these keys:",
+        table(["key", "default", "meaning"], of_deploy),
     )
 
 
@@ -151,15 +157,3 @@ def _toml(value: object) -> str:
     if isinstance(value, Mapping | types.MappingProxyType):
         return "{}"
     return str(value)
-
-
-def inventory_keys_page() -> str:
-    """Return the page of the manual."""
-    cells = [[code(name), code(default), plain(meaning)] for name, default, meaning in inventory_keys.rows()]
-    return page(
-        "Inventory keys",
-        "pyinfra_deploy/data.py",
-        inventory_keys.INTRODUCTION,
-        "`cdh deploy.keys` prints this list.",
-        table(["key", "default", "meaning"], cells),
-    )

@@ -15,11 +15,9 @@ from typing import Any
 import jsonschema
 import pytest
 
-from host_program.health.finding import STATES
 from host_program.health.probes import docker as facts_docker
 from host_program.system import docker
 from tests.host import faults_cluster, faults_consul, faults_docker, faults_existing, faults_serving
-from tests.host.check_page import PAGE, assert_documented, text_of
 from tests.host.conftest import REPOSITORY
 from tests.host.faults import LOOPING, NO_REGISTRATOR, Fault, held
 from tests.host.faults_docker import THE_IMAGE, engine_info
@@ -62,9 +60,7 @@ def check(request: pytest.FixtureRequest, healthy: HealthyHost) -> Check:
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_a_fault_is_named_with_its_reason_and_its_remedy(
-    healthy: HealthyHost, check: Check, name: str, pytestconfig: pytest.Config
-) -> None:
+def test_a_fault_is_named_with_its_reason_and_its_remedy(healthy: HealthyHost, check: Check, name: str) -> None:
     fault = FAULTS[name]
     fault.inject(healthy)
     report = check(fault.state)
@@ -75,7 +71,6 @@ def test_a_fault_is_named_with_its_reason_and_its_remedy(
     assert not CHANGED_LINE.search(line["remedy"]) or "consul-docker-host apply" in line["remedy"]
     others = {item["name"] for item in report["links"] if item["state"] != "ok"} - {fault.item}
     assert others == set(fault.also_not_ok.split())
-    assert_documented(name, line, FAULTS, rewrite=pytestconfig.getoption("rewrite_golden"))
 
 
 @pytest.mark.parametrize("files", [(), THE_IMAGE], ids=["native", "image"])
@@ -84,12 +79,6 @@ def test_a_masked_registrar_is_switched_off_and_not_broken(healthy, check, files
     Fault(item="registrator", state="ok", text="", remedy="", answers=answers, files=files).inject(healthy)
     (line,) = [item for item in check("ok")["links"] if item["name"] == "registrator"]
     assert line["text"] == "is switched off: consul-docker-host-registrator.service is masked"
-
-
-def test_the_page_of_the_check_has_these_faults_and_no_others() -> None:
-    text = PAGE.read_text(encoding="utf-8")
-    assert text == text_of(FAULTS, text.splitlines())
-    assert text.count("\n| ") == len(FAULTS) + text.count("\n| ---") * 2 + len(STATES) - 1
 
 
 def make_first_server(healthy: HealthyHost) -> None:

@@ -43,7 +43,7 @@ PODMAN_FILES = {
     "ExecStart=mount -o remount,bind,rw /proc/sys\n[Install]\nWantedBy=multi-user.target\n",
 }
 CONSUMER = Path(__file__).parents[1] / "programs/consumer.py"
-GUIDE = Path(__file__).parents[3] / "docs/guides/application.md"
+GUIDE = Path(__file__).parents[3] / "docs/operate/application.md"
 SHUTDOWN_SECONDS = 120
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from devtools.docs.commands_page import TaskHelp, host_commands_page, schema_rows, tasks_page
+from devtools.docs.commands_page import TaskHelp, check_page, host_commands_page, schema_rows, tasks_page
 from host_program.cli.commands import COMMANDS
 
 SCHEMA = {
@@ -31,13 +31,21 @@ def test_every_command_of_a_host_is_there(tmp_path: Path) -> None:
     schema = tmp_path / "plan.schema.json"
     schema.write_text(json.dumps(SCHEMA | {"$defs": {"state": {}}}))
     text = host_commands_page(COMMANDS, [schema])
-    assert all(f"`consul-docker-host {name}" in text for name in COMMANDS)
+    assert all(f"## {name}\n" in text for name in COMMANDS)
     assert "### plan --json" in text
 
 
-def test_a_task_has_its_options_and_a_link_to_them() -> None:
-    task = TaskHelp(name="deploy.status", text="Show each host.\n\nMore.", options=[("--json", "as JSON")])
-    text = tasks_page([task])
-    assert "| [deploy.status](#deploystatus) | Show each host. |" in text
-    assert "## deploy.status\n\nShow each host.\n\nMore.\n\n| option" in text
-    assert "| `--json` | as JSON |" in text
+def test_an_option_of_several_tasks_is_explained_once() -> None:
+    shared = ("-s, --settings", "a file")
+    text = tasks_page(
+        [
+            TaskHelp(name="build", text="Build.", options=[shared, ("--version=STRING", "of the package")]),
+            TaskHelp(name="consul", text="Package Consul.", options=[shared, ("--version=STRING", "of Consul")]),
+        ]
+    )
+    assert text.count("a file") == 1
+    assert "## build\n\nBuild.\n\n- `--version=STRING`: of the package\n\nShared options: `--settings`.\n" in text
+
+
+def test_an_item_of_the_check_says_what_it_checks() -> None:
+    assert "| `link` | the interface. |" in check_page({"link": 'Check the item "link": the interface.\n\nMore.'})

@@ -1,9 +1,9 @@
 """Decide what containers may do with Consul's API: the levels, and the settings of Consul that enforce them.
 
 Consul applies ``http_config`` to every listener of an agent, so what containers may not ask for is closed to programs
-of the host as well. Root has the command ``consul-docker-host consul`` for it (admin_agent.py). docs/security.md
-lists what each level allows, and what none of them can close. A cluster of `init` blocks no endpoint: there the
-agent's default token has the rights of the level (member.py).
+of the host as well. Root has the command ``consul-docker-host consul`` for it (admin_agent.py).
+docs/concepts/security.md lists what each level allows, and what none of them can close. A cluster of `init` blocks no
+endpoint: there the agent's default token has the rights of the level (member.py).
 """
 
 from __future__ import annotations

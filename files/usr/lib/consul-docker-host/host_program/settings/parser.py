@@ -1,6 +1,6 @@
 """Split the settings file into lines, and a line into name, value and comment. Nothing is expanded or executed.
 
-docs/reference/file-syntax.md describes the syntax; values.py has the rules for the values.
+docs/reference/limits.md describes the syntax; values.py has the rules for the values.
 """
 
 from __future__ import annotations
