@@ -122,7 +122,7 @@ def test_a_shard_prepares_its_own_suites_alone(done: list[Any], capsys: pytest.C
 def test_every_judge_is_asked_about_both_backends_packages(done: list[Any], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     asked: list[Any] = []
-    monkeypatch.setattr(suites, "prepare", lambda _, needs: asked.append(("prepare", tuple(needs))))
+    monkeypatch.setattr("consul_docker_host.testbed.tools.install", lambda needs: asked.append(needs) or Mistakes())
     monkeypatch.setattr(
         "consul_docker_host.verify.packages.verify",
         lambda work, _, *, builders, is_strict: asked.append((work, list(builders), is_strict)),
@@ -132,7 +132,8 @@ def test_every_judge_is_asked_about_both_backends_packages(done: list[Any], monk
         "consul_docker_host.backends.choose_backend", lambda name: type("Choice", (), {"backend": named[name]})
     )
     commands.verify(strict=True)
-    assert asked == [("prepare", ("verify",)), (Workspace(), ["nfpm", "fpm"], True)]
+    assert asked == [["consul", "fpm", *asked[0][2:]], (Workspace(), ["nfpm", "fpm"], True)]
+    assert set(suites.needs_of("verify")) <= set(asked[0])
 
 
 def test_the_linters_are_a_step_of_their_own(done: list[Any]) -> None:

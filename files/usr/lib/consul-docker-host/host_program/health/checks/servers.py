@@ -1,4 +1,4 @@
-"""Check the item "servers": all servers of a cluster that has a leader are alive, and no client is newer."""
+"""Check the item "servers": all servers are alive, there are three if there ever were, and no client is newer."""
 
 from __future__ import annotations
 
