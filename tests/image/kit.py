@@ -38,7 +38,7 @@ REPORTER = r"""#!/bin/sh
 exec >/dev/virtio-ports/proof 2>&1
 boot=$(cat /proc/sys/kernel/random/boot_id)
 timeout 400 cloud-init status --wait >/dev/null
-end=$(($(date +%s) + PATIENCE))
+end=$(($(date +%s) + WAIT_SECONDS))
 until getent hosts consul.service.consul >/dev/null || [ "$(date +%s)" -ge "$end" ]; do sleep 2; done
 # An emulated machine is too slow for the seconds that a check gives to Docker and nft.
 export CONSUL_DOCKER_HOST_PATIENCE=10
@@ -323,11 +323,11 @@ def new_machine(
     is_bios: bool = False,
     files: Mapping[str, str] | None = None,
     user_data: Sequence[str | dict[str, Any]] = (),
-    patience: int = 300,
+    wait_seconds: int = 300,
 ) -> Booted:
     """Return a machine with a copy of the image and data for its first boot; it is not switched on.
 
-    It tells its state when its check is content, at the latest after ``patience`` seconds, or longer on a slow machine.
+    It tells its state when its check is content, at the latest after ``wait_seconds`` seconds, or longer on a slow machine.
     """
     folder.mkdir(parents=True)
     kind = image.suffix.removeprefix(".")
@@ -336,7 +336,7 @@ def new_machine(
     (folder / "vars.fd").write_bytes(Path(EMULATORS["amd64"][3]).read_bytes())
     lines = "".join(f'{key}="{value}"\n' for key, value in settings.items())
     own = {
-        "/root/reporter": REPORTER.replace("PATIENCE", str(round(scaled(patience)))),
+        "/root/reporter": REPORTER.replace("WAIT_SECONDS", str(round(scaled(wait_seconds)))),
         "/root/settings": lines,
         # The name server of a machine that is alone answers nothing.
         "/root/state.py": STATE.replace("SILENT", repr(["upstreams"] if tuple(network) == alone() else [])),

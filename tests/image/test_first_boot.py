@@ -97,7 +97,7 @@ def snippet(site: Site, name: str) -> str:
     return text.replace(NO_URL, "http://127.0.0.1:8080/")
 
 
-def booted(stock: Path, folder: Path, text: str, lines: str, *, question: str = "", patience: int = 300) -> Booted:
+def booted(stock: Path, folder: Path, text: str, lines: str, *, question: str = "", wait_seconds: int = 300) -> Booted:
     """Return a machine whose user data is a snippet with a user's own lines; it was switched on a moment ago."""
     machine = new_machine(
         stock,
@@ -107,7 +107,7 @@ def booted(stock: Path, folder: Path, text: str, lines: str, *, question: str = 
         network=alone(),
         question=question,
         user_data=(text, settings(lines)),
-        patience=patience,
+        wait_seconds=wait_seconds,
     )
     machine.switch_on()
     return machine
@@ -129,7 +129,9 @@ def test_a_snippet_makes_a_healthy_host(stock: Path, site: Site, tmp_path: Path,
 
 
 def test_a_wrong_value_is_told_by_cloud_init_and_by_the_check(stock: Path, site: Site, tmp_path: Path) -> None:
-    machine = booted(stock, tmp_path / "wrong", snippet(site, "inline"), "ROLE=sever\n", question=WRONG, patience=20)
+    machine = booted(
+        stock, tmp_path / "wrong", snippet(site, "inline"), "ROLE=sever\n", question=WRONG, wait_seconds=20
+    )
     try:
         told = machine.wait_for_boot(1)
         assert (told["cloud"], told["check"] != "0") == ("1", True), machine.report()

@@ -222,7 +222,7 @@ def test_a_reboot_changes_nothing(host: Guest, owner: Owner) -> None:
 
 @pytest.mark.parametrize("halt", ["kill -s STOP", "stop"])
 def test_outside_names_never_wait_for_consul(host: Guest, lan: Lan, halt: str) -> None:
-    """A wait would last for 5 s, glibc's patience with a server, and that by any machine's clock."""
+    """A wait would last for 5 s, glibc's timeout for a server, and that by any machine's clock."""
     questions = ("getent ahosts {name}", f"{DIG} {{name}} @{ADDRESS}")
     before = [milliseconds(host, lan, question) for question in questions]
     host.run(f"systemctl {halt} consul")

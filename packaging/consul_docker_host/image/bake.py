@@ -75,7 +75,7 @@ class Root:
         return run(argv, timeout=seconds, env=environment, check=check)
 
 
-def patience(request: Request) -> int:
+def timeout_factor(request: Request) -> int:
     """Return how many times longer than usual a step may take, because emulated programs are slow."""
     return 1 if request.architecture == own_architecture() else 4
 
@@ -96,7 +96,7 @@ def fill_root(work: Workspace, request: Request, root: Root, *, epoch: int) -> N
         shutil.copyfile(path, place / path.name)
     for path in request.preload:
         shutil.copyfile(path, place / "preload" / path.name)
-    is_online, seconds = request.base is not None, STEP_SECONDS * patience(request)
+    is_online, seconds = request.base is not None, STEP_SECONDS * timeout_factor(request)
     if request.consul_version:
         # The pin comes first, because a dependency may fetch Consul from the sources of an existing image.
         shutil.copyfile(work.packaging / "cloud-init" / "parts" / "pin-deb.sh", place / "pin-deb.sh")
@@ -125,7 +125,7 @@ def _run_script(work: Workspace, request: Request, root: Root, script: Path, *, 
     """Run a script of the user in the root, with the network; raise BuildError with its name if it fails."""
     inside, name = f"{BAKE}/scripts/{script.name}", f"--script {work.shown(script)}"
     _stage_file(root.tree / inside, script.read_bytes(), 0o755)
-    runner, seconds = work.packaging / "images" / "script.sh", SCRIPT_SECONDS * patience(request)
+    runner, seconds = work.packaging / "images" / "script.sh", SCRIPT_SECONDS * timeout_factor(request)
     online = replace(root, enter=ENTER_FOREIGN, emulated=(*root.emulated, *CONFINED))
     try:
         with stage(f"running {script.name}"):

@@ -17,7 +17,7 @@ from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import cache_folder, content_key
-from consul_docker_host.image.bake import ISOLATED, SCRIPTS, Root, clamp_times, patience
+from consul_docker_host.image.bake import ISOLATED, SCRIPTS, Root, clamp_times, timeout_factor
 from consul_docker_host.image.namespace import hold_root
 from consul_docker_host.image.request import Request
 
@@ -69,7 +69,7 @@ def base_of(request: Request, *, epoch: int, fresh: bool, emulated: tuple[str, .
     """
     folder = cache_folder(CACHE)
     tree = folder / f"{request.suite}-{base_key(request)}-{epoch}"
-    lock = lock_base(tree, BOOTSTRAP_SECONDS * patience(request))
+    lock = lock_base(tree, BOOTSTRAP_SECONDS * timeout_factor(request))
     try:
         if fresh or not tree.exists():
             lock.acquire()
@@ -108,7 +108,7 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
         clear(beside, former)
         say(f"making the plain system, once: some minutes, and about {BASE_GIB} GiB in {tree.parent}")
         with stage(f"mmdebstrap {request.suite}"):
-            run(argv, timeout=BOOTSTRAP_SECONDS * patience(request), env=environment, hint=hint)
+            run(argv, timeout=BOOTSTRAP_SECONDS * timeout_factor(request), env=environment, hint=hint)
         if emulated:
             run(["sh", str(DEVICES), str(beside)])
         clamp_times(beside, epoch)

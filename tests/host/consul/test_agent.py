@@ -93,7 +93,7 @@ def test_the_agents_user_is_made_once(host: FakeHost) -> None:
     assert made.endswith(" consul")
 
 
-def test_the_agent_waits_for_its_image_with_growing_patience(host: FakeHost) -> None:
+def test_the_agent_waits_for_its_image_with_a_backoff(host: FakeHost) -> None:
     pauses = host.fake("sleep")
     calls = host.fake(
         "docker",

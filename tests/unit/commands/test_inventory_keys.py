@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from consul_docker_host.commands.inventory_keys import lines, rows
-from devtools.docs.settings_page import inventory_keys_page
 from pyinfra_deploy.data import DEFAULTS
 
 
 def test_every_key_is_listed_with_its_default():
     assert sorted(name for name, _, _ in rows()) == sorted(DEFAULTS)
     assert "\ncdh_patience = 90\n    The timeout in seconds" in "\n".join(lines())
-    assert "| `cdh_gossip_key` |  | A local file that is copied to the host, for GOSSIP_KEY_FILE. |" in (
-        inventory_keys_page()
-    )
+    assert ("cdh_gossip_key", "", "A local file that is copied to the host, for GOSSIP_KEY_FILE.") in rows()

@@ -80,7 +80,7 @@ def rolled(
     prepare: Callable[[], str] = str,
     first: Mapping[str, View] | None = None,
     after: Mapping[str, View] | None = None,
-    patience: float = 0.0,
+    wait_seconds: float = 0.0,
     same: Collection[str] = (),
     compared: Mapping[str, State] | None = None,
 ) -> tuple[Rollout, list[list[str]]]:
@@ -112,7 +112,7 @@ def rolled(
 
     monkeypatch.setattr(rollout, "run_steps", run_steps)
     monkeypatch.setattr(rollout, "ask", ask)
-    monkeypatch.setattr(rollout, "QUORUM_SECONDS", patience)
+    monkeypatch.setattr(rollout, "QUORUM_SECONDS", wait_seconds)
     silent: Callable[..., None] = lambda *_: None  # noqa: E731
     one = Rollout(
         hosts=hosts,
@@ -189,7 +189,7 @@ def test_a_deploy_that_lost_its_lock_begins_no_further_wave(monkeypatch: pytest.
 
 def test_an_election_that_is_under_way_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
     lost = {name: view(leader="", peers=3) for name in SERVERS}
-    _, waves = rolled(monkeypatch, SERVERS, {}, EXISTING, first=lost, patience=5.0)
+    _, waves = rolled(monkeypatch, SERVERS, {}, EXISTING, first=lost, wait_seconds=5.0)
     assert waves == [["s2"], ["s3"], ["s1"]]
 
 
