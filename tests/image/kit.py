@@ -327,7 +327,7 @@ def new_machine(
 ) -> Booted:
     """Return a machine with a copy of the image and data for its first boot; it is not switched on.
 
-    It tells its state when its check is content, at the latest after ``wait_seconds`` seconds, or longer on a slow machine.
+    It tells its state when its check is content, at the latest after ``wait_seconds``, or later on a slow machine.
     """
     folder.mkdir(parents=True)
     kind = image.suffix.removeprefix(".")
