@@ -153,6 +153,8 @@ def test_dns_has_the_containers_that_serve(hosts, consumer, event, name):
     happen, fate, _ = EVENTS[event]
     own = services_of(name)
     wait_for(consumer, services_of(*ENGINES))
+    # Docker's unit allows three starts a minute, and a fast machine makes more.
+    hosts[name].run("systemctl reset-failed docker", check=name in DOCKER)
     begin = time.monotonic()
     happen(hosts[name], lambda: wait_for(consumer, own, is_in_dns=False))
     wait_for(consumer, own)
