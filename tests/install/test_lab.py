@@ -34,7 +34,7 @@ IDENTITY = {
 @pytest.fixture(scope="module")
 def host(lab: Lab, base: str, upstream: Upstream, distribution: Distribution) -> Iterator[Host]:
     """Give a plain host."""
-    with lab.host(base, name=f"{distribution.name}-bed", resolv_conf=upstream.resolv_conf) as host:
+    with lab.host(base, name=f"{distribution.name}-lab", resolv_conf=upstream.resolv_conf) as host:
         yield host
 
 

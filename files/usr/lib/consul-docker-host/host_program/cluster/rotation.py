@@ -5,16 +5,14 @@ In between, the cluster accepts the old and the new secrets, and each member tak
 
 from __future__ import annotations
 
-import os
 import uuid
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 from urllib.parse import quote
 
-from host_program import state
 from host_program.cluster import acl, fetch, gossip, invitations, manage, pki, renewal, rotation_record
 from host_program.cluster.rotation_record import Rotation
-from host_program.consul import quorum
+from host_program.consul import admin_agent, quorum
 from host_program.consul.api import ALIVE
 from host_program.consul.rendering import member
 from host_program.settings import Host, membership
@@ -33,7 +31,7 @@ class Node(NamedTuple):
     name: str
     is_alive: bool
     is_server: bool
-    secrets: str
+    secrets: str = ""
 
 
 def begin(host: Host, expel: Collection[str], *, is_forced: bool) -> None:
@@ -53,7 +51,7 @@ def begin(host: Host, expel: Collection[str], *, is_forced: bool) -> None:
             is_first, rotation = rotation is None, Rotation(_new_files(host), former, expelled, absent)
             rotation_record.write(host, rotation, is_first=is_first)
         rotation = rotation._replace(absent=absent)
-    for node in _nodes(host):
+    for node in _members(host) if rotation.expelled else ():
         if node.name in rotation.expelled:
             manage.call(host, "PUT", f"agent/force-leave/{quote(node.name, safe='')}?prune")
             manage.call(host, "PUT", "catalog/deregister", {"Node": node.name})
@@ -96,20 +94,19 @@ def _new_files(host: Host) -> dict[str, str]:
     return {**tokens, membership.GOSSIP_KEY: pki.gossip_key(host)}
 
 
-def _nodes(host: Host) -> list[Node]:
+def _members(host: Host) -> list[Node]:
     """Return the members, also those that have failed or left, but no temporary agent of a command."""
-    catalogue = {each["Node"]: each.get("Meta") or {} for each in manage.call(host, "GET", "catalog/nodes")}
-    for_root = f"-{os.path.basename(state.ADMIN_AGENT)}-"
     return [
-        Node(
-            name=each["Name"],
-            is_alive=each["Status"] == ALIVE,
-            is_server=bool(quorum.raft_address(each)),
-            secrets=catalogue.get(each["Name"], {}).get(member.SECRETS_META, ""),
-        )
+        Node(each["Name"], is_alive=each["Status"] == ALIVE, is_server=bool(quorum.raft_address(each)))
         for each in manage.call(host, "GET", "agent/members")
-        if not each["Name"].startswith(fetch.NODE_PREFIX) and for_root not in each["Name"]
+        if not each["Name"].startswith(fetch.NODE_PREFIX) and not admin_agent.is_own_name(each["Name"])
     ]
+
+
+def _nodes(host: Host) -> list[Node]:
+    """Return the members with the IDs of their secrets, which only the catalogue has."""
+    catalogue = {each["Node"]: each.get("Meta") or {} for each in manage.call(host, "GET", "catalog/nodes")}
+    return [each._replace(secrets=catalogue.get(each.name, {}).get(member.SECRETS_META, "")) for each in _members(host)]
 
 
 def _names(nodes: Iterable[Node]) -> str:
@@ -118,7 +115,7 @@ def _names(nodes: Iterable[Node]) -> str:
 
 def _require_cut_off(host: Host, expel: Collection[str], expelled: Collection[str]) -> list[str]:
     """Return the nodes that are to be expelled and were not before; raise Failure unless all are silent clients."""
-    nodes = {each.name: each for each in _nodes(host)}
+    nodes = {each.name: each for each in _members(host)}
     names = [name for name in dict.fromkeys(expel) if name not in expelled]
     for name in names:
         if name not in nodes:
@@ -129,7 +126,7 @@ def _require_cut_off(host: Host, expel: Collection[str], expelled: Collection[st
             raise Failure(f"{name} is a server and has the CA's key, which no rotation replaces; {remedy}")
 
     def running() -> list[Node]:
-        return [each for each in _nodes(host) if each.is_alive and each.name in {*expel, *expelled}]
+        return [each for each in _members(host) if each.is_alive and each.name in {*expel, *expelled}]
 
     if running():
         say(f"Waiting until the cluster has lost {_names(running())}.")

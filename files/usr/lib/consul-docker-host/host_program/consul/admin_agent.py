@@ -50,6 +50,11 @@ API_VARIABLES = ("CONSUL_HTTP_ADDR", "CONSUL_HTTP_SSL", "CONSUL_HTTP_SSL_VERIFY"
 PASSED = ("--env=CONSUL_HTTP_ADDR", "--env=CONSUL_HTTP_TOKEN", "--interactive")
 
 
+def is_own_name(node: str) -> bool:
+    """Return whether a member is such an agent, of any host."""
+    return f"-{os.path.basename(state.ADMIN_AGENT)}-" in node
+
+
 def program(host: Host) -> tuple[str, ...]:
     """Return how Consul's command is started; an agent in a container brings its own."""
     if host.built_in.consul_unit == PACKAGED_UNIT or have("consul"):
