@@ -123,8 +123,12 @@ def test_the_guide_leads_to_the_web_ui(hosts):
     at = "http://" + re.findall(r"-L \d+:(\S+)", block_with(PAGE, "ssh "))[0]
     script = re.findall(r'src="(/ui/assets/consul-ui-\w+\.js)"', client.output(f"curl -fsS {at}/ui/"))[0]
     client.run(f"curl -fsS -o /dev/null {at}{script}")
-    nodes = json.loads(client.output(f"curl -fsS {at}/v1/internal/ui/nodes"))
-    assert {node["Node"] for node in nodes} == {host.name for host in hosts}
+
+    def listed():
+        return {node["Node"] for node in json.loads(client.output(f"curl -fsS {at}/v1/internal/ui/nodes"))}
+
+    # The temporary agent of a join may register itself once more while it leaves, until the leader reaps it.
+    client.wait_until(lambda: listed() == {host.name for host in hosts}, SECONDS, what="the UI lists only the hosts")
     secret = re.findall(r"SecretID: +(\S+)", one.output(block_with(PAGE, "acl token create")))[0]
     client.put("/root/header", f"X-Consul-Token: {secret}\n", mode=0o600)
     status = f"curl -s -o /dev/null -w '%{{http_code}}' {at}/v1/acl/tokens"
