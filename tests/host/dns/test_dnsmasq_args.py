@@ -182,6 +182,14 @@ def test_a_server_at_every_address_finds_them_free_after_a_boot(host: FakeHost, 
     assert not any(word.startswith("--listen-address") for word in words)
 
 
+def test_a_dnsmasq_that_starts_while_the_sockets_are_listed_is_no_other_server(host: FakeHost) -> None:
+    line, seen = "udp UNCONN 0 0 0.0.0.0:53 0.0.0.0:*", host.root / "srv/seen"
+    owner = 'users:(("dnsmasq",pid=7,fd=4)) cgroup:/system.slice/dnsmasq.service'
+    host.replace("ss", f"[ ! -e {seen} ] || owner='{owner}'; : >{seen}; echo \"{line} $owner\"")
+    seen.parent.mkdir(exist_ok=True)
+    assert update(host).holder == ""
+
+
 def test_a_socket_of_systemd_s_own_is_not_remembered(host: FakeHost) -> None:
     written(host, Case(files=listening(("127.0.0.1", "init.scope")), words=()))
     assert not (host.root / TAKEN).exists()
