@@ -256,6 +256,22 @@ def test_a_server_stays_what_it_is_and_gains_the_address(host: Host, layout: Lay
     assert host.run(shlex.join(["grep", "-rs", ADDRESS, "/etc/consul.d", "/etc/consul"]), check=False).stdout == ""
 
 
+def test_a_purge_does_not_wait_for_a_lone_server_to_join(lab, ready, upstream, installer):
+    """Its unit has Type=notify, and stays in its start, because Consul reports to be ready only after a join."""
+    alone = DATA + 'server = true\nbootstrap_expect = 1\nbind_addr = "{address}"\n'
+    with lab.host(ready, name="alone", resolv_conf=upstream.resolv_conf) as host:
+        host.put("/etc/consul.d/consul.hcl", alone.replace("{address}", host.address()))
+        host.put("/etc/systemd/system/consul.service.d/wait.conf", "[Service]\nTimeoutStartSec=infinity\n")
+        host.run("systemctl daemon-reload && systemctl enable consul && systemctl --no-block start consul")
+        host.wait_until("curl -fsS http://127.0.0.1:8500/v1/status/leader | grep -q :8300", 60)
+        installer.install(host)
+        host.run([NAME, "apply"], seconds=120)
+        host.wait_until(f"curl -fsS http://{ADDRESS}:8500/v1/status/leader | grep -q :8300", 60)
+        output = installer.purge(host).output
+        assert "consul was restarted without our configuration" in output
+        assert "not back" not in output
+
+
 # A client whose administrator joined it by hand, as scripts do too.
 CLIENT = DATA + 'datacenter = "eu-1"\nbind_addr = "{address}"\n'
 MEMBERS = "consul members -http-addr=127.0.0.1:8500 | grep -c ' alive '"

@@ -140,12 +140,21 @@ def in_turn(host: Host, own: Turn, request: Callable[[], object], *, seconds: fl
 
 def _wait_until_back(host: Host, own: Turn) -> None:
     end = time.monotonic() + START_SECONDS * timeout_factor()
-    while has_job(host) or not own.is_back():
+    while not (_has_started(host) and own.is_back()):
         if time.monotonic() > end:
             warn(f"Consul is not back in its cluster yet; see {PROGRAM} check")
             _had_leader.discard(host.root)
             return
         time.sleep(0.5)
+
+
+def _has_started(host: Host) -> bool:
+    """Return whether the new agent runs; with Type=notify, the job of a server that joins nobody never ends."""
+    if not has_job(host):
+        return True
+    name = host.built_in.consul_unit
+    unit = systemd.show(name).get(name, systemd.Unit(name))
+    return unit.is_live and not unit.is_running
 
 
 def _at_once(host: Host) -> str:
