@@ -1,4 +1,4 @@
-"""The article's set-up, made by hand without the package: the peer of bench_traffic.py."""
+"""The article's set-up, made by hand without the package: the peer of the benchmarks."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import json
 from tests.support.machines.hosts import registrator_tar
 from tests.support.packages import ADDRESS
 
+PEER = "the article's set-up"
 FILES = {
     "/etc/systemd/system/dummy0.service": f"""[Unit]
 Before=consul.service dnsmasq.service

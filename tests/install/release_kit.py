@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import json
+from pathlib import Path
 
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
+from tests.support.machines.hosts import registrator_tar
 from tests.support.packages import ADDRESS, DIG, NAME, READY_SECONDS, Installer, wait_for_consul
 from tests.support.releases import released_package
 from tests.support.rpm.tools import provide_tools
 
 FORMER_REGISTRAR, REGISTRAR = "registrator.service", f"{NAME}-registrator.service"
 SETTINGS, KEY, DAEMON = f"/etc/default/{NAME}", f"/etc/{NAME}/gossip.key", "/etc/docker/daemon.json"
+# Registrator's image in the first release.
+FORMER_IMAGE = "fayrus/registrator:v9.2.0"
 OWN_DAEMON = '{"log-level": "warn"}\n'
 CONFIGURE = f"""set -e
 consul keygen | install -m 0640 -g consul /dev/stdin {KEY}
@@ -31,11 +35,22 @@ def install_release(host: Host, commit: str, family: Family) -> None:
     Installer(package=released_package(commit, family), family=family).install(host)
 
 
+def load_former_image(host: Host, registrator: Path) -> None:
+    """Give Docker the image that the first release starts."""
+    host.put("/var/tmp/registrator.tar", registrator_tar(registrator))
+    host.run(["docker", "import", '--change=ENTRYPOINT ["/registrator"]', "/var/tmp/registrator.tar", FORMER_IMAGE])
+
+
 def wait_for_upgrade(host: Host) -> None:
-    """Wait for the restart of Consul that an upgrade leaves to a unit, and until Consul answers."""
+    """Wait until the Consul of a cluster of one answers after an upgrade."""
+    wait_for_restart(host)
+    wait_for_consul(host)
+
+
+def wait_for_restart(host: Host) -> None:
+    """Wait for the restart of Consul that an upgrade leaves to a unit."""
     idle = f'[ -z "$(systemctl list-jobs --no-legend)" ] && ! systemctl --quiet is-active {NAME}-restart.service'
     host.wait_until(idle, 2 * READY_SECONDS, what="no restart is pending")
-    wait_for_consul(host)
 
 
 def state_of(host: Host) -> dict[str, object]:

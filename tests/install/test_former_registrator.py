@@ -6,15 +6,12 @@ import pytest
 
 from consul_docker_host.testbed.consul import consul_image
 from tests.install.deb_kit import Deb
-from tests.install.release_kit import FORMER_REGISTRAR, REGISTRAR, install_release, wait_for_upgrade
+from tests.install.release_kit import FORMER_REGISTRAR, REGISTRAR, install_release, load_former_image, wait_for_upgrade
 from tests.support.containers.with_docker import load_images
-from tests.support.machines.hosts import registrator_tar
 from tests.support.packages import NAME, READY_SECONDS
 from tests.support.releases import FIRST
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.timeout(900)]
-# The default of the first release.
-IMAGE = "fayrus/registrator:v9.2.0"
 REGISTERED = "consul catalog services | grep -qx nginx"
 
 
@@ -25,8 +22,7 @@ def host(bases, lab, distribution, upstream, installer, registrator):
     with lab.host(image, name="former-registrator", resolv_conf=upstream.resolv_conf) as host:
         Deb(host).apt("install", "bind9-dnsutils", "curl", "docker.io", "dnsmasq", "nftables")
         load_images(host)
-        host.put("/var/tmp/registrator.tar", registrator_tar(registrator))
-        host.run(["docker", "import", '--change=ENTRYPOINT ["/registrator"]', "/var/tmp/registrator.tar", IMAGE])
+        load_former_image(host, registrator)
         install_release(host, FIRST, distribution.family)
         installer.become_server(host)
         yield host

@@ -46,7 +46,7 @@ def upgrade(request, lab, ready, upstream, distribution, installer):
         installer.become_server(host)
         host.run("consul kv put site/motto kept")
         host.wait_until(f"{DIG} web.service.eu-1.consul | grep -qFx {host.address()}", 30)
-        before = state_of(host)
+        before, version = state_of(host), host.output([NAME, "--version"])
         assert (before["NodeName"], before["encrypted"], before["own name"]) == ("kept", "true", "192.0.2.7")
         assert before["is given the key"]
         if (request.param, distribution.family) == (FIRST, Family.DEB):
@@ -55,7 +55,7 @@ def upgrade(request, lab, ready, upstream, distribution, installer):
             Deb(host).apt("install", "-o", "Dpkg::Options::=--force-confold", installer.target)
         else:
             installer.install(host)
-        assert RELEASES[request.param] not in host.output([NAME, "--version"]).split()
+        assert host.output([NAME, "--version"]) != version
         wait_for_upgrade(host)
         yield Upgrade(host, before)
 

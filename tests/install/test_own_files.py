@@ -11,7 +11,7 @@ from pyinfra_deploy import script
 from pyinfra_deploy.facts import InstalledPackage
 from tests.support.overlay import write_overlay
 from tests.support.packages import NAME
-from tests.support.releases import export_release, run_task
+from tests.support.releases import THIRD, export_release, run_task
 from tests.support.variants import build_variant
 
 pytestmark = [pytest.mark.short_form_on("debian-13", "rpm-12"), pytest.mark.timeout(900)]
@@ -165,7 +165,7 @@ def test_any_order_keeps_the_host_s_files(system, packages, seed):
 
 
 def test_a_file_is_safe_on_a_host_that_the_last_release_has_upgraded(system, packages, distribution, tmp_path):
-    source = export_release("a5ff597", tmp_path / "source")
+    source = export_release(THIRD, tmp_path / "source")
     for version in (_Version("acme-host", "0.8"), _Version("acme-host", "0.9", (DAEMON, ODD, UNUSED))):
         version.write(source)
         (source / "own.toml").write_text(version.settings())

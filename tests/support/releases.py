@@ -9,12 +9,13 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import ROOT, built_once, cache_folder
+from consul_docker_host.core.workspace import ROOT, Workspace, built_once, cache_folder
 from consul_docker_host.testbed.distributions import Family
+from devtools.release.version import current_version
 
-FIRST, SECOND = "7ecead3", "b12270f"
+FIRST, SECOND, THIRD = "7ecead3", "b12270f", "a5ff597"
 # The version that each released commit gives its packages.
-RELEASES = {FIRST: "0.1.0", SECOND: "0.1.0"}
+RELEASES = {FIRST: "0.1.0", SECOND: "0.1.0", THIRD: "0.2.0"}
 TASK_SECONDS = 300.0
 
 
@@ -39,13 +40,18 @@ def run_task(source: Path, *arguments: str) -> None:
 
 
 def released_package(commit: str, family: Family) -> Path:
-    """Return a release's package with its default settings, which is built on the first call."""
+    """Return a release's package with its default settings, which is built on the first call.
+
+    Until the checkout has a higher version, it is labelled as a release candidate, so that it can be upgraded.
+    """
+    label = "-rc1" if RELEASES[commit] == current_version(Workspace()) else ""
+    options = [f"--version={RELEASES[commit]}{label}"] if label else []
 
     def build(target: Path) -> None:
         with tempfile.TemporaryDirectory() as scratch:
             source = export_release(commit, Path(scratch, "source"))
-            run_task(source, f"build.{family}", "--backend=nfpm")
+            run_task(source, f"build.{family}", "--backend=nfpm", *options)
             (made,) = source.glob(f"dist/*.{family}")
             shutil.copyfile(made, target)
 
-    return built_once(cache_folder("releases", commit) / f"{commit}.{family}", build)
+    return built_once(cache_folder("releases", commit) / f"{commit}{label}.{family}", build)

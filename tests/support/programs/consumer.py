@@ -94,6 +94,7 @@ def use(target, at):
             line["answers"] = [who_serves(*each, label) for each in instances(label)]
     except OSError as error:
         line["error"] = repr(error)
+    line["seconds"] = round(time.monotonic() - at, 3)
     with LOCK:
         sys.stdout.write(json.dumps(line) + "\n")
 
