@@ -12,7 +12,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from tests.support.figures import counted, tell
 
-GOAL_SECONDS = 90
+GOAL_SECONDS = 25
 CDH_TEST = """
 from pathlib import Path
 from consul_docker_host.commands.acceptance import run_acceptance

@@ -17,6 +17,7 @@ from typing import Any
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, table, warn
 from consul_docker_host.core.workspace import Workspace, write_text
+from consul_docker_host.testbed.consul_binary import VERSION
 from devtools.docs.figures import (
     Bar,
     Curve,
@@ -75,7 +76,7 @@ def measuring(work: Workspace, task: str, *, rounds: int) -> Iterator[Path]:
         notes.unlink(missing_ok=True)
         raise
     day, seconds = datetime.now(tz=UTC).strftime("%Y-%m-%d"), round(time.monotonic() - begin)
-    _append(notes, {"day": day, "machine": shape, "rounds": rounds, "seconds": seconds})
+    _append(notes, {"day": day, "machine": shape, "consul": VERSION, "rounds": rounds, "seconds": seconds})
     say(f"{task} took {seconds} s on {shape}")
 
 

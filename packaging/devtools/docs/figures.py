@@ -73,7 +73,7 @@ Measured = Figure | Curve | Bar | Table
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Benchmark:
-    """The last run of a task, which took ``seconds``."""
+    """The last run of a task, which took ``seconds``; ``consul`` is the version that the tests ran then."""
 
     task: str
     day: str
@@ -84,6 +84,7 @@ class Benchmark:
     tables: tuple[Table, ...] = ()
     rounds: int = 0
     seconds: int = 0
+    consul: str = ""
 
 
 def number(value: float) -> str:
@@ -113,6 +114,7 @@ def as_benchmark(task: str, table: Mapping[str, Any]) -> Benchmark:
         task=task,
         day=str(table["day"]),
         machine=str(table["machine"]),
+        consul=str(table.get("consul", "")),
         rounds=int(table.get("rounds", 0)),
         seconds=int(table.get("seconds", 0)),
         figures=tuple(Figure(subject=what, value=value, goal=goal) for what, value, goal in table.get("figures", ())),
@@ -133,7 +135,8 @@ def benchmarks_text(benchmarks: Iterable[Benchmark]) -> str:
     lines = [HEAD]
     for each in sorted(benchmarks, key=lambda each: each.task):
         lines.append(f"[{json.dumps(each.task)}]")
-        lines += [f"{key} = {json.dumps(getattr(each, key))}" for key in ("day", "machine", "rounds", "seconds")]
+        keys = ("day", "machine", "consul", "rounds", "seconds")
+        lines += [f"{key} = {json.dumps(getattr(each, key))}" for key in keys]
         for key in ("figures", "bars", "curves", "tables"):
             if rows := [f"    {json.dumps(astuple(measured), ensure_ascii=False)}," for measured in getattr(each, key)]:
                 lines += [f"{key} = [", *rows, "]"]

@@ -31,7 +31,8 @@ def _results(benchmark: Benchmark, command: str) -> str:
         parts.append(table(("measured", "result"), [(each.subject, each.value) for each in benchmark.figures]))
     rounds = f", {benchmark.rounds} rounds" if benchmark.rounds > 1 else ""
     minutes = f", {math.ceil(benchmark.seconds / 60)} min" if benchmark.seconds else ""
-    return "\n\n".join([*parts, f"*{code(command)}{rounds}{minutes}. {benchmark.day} on {benchmark.machine}.*"])
+    consul = f", with Consul {benchmark.consul}" if benchmark.consul else ""
+    return "\n\n".join([*parts, f"*{code(command)}{rounds}{minutes}. {benchmark.day} on {benchmark.machine}{consul}.*"])
 
 
 def _compared(bars: Sequence[Bar]) -> Iterator[str]:

@@ -15,7 +15,7 @@ from devtools.runner.times import read_run, results_folder
 WARM, COLD, WHOLE = "warm", "cold", "whole"
 TITLES = {WARM: "./inv test, warm cache", COLD: "./inv test, cold cache", WHOLE: "./inv test --all"}
 # Seconds on two quiet cores.
-BUDGET = {WARM: 8 * 60, COLD: 20 * 60}
+BUDGET = {WARM: 6 * 60, COLD: 20 * 60}
 
 
 def seconds_since_start() -> float:
