@@ -115,6 +115,7 @@ LETTERS = {"settings": "s"}
 # other tasks need only the packages of a build.
 GROUPS = {
     "bench.build": "test",
+    "bench.boot": "test",
     "bench.check": "test",
     "bench.cluster": "test",
     "bench.deploy": "test",

@@ -102,6 +102,12 @@ def bench_traffic(*, rounds: str = "1", registrator: str = "") -> None:
     _figures("traffic", "install", "install/bench_traffic.py", rounds=rounds, options=options, needs=("clients",))
 
 
+def bench_boot(*, rounds: str = "9", registrator: str = "") -> None:
+    """Benchmark how soon after power-on another host reaches a container, against the article's set-up."""
+    options = ("--distro=debian-13", *_registrator_option(registrator))
+    _figures("boot", "install", "install/bench_boot.py", rounds=rounds, options=options)
+
+
 def _registrator_option(registrator: str) -> tuple[str, ...]:
     if not registrator:
         return ()

@@ -11,6 +11,7 @@ from devtools.commands import bench, release, test
 
 OF_CHECKOUT: Mapping[str, Command] = {
     **SHARED,
+    "bench.boot": bench.bench_boot,
     "bench.build": bench.bench_build,
     "bench.check": bench.bench_check,
     "bench.cluster": bench.bench_cluster,

@@ -60,7 +60,7 @@ LINES = {
         "test: unknown option --suit; did you mean --suite?",
     ),
     "buil tset": ("unknown task buil; did you mean build?", "unknown task tset; did you mean test?"),
-    "bench": ("bench is a group of tasks: bench.build, ",),
+    "bench": ("bench is a group of tasks: bench.boot, bench.build, ",),
     "--list buld": ("unknown group buld; did you mean build?",),
 }
 
