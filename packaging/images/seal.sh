@@ -29,7 +29,7 @@ rm -rf /var/lib/consul-docker-host/rendered
 # What a boot falls back to is true of the build machine alone.
 rm -f /var/lib/consul-docker-host/consul.address /var/lib/consul-docker-host/settings.env \
     /var/lib/consul-docker-host/guard.nft /var/lib/consul-docker-host/identity.json
-rm -rf /var/lib/consul-docker-host/dns
+rm -rf /var/lib/consul-docker-host/dns /var/lib/consul-docker-host/boot
 # That of the agent in a container, which the test of the build machine has used.
 rm -rf /var/lib/consul-docker-host/consul/*
 rm -f /etc/passwd- /etc/shadow- /etc/group- /etc/gshadow-

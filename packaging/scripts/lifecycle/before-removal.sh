@@ -38,7 +38,8 @@ undo_everything() {
             consul-docker-host-metrics.service
         stop consul-docker-host-resolver.path consul-docker-host-resolver.service \
             consul-docker-host-late.path consul-docker-host-late.service \
-            consul-docker-host-watch.service consul-docker-host-registrator.service
+            consul-docker-host-watch.service consul-docker-host-registrator.service \
+            consul-docker-host-boot.service
         # The registrations are removed while Consul still has the address.
         consul-docker-host forget || true
         [ ! -d /etc/consul-docker-host/cluster ] || consul-docker-host discard-keyring || true

@@ -132,6 +132,11 @@ restore_resolver() {
     }; then
         mode=line
     fi
+    restore_mode
+}
+
+# restore_mode: give dnsmasq to the resolver in the way that $mode names
+restore_mode() {
     case $mode:$(readlink "$FILE") in
         line: | line:*/NetworkManager/*)
             if [ ! -f "$FILE" ] || is_from_vpn; then

@@ -30,6 +30,7 @@ SHUTDOWN = f"{PROGRAM}-shutdown.service"
 # Our units that stay active, beside Consul, dnsmasq and those for containers.
 OWN_UNITS = (
     TARGET,
+    f"{PROGRAM}-boot.service",
     f"{PROGRAM}-clock.timer",
     f"{PROGRAM}-late.path",
     f"{PROGRAM}-resolver.path",

@@ -86,6 +86,10 @@ CONSUL_RELOADED = _runtime("consul-reload.started", "restarts")  # the same of w
 DNSMASQ_STARTED = _runtime("dnsmasq.started", "restarts")
 REGISTRAR_STARTED = _runtime("registrator.started", "restarts")
 
+# A boot without Python.
+NEXT_BOOT = _stored("boot", "boot")  # directory: files for /run, and the checksums of what they depend on
+BOOTED = _runtime("booted", "boot")  # marker: multi-user.target was reached
+
 # Consul.
 CONSUL_BELOW = _runtime("base.d", "consul")  # directory: what the administrator's files override
 CONSUL_ABOVE = _runtime("consul.d", "consul")  # directory: what overrides them

@@ -309,6 +309,7 @@ INTERNAL = {
     "guard": Command("cli.firewall:guard", parses=True),
     "join-unattended": Command("cli.unattended:main"),
     "metrics": Command("cli.check:refresh_metrics"),
+    "prepare-boot": Command("next_boot:main"),
     "resolver": Command("cli.dns:resolver", parses=True),
     "watch": Command("cli.firewall:watch"),
     "restart-consul": Command("cli.consul:restart", hidden=("--give-back", "--rolling"), is_word_needed=True),

@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 
 from host_program import restarts, state
 from host_program.consul import advertise, credentials, private_network, secret_files
 from host_program.consul.config import effective
-from host_program.consul.rendering import autojoin, storage
+from host_program.consul.rendering import autojoin, reserved_ports, storage
 from host_program.consul.rendering.render import plan
 from host_program.consul.stored import data, identity, keyring
 from host_program.containers.registrar import last_boot
 from host_program.settings import APPLY, Host, load_host, shell
 from host_program.system import systemd
 from host_program.system.changes import REPORTED, execute, optional
-from host_program.system.files import locked, read_text
+from host_program.system.files import locked
 from host_program.system.output import report, warn
 from host_program.system.process import run
-
-# https://docs.kernel.org/networking/ip-sysctl.html
-LOCAL_PORTS = "/proc/sys/net/ipv4/ip_local_port_range"
-RESERVED_PORTS = "/proc/sys/net/ipv4/ip_local_reserved_ports"
 
 
 def render(host: Host, arguments: list[str]) -> int:
@@ -67,7 +62,7 @@ def render(host: Host, arguments: list[str]) -> int:
     if state.API_ELSEWHERE.exists(host) and systemd.is_booted(host):
         run("systemctl", "--no-block", "start", "consul-docker-host-late.service")
     if not host.root:
-        _reserve_ports(host)
+        reserved_ports.reserve(host)
     return 0
 
 
@@ -77,23 +72,6 @@ def _refusal(host: Host, config: effective.Effective) -> str:
         return "; ".join(private_network.absence(host))
     copied = identity.settle(host, config)
     return copied and f"{copied}; {identity.remedy()}"
-
-
-def _reserve_ports(host: Host) -> None:
-    """Keep the kernel from giving a port of Consul to another program's connection, after which Consul does not start.
-
-    That happens only where the administrator has widened the range. Ports that are reserved already stay so.
-    """
-    built_in = host.built_in
-    with contextlib.suppress(OSError, ValueError, IndexError):
-        lowest = int(read_text(LOCAL_PORTS, 64).split()[0])
-        ours = (*map(int, built_in.cluster_ports.split()), built_in.http_port, built_in.dns_port)
-        if ports := [str(port) for port in ours if port >= lowest]:
-            # The kernel allocates as much as a read asks for.
-            with open(RESERVED_PORTS, "rb", buffering=0) as file:
-                reserved = file.read(65536).decode().split()
-            with open(RESERVED_PORTS, "w", encoding="ascii") as target:
-                target.write(",".join((*reserved, *ports)))
 
 
 def restart(host: Host, arguments: list[str]) -> int:

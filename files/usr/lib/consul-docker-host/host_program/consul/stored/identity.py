@@ -37,7 +37,7 @@ def settle(host: Host, config: Effective) -> str:
     if not place or state.EXISTING_CONSUL.exists(host):
         return ""
     network = advertise.Network(host)
-    now = _observe(host, config, network)
+    now = observe(host, config, network)
     if former and former != now and os.path.exists(host.path(f"{place}/{data.NODE_ID}")):
         is_moved = former.machine != now.machine and bool(former.address) and not network.has(former.address)
         if refusal := _follow(host, config, former, now, is_moved=is_moved):
@@ -64,7 +64,8 @@ def remedy() -> str:
     )
 
 
-def _observe(host: Host, config: Effective, network: advertise.Network) -> Identity:
+def observe(host: Host, config: Effective, network: advertise.Network) -> Identity:
+    """Return the identity with which Consul would start now."""
     card = read_text(host.path(f"/sys/class/net/{network.default_interface}/address")).strip()
     return Identity(
         machine=f"{read_text(host.path('/etc/machine-id')).strip()} {card}",

@@ -93,6 +93,12 @@ def changes(host: Host, resolver: Resolver, status: Status) -> Iterator[Change]:
         yield from _restart_rarely(host, state.RESOLVED_RESTARTED, "try-restart")
 
 
+def is_plain(host: Host) -> bool:
+    """Return whether resolved needs no more than our files below /usr, and the domain on our interface."""
+    is_hidden = any(os.path.exists(host.path(f"/run/{file}")) for file in (GLOBAL, DELEGATE))
+    return not is_hidden and not any(_ask(setting).get("Global") == ["yes"] for setting in DEMANDS)
+
+
 def withdraw(host: Host) -> Iterator[Change]:
     """Yield the changes after which resolved asks dnsmasq for nothing."""
     hidden = [change for file in (GLOBAL, DELEGATE) for change in _hide(host, file, is_hidden=True)]
