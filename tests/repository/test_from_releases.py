@@ -9,7 +9,7 @@ import pytest
 from consul_docker_host.core.workspace import file_digest
 from consul_docker_host.testbed.distributions import Family
 from tests.repository.client import QUIET, Client, command_for_root
-from tests.repository.site import NEW_VERSION, URL, make_keys
+from tests.repository.site import URL, make_keys
 from tests.support.packages import INSTALL_SECONDS, NAME
 from tests.support.releases import RELEASES, export_release, run_task
 from tests.support.rpm.tools import provide_tools
@@ -17,6 +17,8 @@ from tests.unit.kit import copy_checkout, inv
 
 pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
 KEYRING = f"{NAME}-archive-keyring"
+# Higher than that of every release.
+NEW_VERSION = "99.0.0"
 
 
 def publish_both(commit, family, folder):
