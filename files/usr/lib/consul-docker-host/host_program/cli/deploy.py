@@ -201,7 +201,8 @@ def state_of(members: list[dict[str, Any]], name: str, address: str) -> str:
     if member is None:
         return "is not a member of the cluster"
     if member.get("Addr") != address:
-        return f"has the same node name as another member, {member.get('Addr')}"
+        moved = f"or the others do not know it at its new address {address}"
+        return f"has the same node name as another member, {member.get('Addr')}, {moved}"
     status, where = int(member.get("Status") or 0), f"at {address}:{member.get('Port')}, which it gives to the others"
     seen = STATES.get(status, "is in an unknown state")
     if seen == "alive":
