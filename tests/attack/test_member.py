@@ -194,6 +194,8 @@ WEB["Config"]["Labels"] = {"SERVICE_CHECK_TTL": "1h", "SERVICE_CHECK_INITIAL_STA
         client.run(f"{NAME} consul maint -enable {option}")
         assert state() == [("nginx", "not in DNS", "critical")]
         client.run(f"{NAME} consul maint -disable {option}")
+    # The new /usr/bin/docker has triggered this unit, which starts the registrar and would cancel its stop.
+    client.wait_until(f"! systemctl is-active {NAME}-late.service | grep -qx activating", 60)
     client.run(f"systemctl stop {UNIT} && {NAME} forget")
     client.wait_until(lambda: manage(cluster.server, "catalog/service/nginx") == [], 10)
 
