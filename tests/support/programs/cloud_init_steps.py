@@ -127,9 +127,10 @@ def serve() -> None:
 
 if __name__ == "__main__":
     sys.path.append(sys.argv[1])
-    # cloud-init's own loader is made of this class: the same language, read in a tenth of the time.
+    # cloud-init's own loader and dumper are made of these classes: the same language, in a tenth of the time.
     yaml: Any = importlib.import_module("yaml")
     yaml.SafeLoader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    yaml.dumper.SafeDumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     for name in MODULES:
         load(name)
     serve()
