@@ -12,7 +12,7 @@ from urllib.parse import unquote
 import pytest
 
 from host_program.consul.api import Answer
-from host_program.containers.registrar import catalogue, engine, metrics, stopping
+from host_program.containers.registrar import UnansweredError, catalogue, engine, main, metrics, stopping
 from host_program.containers.registrar.contract import Publisher, describe, split_tags
 from host_program.containers.registrar.engine import Event, Listed, is_stop
 from host_program.containers.registrar.main import Hints, Registrar, left_out, parse_options, read_options
@@ -514,3 +514,21 @@ def test_a_check_of_another_program_is_not_taken_over(
     look(host)
     assert agent.services == {}
     assert "postgres:1 is not changed in Consul: another service has a check with this ID" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("outage", "delay", "most_looks"), [(0.05, 0.1, 2), (1.2, 0.3, 12), (4, 1, 17), (300, 5, 82)])
+def test_the_end_of_an_outage_of_consul_is_noticed_the_sooner_the_shorter_it_was(
+    host, monkeypatch, outage, delay, most_looks
+):
+    pauses = []
+
+    def look(*_, **__):
+        raise UnansweredError("silent") if sum(pauses) < outage else SystemExit
+
+    monkeypatch.setattr(main, "time", SimpleNamespace(monotonic=lambda: 1000 + sum(pauses), sleep=pauses.append))
+    monkeypatch.setattr(main, "_listen", lambda *_: None)
+    monkeypatch.setattr(Registrar, "look", look)
+    with pytest.raises(SystemExit):
+        main.main(load_host(str(host.root)), [])
+    assert sum(pauses) - outage <= delay
+    assert len(pauses) < most_looks

@@ -23,8 +23,10 @@ from host_program.system.sockets import is_local
 INTERVAL = 10.0
 # With events of more containers than this, their list comes first.
 FEW = 8
-# While Consul or the engine does not answer, it is asked again after 1 s, later after 5.
-PAUSES = (1.0, 5.0)
+# While Consul or the engine does not answer, the pause is a quarter of the outage so far, within these limits (s).
+PAUSES = (0.1, 5.0)
+# The engine is asked again this soon for a container that it has not described, or for its events.
+AGAIN = 1.0
 ADDRESS_SECONDS = 60.0
 PAUSED = Published(reasons=("is paused",))
 STOPPING = Published(reasons=("was asked to stop; if it is to go on, restart it",))
@@ -254,7 +256,7 @@ def main(host: Host, arguments: list[str]) -> int:
     say(*options.faults(host), *options.differences(host))
     hints, registrar = Hints(), Registrar(host)
     threading.Thread(target=_listen, args=(host, hints), daemon=True).start()
-    reported, failures, due = "", 0, 0.0
+    reported, failed_at, due = "", 0.0, 0.0
     while True:
         is_everything, containers = hints.take(max(due - time.monotonic(), 0.0))
         try:
@@ -267,16 +269,18 @@ def main(host: Host, arguments: list[str]) -> int:
                 metrics.write(host, registrar.count())
                 # An engine under load refuses some questions. One that hangs for a container is not asked all the time.
                 is_partial = registrar.has_missed or bool(registrar.unknown.keys() - former.keys())
-                due = time.monotonic() + (PAUSES[0] if is_partial else INTERVAL)
+                due = time.monotonic() + (AGAIN if is_partial else INTERVAL)
             elif registrar.has_missed:
-                due = min(due, time.monotonic() + PAUSES[0])
-            reported, failures = "", 0
+                due = min(due, time.monotonic() + AGAIN)
+            reported = ""
         except UnansweredError as error:
+            if not reported:
+                failed_at = time.monotonic()
             if str(error) != reported:
                 say(f"{error}; the services stay as they are until it does")
             hints.put_back(containers)
-            reported, failures, due = str(error), failures + 1, 0.0
-            time.sleep(PAUSES[min(failures, len(PAUSES)) - 1])
+            reported, due = str(error), 0.0
+            time.sleep(min(max((time.monotonic() - failed_at) / 4, PAUSES[0]), PAUSES[1]))
 
 
 def _listen(host: Host, hints: Hints) -> None:
@@ -290,4 +294,4 @@ def _listen(host: Host, hints: Hints) -> None:
                     hints.add_everything()
         except OSError:
             pass
-        time.sleep(PAUSES[0])
+        time.sleep(AGAIN)
