@@ -54,7 +54,7 @@ def host(lab, upstream, installer):
 
 
 def early_starts(host):
-    """Return the commands for which Python started during the boot; the registrar waits for its end only briefly."""
+    """Return the commands for which Python started during the boot; the registrar starts as soon as Docker has."""
     commands = [line.partition(f"/{NAME} ")[2] for line in host.run(f"cat {EARLY}", check=False).stdout.splitlines()]
     return [each for each in commands if each != "registrar"]
 

@@ -77,13 +77,3 @@ copy_back() {
     [ -d "$RUN" ] || mkdir -p "$RUN"
     cp "$BOOT/$1"/* "$RUN/"
 }
-
-# wait_for_boot TENTHS [COMMAND]: wait until multi-user.target is reached, but at most so many
-# tenths of a second, and only while the command succeeds
-wait_for_boot() {
-    left=$1
-    while [ ! -e "$RUN/booted" ] && [ "$left" -gt 0 ] && "${2:-:}"; do
-        sleep 0.2
-        left=$((left - 2))
-    done
-}
