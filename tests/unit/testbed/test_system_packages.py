@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.workspace import ROOT
+from consul_docker_host.testbed import tools
 from consul_docker_host.testbed.system_packages import SystemPackage, ensure_packages, read_packages
 from devtools.runner.suites import SUITES, needs_of
 from tests.unit.kit import DEFAULTS, fake_program, path_with
@@ -41,6 +44,20 @@ def test_the_list_names_each_package_once_with_its_purpose() -> None:
 )
 def test_the_vm_suite_installs_what_its_long_tests_run(packages):
     assert packages - set(needs_of("vm")) == set()
+
+
+def test_the_install_suite_installs_what_runs_beside_its_engines():
+    assert {"dnsmasq-base", "nftables"} - set(needs_of("install")) == set()
+
+
+@pytest.mark.parametrize("suite", SUITES.values(), ids=SUITES)
+def test_a_suite_installs_the_packages_that_its_tests_ask_for(suite):
+    """A shard runs without the other suites, whose packages hide a missing one."""
+    text = "".join(path.read_text() for name in suite.folders for path in (ROOT / "tests" / name).rglob("*.py"))
+    asked = set(re.findall(r'"([^"]+)"', " ".join(re.findall(r"\bneeds?\(([^)]*)\)", text))))
+    if re.search(r"^from tests.support.fixtures import engine", text, re.MULTILINE):
+        asked |= {"docker.io", "iptables"}
+    assert asked & tools.packages().keys() - set(needs_of(suite.name)) == set()
 
 
 def test_a_suite_takes_its_own_packages_alone(missing: SystemPackage) -> None:
