@@ -13,6 +13,7 @@ import pytest
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import is_within
 from tests.support.containers.namespace import CONTAINER
+from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 from tests.support.programs import dns_prober
@@ -91,3 +92,27 @@ def test_consuls_names_are_refused_while_it_is_away_and_outside_names_do_not_wai
         assert is_within(found[name]["silent"] / 1000, 2)
         assert is_within(found[name]["back"] - found["consul"]["back"], 1)
     assert is_within(found["outside"]["wrong"] / 1000, 0.05)
+
+
+@pytest.mark.parametrize(
+    ("unit", "seconds"), [("resolver", 0.5), ("late", 0.5), ("boot", 0.5), pytest.param("resolver", 3.5, id="slow")]
+)
+def test_queries_wait_whichever_unit_restarts_dnsmasq(host, unit, seconds):
+    """During an upgrade the resolver's unit may notice the new files before `apply` does."""
+    drop_in, process = "/run/systemd/system/dnsmasq.service.d", "systemctl show --value --property=MainPID dnsmasq"
+    host.run(f"mkdir -p {drop_in} && printf '[Service]\\nExecStartPre=+/bin/sleep {seconds}\\n' >{drop_in}/slow.conf")
+    host.run(f"systemctl daemon-reload && echo '#' >>/etc/dnsmasq.d/changed.conf && systemctl stop {NAME}-{unit}")
+    if unit == "boot":
+        host.run(f"install -D /dev/null /var/lib/{NAME}/boot/files")
+    script = f"""former=$({process})
+systemctl --no-block start {NAME}-{unit}
+until [ "$({process})" != "$former" ] && systemctl --quiet is-active dnsmasq; do
+    {IN_CONTAINER}dig +short +time=15 +tries=1 {OUTSIDE} @{ADDRESS} &
+    sleep 0.2
+done
+wait"""
+    try:
+        assert set(host.output(script, seconds=60).splitlines()) == {OUTSIDE_ADDRESS}
+    finally:
+        host.run(f"rm {drop_in}/slow.conf && systemctl daemon-reload")
+        host.wait_until(f"systemctl show --value --property=SubState {NAME}-{unit} | grep -qxE 'dead|exited'", 60)

@@ -20,19 +20,22 @@ from host_program.system.threads import for_each
 
 # glibc waits 5 s for an answer.
 SECONDS = 3.0
+# It asks twice. Until dnsmasq listens, a query that waits is better off than one that is refused.
+LONGEST = 10
 PAUSE = 0.02
 AT_ONCE = 32
 
 
 @contextlib.contextmanager
 def keeping_queries(host: Host) -> Iterator[None]:
-    """Queue the queries from the block, which requests the restart, until dnsmasq is back or SECONDS have passed."""
+    """Queue the queries from the block, which requests the restart, until dnsmasq is back or LONGEST has passed."""
     address = host.built_in.address
     with contextlib.ExitStack() as stack:
         link = None
-        # The sandbox of some units allows no such socket.
+        # Without the socket, dnsmasq is restarted all the same.
         with contextlib.suppress(OSError):
-            if _is_served(host):
+            # `apply` and the resolver's unit may find the same change, and one queue serves both.
+            if _is_served(host) and not files.is_recent(state.DNSMASQ_HANDOVER.read(host).strip(), LONGEST):
                 stack.callback(state.DNSMASQ_HANDOVER.remove, host)
                 execute(files.put(host, state.DNSMASQ_HANDOVER, f"{files.uptime()}\n"))
                 opened = stack.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
@@ -41,10 +44,17 @@ def keeping_queries(host: Host) -> Iterator[None]:
                 link = opened
         yield
         if link:
-            end = time.monotonic() + SECONDS
-            while systemd.has_job(systemd.DNSMASQ) and time.monotonic() < end:
-                time.sleep(PAUSE)
+            _wait_for_start()
             answer_queued(link)
+
+
+def _wait_for_start() -> None:
+    begin = time.monotonic()
+    while systemd.has_job(systemd.DNSMASQ) and (waited := time.monotonic() - begin) < LONGEST:
+        # dnsmasq listens while the hooks of resolvconf run, which may take long.
+        if waited > SECONDS and any(unit.sub == "start-post" for unit in systemd.show(systemd.DNSMASQ).values()):
+            return
+        time.sleep(PAUSE)
 
 
 def answer_queued(link: socket.socket) -> None:
