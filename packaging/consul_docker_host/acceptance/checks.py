@@ -7,6 +7,7 @@ import contextlib
 import json
 import re
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -225,8 +226,11 @@ def test_other_machines_are_blocked(host: InstalledHost) -> None:
     connect = "import socket, sys; socket.create_connection((sys.argv[1], sys.argv[2]), 3)"
     host.run([*site, "python3", "-c", connect, own, str(ports["serf_lan"])])  # the machine does reach the host
     api = [*CURL, "--connect-timeout", "1", f"http://{address}:{ports['http']}/v1/status/leader"]
-    assert host.run([*site, *api], check=False).returncode != 0
-    assert records(host.run([*site, *DIG, f"@{address}", provision.OUTSIDE_NAME], check=False)) == []
+    # Both end by their timeouts.
+    with ThreadPoolExecutor() as pool:
+        request = pool.submit(host.run, [*site, *api], check=False)
+        assert records(host.run([*site, *DIG, f"@{address}", provision.OUTSIDE_NAME], check=False)) == []
+        assert request.result().returncode != 0
 
 
 def test_environment(host: InstalledHost) -> None:
