@@ -24,17 +24,17 @@ class DistributionScheduling(LoadScopeScheduling):  # type: ignore[misc]
 
     def _assign_work_unit(self, node: object) -> None:
         """Give a worker the group that takes longest: one that came last would leave the other workers idle."""
-        times = recorded_seconds()
+        times = recorded_seconds(is_long=self.config.getoption("long"))
         longest = max(self.workqueue, key=lambda group: seconds_of(group, len(self.workqueue[group]), times))
         self.workqueue.move_to_end(longest, last=False)
         super()._assign_work_unit(node)
 
 
 @functools.cache
-def recorded_seconds() -> dict[str, float]:
+def recorded_seconds(*, is_long: bool) -> dict[str, float]:
     """Return how many seconds each group took; empty where nothing is recorded."""
     work = Workspace()
-    times = read_times(work) if times_file(work).exists() else {}
+    times = read_times(work, is_long=is_long) if times_file(work).exists() else {}
     return {group: seconds for groups in times.values() for group, seconds in groups.items()}
 
 

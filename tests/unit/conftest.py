@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -36,11 +37,13 @@ def compiled(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(autouse=True)
-def _own_cache(tmp_path_factory: pytest.TempPathFactory, compiled: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    cache = tmp_path_factory.mktemp("cache")
-    (cache / PROJECT).mkdir()
-    (cache / PROJECT / "templates").symlink_to(compiled)
-    monkeypatch.setenv("XDG_CACHE_HOME", str(cache))
+def _own_cache(compiled: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    # pytest lists its whole directory to number a new one, so none of these may stay.
+    with tempfile.TemporaryDirectory(prefix="cache", dir=compiled.parent, ignore_cleanup_errors=True) as cache:
+        Path(cache, PROJECT).mkdir()
+        Path(cache, PROJECT, "templates").symlink_to(compiled)
+        monkeypatch.setenv("XDG_CACHE_HOME", cache)
+        yield
 
 
 @pytest.fixture

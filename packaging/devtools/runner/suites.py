@@ -31,9 +31,10 @@ from devtools.runner.results import (
     read_record,
     step_result,
 )
+from devtools.runner.scratch import in_memory
 from devtools.runner.shards import Part, flavour_times, parts_of
 from devtools.runner.summary import conclude
-from devtools.runner.times import read_times, results_folder, save_run, times_file
+from devtools.runner.times import read_times, results_folder, save_long_run, save_run, times_file
 from devtools.runner.together import Run, longest_first, run_together
 
 SUITE_TIMEOUT = 2 * 3600.0
@@ -264,6 +265,8 @@ def recorded(
     record = record_file(work, suite.name)
     record.unlink(missing_ok=True)
     command, env = [*argv, f"--report-log={record}"], environment_of(work, choice)
+    if suite.independent:
+        env |= in_memory()
     try:
         code = follow(command, cwd=work.root, env=env, timeout=timeout_of(choice), log=log)
         reason = f"pytest exited with {code}: see its messages above"
@@ -317,7 +320,11 @@ def run_suites(
         results[result.suite] = result
         if choice.junit and not report_file(choice.junit, result.suite).exists():
             write_junit(choice.junit, result)
-        if choice.is_complete and not result.not_run and not given.get(result.suite, "").strip():
+        if given.get(result.suite, "").strip():
+            continue
+        if choice.is_long and not choice.is_flavour:
+            save_long_run(work, result)
+        elif choice.is_complete and not result.not_run:
             save_run(work, result, at_once=choice.at_once)
     ordered = [results[name] for name in wanted]
     conclude(ordered, choice, seconds=time.monotonic() - begin)
@@ -349,7 +356,7 @@ def results_of(
         return
     folder = results_folder(work)
     folder.mkdir(parents=True, exist_ok=True)
-    times = read_times(work) if times_file(work).exists() else {}
+    times = read_times(work, is_long=choice.is_long) if times_file(work).exists() else {}
     yield from run_together(
         [
             Run(
@@ -376,4 +383,4 @@ def shard_parts(work: Workspace, names: Sequence[str], choice: Choice) -> dict[s
         return None
     if choice.is_flavour:
         return parts_of(choice.shard, {**read_times(work), **flavour_times()}, {}, names)
-    return parts_of(choice.shard, read_times(work), workers_of_suites(), names)
+    return parts_of(choice.shard, read_times(work, is_long=choice.is_long), workers_of_suites(), names)

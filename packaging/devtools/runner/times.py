@@ -1,6 +1,7 @@
 """tests/times.toml: how many seconds each group of tests takes, so that shards are balanced on every machine.
 
 The file is committed: machines of a pipeline start without a cache, and all of them must split the tests alike.
+tests/times-long.toml has the same for --long, which takes hours and is therefore recorded shard by shard.
 """
 
 from __future__ import annotations
@@ -21,11 +22,15 @@ HEAD = """\
 # Seconds of each suite's groups of tests in the short form, by which `./inv test --shard K/N` is balanced.
 # `./inv test.times` writes this file from the last complete runs in this checkout.
 """
+LONG_HEAD = """\
+# Seconds of the groups that have passed in the long form, by which `./inv test --long --shard K/N` is balanced.
+# `./inv test.times` adds those that have passed in this checkout.
+"""
 
 
-def times_file(work: Workspace) -> Path:
+def times_file(work: Workspace, *, is_long: bool = False) -> Path:
     """Return the committed file."""
-    return work.root / "tests" / "times.toml"
+    return work.root / "tests" / ("times-long.toml" if is_long else "times.toml")
 
 
 def results_folder(work: Workspace) -> Path:
@@ -33,9 +38,18 @@ def results_folder(work: Workspace) -> Path:
     return work.build / "results"
 
 
-def read_times(work: Workspace) -> Times:
-    """Return the seconds of each group by its suite."""
-    path = times_file(work)
+def read_times(work: Workspace, *, is_long: bool = False) -> Times:
+    """Return the seconds of each group by its suite; a group without a long time counts with its short one."""
+    long = _long_times(work) if is_long else {}
+    return {suite: groups | long.get(suite, {}) for suite, groups in _read(times_file(work)).items()}
+
+
+def _long_times(work: Workspace) -> Times:
+    path = times_file(work, is_long=True)
+    return _read(path) if path.exists() else {}
+
+
+def _read(path: Path) -> Times:
     try:
         tables = tomllib.loads(path.read_text(encoding="utf-8"))
         return {suite: {group: float(seconds) for group, seconds in table.items()} for suite, table in tables.items()}
@@ -45,9 +59,9 @@ def read_times(work: Workspace) -> Times:
         ) from error
 
 
-def times_text(times: Mapping[str, Mapping[str, float]]) -> str:
+def times_text(times: Mapping[str, Mapping[str, float]], head: str = HEAD) -> str:
     """Return the file's text; suites keep the order that they have, groups are sorted."""
-    lines = [HEAD]
+    lines = [head]
     for suite, groups in times.items():
         lines.append(f"[{suite}]")
         lines += [f"{json.dumps(group)} = {max(seconds, 0.1):.1f}" for group, seconds in sorted(groups.items())]
@@ -67,6 +81,15 @@ def save_run(work: Workspace, result: SuiteResult, *, at_once: int = 1) -> None:
     write_text(results_folder(work) / f"{result.suite}.json", json.dumps(record, indent=1) + "\n")
 
 
+def save_long_run(work: Workspace, result: SuiteResult) -> None:
+    """Add the groups that have passed in the long form to those of earlier shards, for `test.times`."""
+    name = f"{result.suite}.long"
+    incomplete = {case.group for case in result.cases if case.outcome.is_bad or case.needs}
+    groups = (read_run(work, name) or {}) | result.group_seconds()
+    passed = {group: seconds for group, seconds in groups.items() if group not in incomplete}
+    write_text(results_folder(work) / f"{name}.json", json.dumps(passed, indent=1) + "\n")
+
+
 def read_run(work: Workspace, name: str) -> dict[str, Any] | None:
     """Return the last complete run of a suite, or of a kind of budget.py; None where none is recorded."""
     try:
@@ -77,14 +100,19 @@ def read_run(work: Workspace, name: str) -> dict[str, Any] | None:
 
 
 def rewrite_times(work: Workspace, suites: tuple[str, ...]) -> tuple[str, ...]:
-    """Write the file from the recorded runs and return their suites; those without a good run keep their times."""
+    """Write the files from the recorded runs and return their suites; those without a good run keep their times."""
     path = times_file(work)
     former = read_times(work) if path.exists() else {}
     runs = {suite: run for suite in suites if (run := read_run(work, suite)) and not run["failures"]}
-    if not runs:
+    long_runs = {suite: run for suite in suites if (run := read_run(work, f"{suite}.long"))}
+    if not (runs or long_runs):
         raise BuildError(
             f"{results_folder(work)}: contains no complete run without a failure", hint="run ./inv test --all"
         )
     groups_by_suite = {suite: runs[suite]["groups"] if suite in runs else former.get(suite, {}) for suite in suites}
     write_text(path, times_text({suite: groups for suite, groups in groups_by_suite.items() if groups}))
-    return tuple(runs)
+    if long_runs:
+        known = _long_times(work)
+        long = {suite: groups for suite in suites if (groups := known.get(suite, {}) | long_runs.get(suite, {}))}
+        write_text(times_file(work, is_long=True), times_text(long, LONG_HEAD))
+    return (*runs, *(f"{suite} (long)" for suite in long_runs))
