@@ -156,8 +156,9 @@ class Reconciliation:
         pending = tuple(self._yielded) if self.is_dry else ()
         yield from self._reload(units)
         started = consul_restart.last_start(host)
-        yield from consul_restart.changes(host, pending, is_package=self.mode is Mode.PACKAGE)
+        # This waits for dnsmasq. If both restarted together, a query would wait for one and then for the other.
         yield from dns_plan.restart(host, pending)
+        yield from consul_restart.changes(host, pending, is_package=self.mode is Mode.PACKAGE)
         if host.built_in.registrator:
             yield from restarts.restart_if_stale(host, restarts.registrar(host), pending)
         stopped = self._stopped(units)
