@@ -29,7 +29,7 @@ class Distribution:
     ``suite`` is mmdebstrap's name for it (empty: mmdebstrap does not support it), ``image`` the official container
     image. A plain `pytest` tests it if ``is_local``, `--long` also if ``is_long``, and the workflow if ``is_official``,
     from its image and on ``architectures``. ``manager`` is the package manager, if it is not apt or dnf. ``title`` is
-    its name for people, with the version at its end; ``has_passed`` says that all its scenarios have passed. One that
+    its name for people, with the version at its end; ``has_passed`` says that its short tests have passed. One that
     ``has_ended`` is not supported, and can be tested only while its archive answers.
     """
 
@@ -103,7 +103,7 @@ def platform_rows(distributions: Sequence[Distribution]) -> list[tuple[str, str]
     """Return the rows of the table of platforms: systems, and what ran on them."""
     shown = [each for each in distributions if each.title and not each.has_ended]
     rows = {
-        "all have passed": [each for each in shown if each.has_passed],
+        "`./inv test --all` and a part of `--long`, with Consul 1.14.11": [each for each in shown if each.has_passed],
         "written (workflow `20-pr-install.yml`), but not run yet": [each for each in shown if not each.has_passed],
         "not supported: past its end of life": [each for each in distributions if each.title and each.has_ended],
     }
