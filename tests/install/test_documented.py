@@ -16,6 +16,7 @@ import pytest
 
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.bases import Bases
+from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import execute, put_file, temporary_container
 from consul_docker_host.testbed.lab import Lab
@@ -44,6 +45,7 @@ GUIDE = ROOT / "docs" / "operate" / "cluster.md"
 KEY = "/etc/consul-secrets/gossip.key"
 BOTH_ALIVE = f'[ "$(consul members -http-addr=http://{ADDRESS}:8500 | grep -c " alive ")" = 2 ]'
 NAME_SERVER = "10.0.0.53"
+SHOWN_CONSUL = "1.22.7"
 PROMISED_SECONDS = 600.0
 # How long Consul may need to start, to join and to elect a leader.
 ANSWER_SECONDS = 60.0
@@ -140,7 +142,7 @@ def reader(
         refused = f"{upstream.address} answers, but with REFUSED for the root of all names"
         servers = {f"outside names are answered by {NAME_SERVER}": refused, NAME_SERVER: upstream.address}
         addresses = {SHOWN[host.name]: host.address() for host in hosts}
-        yield Reader(page=page, hosts=hosts, addresses={**addresses, **servers})
+        yield Reader(page=page, hosts=hosts, addresses={**addresses, **servers, SHOWN_CONSUL: VERSION})
 
 
 def test_the_commands_lead_to_a_cluster_in_ten_minutes(reader: Reader) -> None:
