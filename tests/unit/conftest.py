@@ -44,6 +44,8 @@ def _own_cache(compiled: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None
         Path(cache, PROJECT, "templates").symlink_to(compiled)
         monkeypatch.setenv("XDG_CACHE_HOME", cache)
         yield
+        # A test may have replaced the functions that remove it.
+        monkeypatch.undo()
 
 
 @pytest.fixture

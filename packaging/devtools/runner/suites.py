@@ -265,7 +265,8 @@ def recorded(
     record = record_file(work, suite.name)
     record.unlink(missing_ok=True)
     command, env = [*argv, f"--report-log={record}"], environment_of(work, choice)
-    if suite.independent:
+    # The slow tests write disk images.
+    if suite.independent and choice.is_default:
         env |= in_memory()
     try:
         code = follow(command, cwd=work.root, env=env, timeout=timeout_of(choice), log=log)
