@@ -6,7 +6,7 @@ export DEBIAN_FRONTEND=noninteractive
 # Since Debian 13 the command is a package of its own.
 client=
 ! apt-cache depends docker.io | grep -q 'Recommends: docker-cli' || client=docker-cli
-# Servers come with Python, which takes longer to install than the package and all else it needs.
+# Servers come with Python, so no run has to wait for its installation.
 apt-get install --yes --no-install-recommends bind9-dnsutils curl jq python3 docker.io $client
 sed -i "s/@VERSION@/$2/; s/@ARCHITECTURE@/$(dpkg --print-architecture)/" "$1/DEBIAN/control"
 chmod 0755 "$1/DEBIAN" "$1"/DEBIAN/p*
