@@ -33,7 +33,7 @@ KEY = f"http://{ADDRESS}:8500/v1/kv/before"
 def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
     """Give a host as the article describes it, with a Consul that has data."""
     with lab.host(ready, name=f"{distribution.name}-hand-made", resolv_conf=upstream.resolv_conf) as host:
-        put_file(host.container, "/root/consul-docker-host_0.2.0_all.deb", installer.package)
+        put_file(host.container, f"/root/{installer.package.name}", installer.package)
         host.run(f"ip link add dummy0 type bridge && ip address add {ADDRESS}/32 dev dummy0 && ip link set dummy0 up")
         for path, text in FILES.items():
             host.put(path, text)

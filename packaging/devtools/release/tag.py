@@ -9,17 +9,18 @@ from consul_docker_host.core.run import command_line, follow
 from consul_docker_host.core.workspace import PROJECT, Workspace, write_text
 from devtools.release.notes import date_unreleased
 from devtools.release.status import BRANCH, Candidate
-from devtools.release.version import settings_file, write_version
+from devtools.release.version import current_version, rewrite_manual, settings_file, write_version
 
 GIT_SECONDS = 120.0
 
 
 def date_version(work: Workspace, version: str, day: date) -> tuple[str, ...]:
-    """Write the version into the settings, date its notes, and return the paths of both files."""
+    """Write the version into the settings and the manual, date its notes, and return the changed paths."""
+    pages = rewrite_manual(work, current_version(work), version)
     write_version(work, version)
     changelog = work.root / "CHANGELOG.md"
     write_text(changelog, date_unreleased(changelog.read_text(encoding="utf-8"), version, day))
-    return tuple(str(path.relative_to(work.root)) for path in (settings_file(work), changelog))
+    return tuple(str(path.relative_to(work.root)) for path in (settings_file(work), changelog, *pages))
 
 
 def publish(work: Workspace, candidate: Candidate, day: date) -> str:

@@ -1,4 +1,4 @@
-"""A release writes its version in one place, dates its notes, and reaches the remote as a whole or not at all."""
+"""A release writes its version, dates its notes, and reaches the remote as a whole or not at all."""
 
 from __future__ import annotations
 
@@ -46,6 +46,23 @@ def test_a_new_version_is_committed_tagged_and_pushed(checkout: Workspace) -> No
     head = run(["git", "rev-parse", "HEAD"], cwd=checkout.root).stdout.strip()
     references = on_origin(checkout)
     assert references["refs/heads/main"] == references["refs/tags/v0.2.0^{}"] == head
+
+
+@pytest.mark.parametrize(
+    ("page", "text"),
+    [
+        ("README.md", "Copy `dist/consul-docker-host_{}_all.deb`. Release 0.1.0 had acme_0.1.0_all.deb.\n"),
+        ("docs/install/rpm.md", "dnf install ./consul-docker-host-{}-1.noarch.rpm\n"),
+        ("docs/reference/settings.md", '| `version` | `"{}"` | of the deb |\n'),
+    ],
+)
+def test_the_manual_names_the_packages_that_the_release_builds(checkout, page, text):
+    path = checkout.root / page
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text.format("0.1.0"))
+    commit(checkout, "page")
+    publish(checkout, Candidate(version="0.2.0", current="0.1.0"), DAY)
+    assert run(["git", "show", f"v0.2.0:{page}"], cwd=checkout.root).stdout == text.format("0.2.0")
 
 
 def test_a_version_that_is_prepared_needs_only_its_tag(checkout: Workspace) -> None:
