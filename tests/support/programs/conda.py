@@ -72,10 +72,11 @@ COREDNS = Program(
     sha256="c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e",
     version_argument="-version",
 )
+# The last series with an open-source licence, and of the age of the tested Consul.
 NOMAD = Program(
     name="nomad",
-    version="1.11.3",
-    sha256="c74ba7ce3b5a9c420276cadcc49cd996f628b513d950450cf798ddc1852f7dc1",
+    version="1.6.3",
+    sha256="5abd4e6f56ea301eaef82a34a4ec148cae0e0fc3377b5e12ea7086834061596f",
     is_hashicorps=True,
 )
 PACKER = Program(
