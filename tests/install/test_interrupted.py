@@ -13,7 +13,7 @@ from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from tests.install.deb_kit import Deb
 from tests.install.kit import FILL, assert_late_writers_leave_nothing
-from tests.install.step_kit import Interruption, choose, scripts
+from tests.install.step_kit import Interruption, choose, script_of, scripts
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer
 
@@ -100,6 +100,24 @@ def test_a_purge_killed_at_any_step_leaves_nothing_when_repeated(
         assert_as_before(host, before)
         deb.dpkg("--install", installer.target)
     deb.dpkg("--purge", NAME)
+
+
+@pytest.mark.parametrize(("action", "script", "place"), [("--install", "preinst", 0), ("--remove", "postrm", -1)])
+def test_a_repeated_script_knows_that_dnsmasq_ran_before_the_package(host, before, installer, action, script, place):
+    deb = Deb(host)
+
+    def back():
+        deb.dpkg("--purge", NAME)
+        if action == "--remove":
+            deb.dpkg("--install", installer.target)
+
+    back()
+    arguments = [action, NAME if action == "--remove" else installer.target]
+    interruption = Interruption(host=host, command=["dpkg", *arguments], back=back)
+    interruption.kill([step for step in interruption.steps() if script_of(step) == script][place])
+    deb.dpkg(*arguments)
+    deb.dpkg("--purge", NAME)
+    assert_as_before(host, before)
 
 
 @pytest.mark.long

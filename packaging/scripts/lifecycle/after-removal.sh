@@ -38,6 +38,8 @@ forget_policy() {
     rm -f "$former"
 }
 
+# remove_leftovers: dnsmasq-everywhere stays, or a removal that is repeated after an interruption
+# would disable the administrator's dnsmasq
 remove_leftovers() {
     forget_policy
     # These copies of the configuration contain secrets.
@@ -45,8 +47,7 @@ remove_leftovers() {
         "$root/var/lib/consul-docker-host/settings.env"
     # The next installation finds out again how dnsmasq runs without us.
     rm -rf "$root/var/lib/consul-docker-host/dns" "$root/var/lib/consul-docker-host/boot"
-    rm -f "$root/var/lib/consul-docker-host/dnsmasq-everywhere" \
-        "$root/var/lib/consul-docker-host/dnsmasq-off" \
+    rm -f "$root/var/lib/consul-docker-host/dnsmasq-off" \
         "$root/var/lib/consul-docker-host/consul.address" \
         "$root/var/lib/consul-docker-host/consul.servers" \
         "$root/var/lib/consul-docker-host/consul.version" \
