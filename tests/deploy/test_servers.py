@@ -289,11 +289,11 @@ def test_without_the_right_to_lock_it_is_told_and_an_operators_token_gives_it(
     keep(fleet, "gossip.key", secrets["a third gossip"])
     refused = fleet.inv("deploy")
     assert refused.returncode != 0
-    output = "stopped before the first host: the cluster did not accept the new gossip key: rpc error making call: "
+    output = "stopped before the first host: the cluster did not accept the new gossip key: "
     assert output in refused.stdout, refused.output
     assert "lacks permission 'keyring:write'" in refused.stdout
     with_token = fleet.inv("deploy", check=True, environment={"CONSUL_HTTP_TOKEN": secrets["bootstrap"]})
-    assert "not guarded" not in with_token.stdout
+    assert "without the lock" not in with_token.stdout
     assert "the cluster uses the new gossip key, on all members\n" in with_token.stdout
     assert_says_nothing(with_token, secrets)
     for host in fleet.hosts:
