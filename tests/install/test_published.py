@@ -277,9 +277,10 @@ def test_one_command_gives_podmans_containers_our_dns(world: World) -> None:
 
 
 @pytest.mark.parametrize("world", in_long_form("podman of trixie", "podman of forky"), indirect=True)
-def test_containers_on_a_network_of_podman_reach_the_guarded_address(world: World) -> None:
+def test_containers_on_a_network_of_podman_reach_the_guarded_address(world: World, tmp_path: Path) -> None:
     """The guard finds the bridge in Podman's files, and the name server that Podman gives them asks ours."""
-    host, (_, variables) = world.host, world.command("registrar")
+    # In the registrar's tree the address is 127.0.0.1.
+    host, (_, variables) = world.host, native_command(tmp_path, socket=tmp_path / "none", consul=f"{GUARDED}:8500")
     root = Path(variables["CONSUL_DOCKER_HOST_ROOT"])
 
     def guard(action: str) -> None:
