@@ -18,6 +18,7 @@ from tests.support.packages import DIG, NAME, Installer, wait_for_consul
 # Remove and purge are dpkg's; test_rpm tells it of rpm.
 pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
 DNSMASQ_FILE = "/etc/dnsmasq.d/consul.conf"
+DNSMASQ_NOTE = f"/var/lib/{NAME}/dnsmasq-everywhere"
 
 
 @pytest.fixture(scope="module")
@@ -54,7 +55,7 @@ def test_a_removal_leaves_configuration_files_alone(host: Host, before: tree.Tre
     # dnsmasq would still ask for Consul's names at our address.
     moved = {DNSMASQ_FILE: f"/etc/{NAME}/dnsmasq.conf"}
     # The settings file is the administrator's, and no conffile, so that no upgrade asks about it.
-    assert kept == {moved.get(path, path) for path in conffiles} | {f"/etc/default/{NAME}"}
+    assert kept == {moved.get(path, path) for path in conffiles} | {f"/etc/default/{NAME}", DNSMASQ_NOTE}
     assert (difference.changed, difference.missing) == ((), ())
 
 
@@ -108,3 +109,14 @@ def test_an_install_after_a_purge_works(host: Host, installer: Installer) -> Non
     installer.install(host)
     installer.become_server(host)
     assert host.output(f"{DIG} consul.service.consul") == host.address()
+
+
+def test_a_dnsmasq_that_was_turned_off_after_a_removal_does_not_serve_the_network_again(host, installer):
+    question = f"{DIG} {upstream.NAME} @{host.address()}"
+    assert host.output(question) == upstream.ADDRESS
+    installer.remove(host)
+    host.run("systemctl disable --now dnsmasq")
+    installer.install(host)
+    wait_for_consul(host)
+    assert not host.file(DNSMASQ_NOTE).exists
+    assert host.run(question, check=False).returncode == 9, "no server answers"
