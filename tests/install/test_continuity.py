@@ -1,6 +1,7 @@
 """Scenario: names are answered while dnsmasq crashes, is reloaded and upgraded, and while Consul is away.
 
-The host and a container ask a thousand times a second. The container is a network namespace.
+The host and a container ask a hundred times a second. Ten times as many would overflow dnsmasq's socket whenever a
+busy machine keeps it waiting for 0.2 s. The container is a network namespace.
 """
 
 from __future__ import annotations
@@ -50,8 +51,8 @@ def probe(host: Host, action: str, questions: dict[str, str], *, seconds: float 
     return found
 
 
-def asks(name: str, *, at: str = ADDRESS, port: int = 53, pause: int = 1) -> str:
-    return f"python3 {PROBER} {at} {port} {name} {pause}"
+def asks(name: str, *, at: str = ADDRESS, port: int = 53) -> str:
+    return f"python3 {PROBER} {at} {port} {name} 10"
 
 
 BOTH = {"host": asks(OUTSIDE), "container": IN_CONTAINER + asks(OUTSIDE)}
@@ -70,19 +71,16 @@ EVENTS = {
 def test_outside_names_are_away_no_longer_than_promised(host: Host, installer: Installer, event: str) -> None:
     installer.bring(host)
     action, most = EVENTS[event]
-    taken: list[float] = []
-    # This machine itself may halt dnsmasq for a moment, but not each time.
-    while not taken or (not is_within(taken[-1], most / 1000) and len(taken) < 3):
-        found = probe(host, action.format(target=installer.target), BOTH)
-        taken.append(max(figures["wrong"] for figures in found.values()) / 1000)
-    assert is_within(min(taken), most / 1000)
+    found = probe(host, action.format(target=installer.target), BOTH)
+    assert is_within(max(figures["wrong"] for figures in found.values()) / 1000, most / 1000)
+    assert is_within(max(figures["slowest"] for figures in found.values()) / 1000, most / 1000 + 0.2)
 
 
 def test_consuls_names_are_refused_while_it_is_away_and_outside_names_do_not_wait(host: Host) -> None:
     questions = {
-        "consul": asks(CONSUL, at="127.0.0.1", port=8600, pause=10),
-        "host": asks(CONSUL, pause=10),
-        "container": IN_CONTAINER + asks(CONSUL, pause=10),
+        "consul": asks(CONSUL, at="127.0.0.1", port=8600),
+        "host": asks(CONSUL),
+        "container": IN_CONTAINER + asks(CONSUL),
         "outside": asks(OUTSIDE),
     }
     is_back = f"until {DIG} {CONSUL} @127.0.0.1 -p 8600 | grep -q '^[0-9]'; do sleep 0.2; done"
