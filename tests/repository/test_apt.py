@@ -87,7 +87,9 @@ def assert_refused(client: Client, tree: Path, reason: str) -> None:
     before = installed(client)
     client.serve(tree)
     # What cannot be verified is passed over with a warning where older lists are there; strict, it is an error.
-    refused = client.apt("update", "-o", "APT::Update::Error-Mode=any", check=False)
+    # The image of a release that has ended turns apt's check of the date off.
+    strict = ("-o", "APT::Update::Error-Mode=any", "-o", "Acquire::Check-Valid-Until=true")
+    refused = client.apt("update", *strict, check=False)
     assert refused.returncode != 0, refused.output
     assert re.search(reason, refused.output, re.IGNORECASE), refused.output
     assert installed(client) == before
