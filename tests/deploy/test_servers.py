@@ -272,7 +272,7 @@ def test_tokens_close_a_cluster_that_denies_by_default(fleet: Fleet, secrets: di
     # In the middle of it the agents lose the right to give the lock back; the operator's own token keeps it.
     result = fleet.inv("deploy", environment={"CONSUL_HTTP_TOKEN": secrets["bootstrap"]})
     assert result.returncode == 0, result.output
-    assert "could not be given back" not in result.stdout
+    assert "could not be released" not in result.stdout
     assert_says_nothing(result, secrets)
     refused = server.run(f"curl -s -o /dev/null -w '%{{http_code}}' -X PUT {API}/kv/x", check=False).stdout
     assert refused == "403"

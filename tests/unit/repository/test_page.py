@@ -75,7 +75,7 @@ def test_testing_is_told_of_where_it_holds_something() -> None:
 
 
 def test_the_end_of_an_index_and_consul_are_told_of_where_they_are() -> None:
-    assert "good for" not in made(item("1.0"))
+    assert "valid for" not in made(item("1.0"))
     limited = RepositoryPlan(url="https://x.example", channel="stable", valid_days=14)
     assert "valid for 14 days" in made(item("1.0"), plan=limited)
     assert "Neither this repository nor Debian" in made(item("1.0"))
