@@ -8,6 +8,7 @@ some of its suite, by its name.
 
 from __future__ import annotations
 
+import bisect
 import functools
 import json
 import re
@@ -128,15 +129,15 @@ def split(
 ) -> list[int]:
     """Return the shard's number of each group: the split whose longest part is the shortest."""
 
+    def fitting(rest: Sequence[tuple[str, str]], limit: float) -> int:
+        return bisect.bisect(range(len(rest)), limit, key=lambda last: seconds_of(rest[: last + 1], times, workers))
+
     def filled(limit: float) -> list[int]:
         numbers: list[int] = []
-        part: list[tuple[str, str]] = []
-        number = 1
-        for group in groups:
-            if part and seconds_of([*part, group], times, workers) > limit:
-                part, number = [], number + 1
-            part.append(group)
-            numbers.append(number)
+        number = 0
+        while rest := groups[len(numbers) :]:
+            number += 1
+            numbers += [number] * max(1, fitting(rest, limit))
         return numbers
 
     low, high = 0.0, seconds_of(groups, times, workers)
