@@ -272,6 +272,10 @@ def world(tmp_path: Path) -> Iterator[World]:
         made = World(host=host, folder=tmp_path)  # type: ignore[arg-type]
         made.start()
         yield made
+    # What is left of connections to killed engines is reported here, where it is expected. A pool frees its
+    # connections only when it is collected itself.
+    for _ in range(5):
+        gc.collect()
 
 
 def test_the_catalogue_is_what_runs_whatever_happens(world: World, seconds: int) -> None:
@@ -297,8 +301,6 @@ def test_the_catalogue_is_what_runs_whatever_happens(world: World, seconds: int)
                 f"{elapsed:5.0f} s  {rate:3.0f} events/s  {equal} services equal after {took:.1f} s  "
                 f"{memory} KiB, {files} files  {fault and 'killed: '}{fault}"
             )
-    # What is left of connections to killed engines is reported here, where it is expected.
-    gc.collect()
     say(f"seed {churn.seed}, {churn.events} events: {churn.done}")
     missing = {*KINDS, *CHANGES, "unpause"} - {"start", *churn.done}
     assert not missing, f"nothing did {missing}"
