@@ -14,7 +14,7 @@ from consul_docker_host.package import archive_sources
 from consul_docker_host.package.plan import FOLDERS_OF_OTHERS, Plan
 from tests.package.conftest import BACKENDS, artefact, built
 from tests.package.readers import Deb, Rpm, read_deb, read_rpm
-from tests.unit.kit import ARCHIVE_KEY, RICH, copy_checkout, plan_of
+from tests.unit.kit import ARCHIVE_KEY, RICH, VERSION, copy_checkout, plan_of
 
 # In KiB, the unit of the build's table. An rpm has its scripts and the list of its files uncompressed, and nfpm packs
 # it less tightly than rpm does.
@@ -197,7 +197,7 @@ def test_a_percent_sign_is_no_macro_in_any_text(tmp_path: Path, cache: Path) -> 
             script.write("printf '%s %%d %{name} %(id)' x\n")
         history = work.root / "CHANGELOG.md"
         # A package has the entries of versions, not what is unreleased.
-        unreleased, heading, released = history.read_text(encoding="utf-8").partition("\n## 0")
+        unreleased, heading, released = history.read_text(encoding="utf-8").partition(f"\n## {VERSION} ")
         released = released.replace("\n- ", "\n- 100 % of %{name} and %(id) and %%.\n- ", 1)
         history.write_text(f"{unreleased}{heading}{released}", encoding="utf-8")
         made.append(read_rpm(artefact(built(work, backend, cache=cache, rich=False), ".rpm")))
