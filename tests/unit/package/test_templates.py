@@ -174,6 +174,8 @@ def test_every_kind_of_free_text_is_tried() -> None:
 @given(hostile_values())
 @example((("services", 0, "tags", 0), "$(id)\"'`%n{{ x }}\\"))
 @example((("package", "maintainer"), "A; `b` = {{ c }} <a@b>"))
+@example((("consul", "domain"), "Asite.example."))
+@example((("consul", "datacenter"), "EU-9"))
 @example((("dns", "upstreams", 0), "127.0.0.1\nX=1"))
 @example((("consul", "retry_join", 0), "provider=aws tag_key=x\nX=1"))
 @example((("services", 1, "checks", 0, "http"), "http://a/\x80\ufffe"))
@@ -184,6 +186,8 @@ def test_a_value_is_refused_or_stands_unharmed_in_every_file(site: Workspace, dr
     settings = accepted(changed(EVERYTHING, key, text))
     if settings is None or (plan := rendered(settings, site)) is None:
         return
+    if key in {("consul", "datacenter"), ("consul", "domain"), ("consul", "alt_domain")}:
+        text = text.lower().strip(".")  # as Consul reads them
     assert value_at(settings.model_dump(mode="json"), key) == text, "the model takes a value as it is, or refuses it"
     found = values_of(plan, settings)
     # An empty value is left out. The MAC address and a pattern are derived from the address.
