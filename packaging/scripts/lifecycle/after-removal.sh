@@ -52,14 +52,18 @@ remove_leftovers() {
         "$root/var/lib/consul-docker-host/consul.servers" \
         "$root/var/lib/consul-docker-host/consul.version" \
         "$root/var/lib/consul-docker-host/identity.json" \
-        "$root/var/lib/consul-docker-host/loopback-server" \
-        "$root/var/lib/consul-docker-host/everywhere-server" \
         "$root/var/lib/consul-docker-host/other-registrar" \
         "$root/var/lib/consul-docker-host/refused-containers"
     # An interrupted step may have left these files.
     rm -f "$root"/etc/environment.consul-docker-host-* \
         "$root"/etc/resolv.conf.consul-docker-host-* \
         "$root"/etc/docker/daemon.json.consul-docker-host-*
+}
+
+# forget_name_servers: only after stop_dnsmasq, which a repeated removal may still have to do
+forget_name_servers() {
+    rm -f "$root/var/lib/consul-docker-host/loopback-server" \
+        "$root/var/lib/consul-docker-host/everywhere-server"
 }
 
 # restart_services REMEDY: restart dnsmasq, Consul and the resolvers without our drop-ins and files.

@@ -214,3 +214,14 @@ def test_a_removal_gives_selinuxs_policy_back(root: Path, policy: Path) -> None:
     call(root, "lifecycle/after-removal.sh", "forget_policy")
     call(root, "lifecycle/after-removal.sh", "forget_policy")
     assert policy.read_text().splitlines()[1:] == [f"-n -p {root} -r consul-docker-host"]
+
+
+@pytest.mark.parametrize("note", ["everywhere-server", "loopback-server"])
+def test_a_repeated_removal_still_disables_a_dnsmasq_in_another_name_servers_way(root, note):
+    (root / "var/lib/consul-docker-host" / note).write_text("unbound.service\n")
+    (root / "etc/dnsmasq.conf").write_text("cache-size=1000\n")
+    fake_program(root.parent / "bin", "systemctl", f'echo "$*" >>{root}/calls')
+    environment = {"PATH": path_with(root.parent / "bin"), "root": str(root)}
+    for steps in ("remove_leftovers", "remove_leftovers; stop_dnsmasq remedy"):
+        run(["sh", "-euc", f". {SCRIPTS}/lifecycle/after-removal.sh; {steps}"], env=environment)
+    assert (root / "calls").read_text().splitlines()[-1] == "disable --now dnsmasq.service"
