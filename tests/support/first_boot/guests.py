@@ -30,8 +30,6 @@ SYSTEM = (
     # cloud-init grows the root file system with its resize2fs.
     "e2fsprogs",
 )
-# An emulated processor needs minutes to compile AppArmor's hundred profiles for programs that this machine lacks.
-PROFILES = ("busybox", "lsb_release", "runc", "unix-chkpwd", "unprivileged_userns")
 SERVED = "/srv/archives"
 SERVER = f"[Unit]\nBefore=cloud-config.service\n[Service]\nExecStart=python3 {SERVED}/web.py {SERVED} 0.0.0.0\n"
 UNITS = "/etc/systemd/system"
@@ -39,12 +37,10 @@ UNITS = "/etc/systemd/system"
 
 def disk_command(suite: str, folder: Path) -> list[str]:
     """Return the argv that writes the root to ``folder``/root."""
-    others = " ".join(f"! -name {name}" for name in PROFILES)
     hooks = (
         f"copy-in {folder}/identity /etc/initramfs-tools/scripts/init-bottom",
         f'chroot "$1" sh <{folder}/cloud_image.sh',
         'chroot "$1" systemctl enable systemd-networkd systemd-resolved',
-        f'find "$1/etc/apparmor.d" -maxdepth 1 -type f {others} -delete',
         *BOOT_HOOKS,
     )
     return [

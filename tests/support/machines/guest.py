@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
 import sys
 import time
@@ -28,9 +29,10 @@ PROGRAM = "qemu-system-x86_64"
 OVERLAY, IDENTITY, CONSOLE = "disk.qcow2", "identity.tar", "console.log"
 # Never the machine's own virtualisation, even where it is offered: not every machine has it, and some only seem to.
 # Wide registers, and the kernel's detours around leaks, make an emulated processor slower.
-ACCELERATOR = ("-accel", "tcg,thread=multi", "-cpu", "qemu64", "-smp", "2")
+TWO_PROCESSORS = ("-accel", "tcg,thread=multi", "-cpu", "qemu64", "-smp", "2")
 # On a busy machine two emulated processors spend much of their time waiting for each other.
 ONE_PROCESSOR = ("-accel", "tcg,thread=single", "-cpu", "qemu64", "-smp", "1")
+ACCELERATOR = TWO_PROCESSORS if len(os.sched_getaffinity(0)) > 1 else ONE_PROCESSOR
 # The guest's clock counts instructions, a nanosecond each. So a figure hardly depends on this machine's load, and lacks
 # the translation of code that runs once, which takes an emulator most of a boot and a processor nothing. While nothing
 # runs, the clock is this machine's: https://www.qemu.org/docs/master/devel/tcg-icount.html
@@ -39,6 +41,14 @@ COUNTED = ("-accel", "tcg,thread=single", "-icount", "shift=0,sleep=on", "-cpu",
 KERNEL_ARGUMENTS = (
     "root=/dev/vda rw console=ttyS0 net.ifnames=0 panic=30 quiet systemd.show_status=true mitigations=off"
 )
+# For guests whose time is not measured. QEMU translates a library again for each address that it is loaded at.
+QUICK_ARGUMENTS = "norandmaps tsc=reliable init_on_alloc=0 cryptomgr.notests nowatchdog systemd.show_status=error"
+# Debian 13 has a hundred profiles for programs that a guest lacks, and compiles each at the first boot.
+FEW_PROFILES = """[Service]
+ExecStart=
+ExecStart=find /etc/apparmor.d -maxdepth 1 ( -name *dhclient -o -name runc -o -name busybox -o -name unix-chkpwd \
+    -o -name lsb_release -o -name unprivileged_userns ) -exec apparmor_parser --replace --write-cache {} +
+"""
 # The kernel reports a "MP-BIOS bug" if an emulated timer is late, because this machine is busy.
 BAD = re.compile(
     r"kernel panic|oops:|(?<!MP-BIOS )BUG:|ordering cycle|segfault|Failed to start|Failed with result"
@@ -102,12 +112,15 @@ class Plan:
             "/etc/hostname": f"{self.name}\n",
             "/etc/hosts": f"127.0.0.1\tlocalhost\n127.0.1.1\t{self.name}\n",
         }
+        if self.accelerator != COUNTED:
+            own["/etc/systemd/system/apparmor.service.d/few.conf"] = FEW_PROFILES
         return identity_tar({**own, **self.files}, self.links)
 
     def command(self, folder: Path, *, netdev: str) -> list[str]:
         """Return QEMU's argv for the guest in its folder."""
         mac = ":".join(f"{byte:02x}" for byte in mac_of(self.number))
-        append = f"{KERNEL_ARGUMENTS} {self.kernel_arguments}".strip()
+        quick = "" if self.accelerator == COUNTED else QUICK_ARGUMENTS
+        append = f"{KERNEL_ARGUMENTS} {quick} {self.kernel_arguments}".strip()
         sockets = {name: f"socket,id={name},path={folder / name},server=on,wait=off" for name in ("agent", "monitor")}
         return [
             # It ends with this process, however that ends.
