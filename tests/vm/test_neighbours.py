@@ -5,8 +5,6 @@ All of it is long.
 
 from __future__ import annotations
 
-import json
-
 import pytest
 
 from tests.support.machines.guest import Guest
@@ -14,6 +12,7 @@ from tests.support.machines.hosts import (
     DIG,
     INSTALL_SECONDS,
     Uplink,
+    ask_check,
     client,
     configure,
     exec_in_client,
@@ -32,7 +31,7 @@ NUMBER = 6
 CONSUL = "consul.service.consul"
 OWN = "10.9.9.1/24"
 FOLDER = "/etc/systemd/network"
-ADDRESSES = "ip -4 -o address show dev dummy0 up | awk '{ print $4 }' | sort"
+ADDRESSES = "ip -4 -o address show up | awk '/dummy0|consul0/ { print $2, $4 }' | sort"
 OWN_LINK = {
     f"{FOLDER}/10-dummy0.netdev": "[NetDev]\nName=dummy0\nKind=dummy\n",
     f"{FOLDER}/10-dummy0.network": f"[Match]\nName=dummy0\n\n[Network]\nAddress={OWN}\n",
@@ -46,7 +45,7 @@ def host(lab: Lab) -> Guest:
         lab.plan("neighbour", NUMBER, distribution="debian-13", uplink=networkd(NUMBER), more=Uplink(files=OWN_LINK))
     )
     assert guest.wait_for_boot() == "running", guest.report()
-    assert guest.output(ADDRESSES) == OWN
+    assert guest.output(ADDRESSES) == f"dummy0 {OWN}"
     install_consul(guest)
     load_images(guest)
     install(guest)
@@ -58,13 +57,18 @@ def host(lab: Lab) -> Guest:
 
 def lines(host: Guest) -> dict[str, dict[str, str]]:
     """Return the lines of the check by their names."""
-    report = json.loads(host.run(f"{NAME} check --json", check=False).stdout)
-    return {item["name"]: item for item in report["links"]}
+    return {item["name"]: item for item in ask_check(host)}
+
+
+def assert_ok(host, *names):
+    found = lines(host)
+    assert {found[name]["state"] for name in names} == {"ok"}, found
 
 
 def assert_both_are_there(host: Guest) -> None:
-    host.wait_until(f'[ "$({ADDRESSES})" = "$(printf "{OWN}\\n{ADDRESS}/32")" ]', 10, what="both addresses")
-    assert {lines(host)[name]["state"] for name in ("link", "address")} == {"ok"}
+    both = f"consul0 {ADDRESS}/32\ndummy0 {OWN}"
+    host.wait_until(lambda: host.output(ADDRESSES) == both, 10, what=both)
+    assert_ok(host, "link", "address")
 
 
 def test_a_link_of_the_same_name_keeps_its_address(host: Guest) -> None:
@@ -88,7 +92,7 @@ def test_a_firewall_that_drops_is_named_with_the_command_that_lets_containers_in
     assert "packets are dropped by chain " in line["text"]
     assert line["remedy"].startswith(f"ufw allow to {ADDRESS}")
     host.run(line["remedy"].partition("; ")[0])
-    assert {lines(host)[name]["state"] for name in ("container", "docker")} == {"ok"}
+    assert_ok(host, "container", "docker")
     for name, address in ((CONSUL, host.address), (OUTSIDE_NAME, OUTSIDE_ADDRESS)):
         assert exec_in_client(host, f"dig +short {name}") == address
 
@@ -103,6 +107,6 @@ def test_what_was_let_in_stays_so_after_a_boot(host: Guest) -> None:
 
 def test_a_removal_leaves_the_link_with_its_address(host: Guest) -> None:
     host.run(f"apt-get purge --yes {NAME}", seconds=INSTALL_SECONDS)
-    assert host.output(ADDRESSES) == OWN
+    assert host.output(ADDRESSES) == f"dummy0 {OWN}"
     assert host.reboot() == "running", host.report()
-    assert host.output(ADDRESSES) == OWN
+    assert host.output(ADDRESSES) == f"dummy0 {OWN}"
