@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import functools
+import re
 import tomllib
 import typing
 from collections.abc import Iterator
@@ -35,6 +36,7 @@ from consul_docker_host.package.templates import (
     template_environment,
     template_variables,
 )
+from consul_docker_host.settings import metadata
 from consul_docker_host.settings.host_keys import read_host_keys
 from consul_docker_host.settings.load import load_settings
 from consul_docker_host.settings.model import Settings
@@ -163,6 +165,23 @@ def usual_tree(work):
     return frozenset(plan.entries), values_of(plan, settings)
 
 
+# The keys that accept several spellings of a value, and the one that the files get.
+SPELLINGS = {
+    ("package", "version"): metadata.version,
+    ("package", "maintainer"): lambda text: " <".join(part.strip() for part in text.rsplit("<", 1)),
+    ("link", "address"): lambda text: text.removesuffix("/32"),
+    ("consul", "version"): lambda text: text.strip().strip("v.x"),
+    ("consul", "datacenter"): str.lower,
+    ("consul", "domain"): lambda text: text.lower().strip("."),
+    ("consul", "alt_domain"): lambda text: text.lower().strip("."),
+    ("dns", "upstreams"): lambda text: re.sub(r"^([0-9.]+)[:#]0*", r"\1#", text),
+    ("repository", "url"): lambda text: text.partition("#")[0],
+    ("cloud_init", "consul_mirror"): lambda text: text.partition("#")[0],
+    ("cloud_init", "package_url"): lambda text: re.split(r"[#?]", text.strip())[0],
+    ("cloud_init", "consul_key_fingerprint"): lambda text: text.replace(" ", "").upper(),
+}
+
+
 def test_every_kind_of_free_text_is_tried() -> None:
     places = {".".join(str(part) for part in key) for key in KEYS}
     assert {"package.maintainer", "link.interface", "consul.retry_join.2", "services.0.checks.1.args.1"} <= places
@@ -175,6 +194,7 @@ def test_every_kind_of_free_text_is_tried() -> None:
 @example((("services", 0, "tags", 0), "$(id)\"'`%n{{ x }}\\"))
 @example((("package", "maintainer"), "A; `b` = {{ c }} <a@b>"))
 @example((("consul", "domain"), "Asite.example."))
+@example((("consul", "version"), "\n1.22"))
 @example((("consul", "datacenter"), "EU-9"))
 @example((("dns", "upstreams", 0), "127.0.0.1\nX=1"))
 @example((("consul", "retry_join", 0), "provider=aws tag_key=x\nX=1"))
@@ -186,8 +206,7 @@ def test_a_value_is_refused_or_stands_unharmed_in_every_file(site: Workspace, dr
     settings = accepted(changed(EVERYTHING, key, text))
     if settings is None or (plan := rendered(settings, site)) is None:
         return
-    if key in {("consul", "datacenter"), ("consul", "domain"), ("consul", "alt_domain")}:
-        text = text.lower().strip(".")  # as Consul reads them
+    text = SPELLINGS.get(key[:2], str)(text)
     assert value_at(settings.model_dump(mode="json"), key) == text, "the model takes a value as it is, or refuses it"
     found = values_of(plan, settings)
     # An empty value is left out. The MAC address and a pattern are derived from the address.
