@@ -106,7 +106,10 @@ OWNERS = {
 }
 
 
-@pytest.fixture(scope="module", params=tuple(OWNERS.values()), ids=tuple(OWNERS))
+# With the distribution in its name, an owner can be in another shard than the rest of this file.
+@pytest.fixture(
+    scope="module", params=[pytest.param(each, id=f"{name}-{each.distribution}") for name, each in OWNERS.items()]
+)
 def owner(request: pytest.FixtureRequest) -> Owner:
     found = request.param
     assert isinstance(found, Owner)
