@@ -31,5 +31,5 @@ def test_the_command_itself_boots_what_it_made(
     told = re.findall(r"^  \d+ of \d+: (\w+) +(.*)$", done.output, re.MULTILINE)
     assert {what for _, what in told} >= set(PROMISES), done.output
     assert {state for state, _ in told} == {"ok"}
-    image = made.work.dist / "images" / f"consul-docker-host-0.2.0-{wanted}-amd64.raw"
+    (image,) = (made.work.dist / "images").glob(f"consul-docker-host-*-{wanted}-amd64.raw")
     image.unlink()
