@@ -60,7 +60,9 @@ def is_well(host: Guest) -> None:
     wait_for_leader(host)
     host.wait_until(f"{DIG} {CONSUL} @{ADDRESS} | grep -qFx {host.address}", 30)
     host.wait_until(f"{DIG} {OUTSIDE_NAME} @{ADDRESS} | grep -qFx {OUTSIDE_ADDRESS}", 30)
-    host.run(GUARDED)
+    # A boot loads the saved rules, and compares them with the host afterwards.
+    host.run(f"nft list table ip consul_docker_host | grep -qF {ADDRESS}")
+    host.wait_until(GUARDED, 30)
     assert host.failed_units() == ""
 
 
