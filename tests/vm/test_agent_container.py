@@ -19,6 +19,7 @@ from tests.support.machines.hosts import (
     DIG,
     Pair,
     answers_from,
+    ask_check,
     configure,
     ifupdown,
     install,
@@ -109,7 +110,7 @@ def test_a_host_without_the_image_resolves_and_says_what_is_missing(a: Guest) ->
     assert a.run("command -v consul", check=False).returncode != 0
     assert OUTSIDE_ADDRESS in a.output(f"{DIG} {OUTSIDE_NAME}")
     assert a.output(f"systemctl is-active {AGENT}") == "active"
-    links = json.loads(a.run(f"{NAME} check --json", check=False, seconds=90).stdout)["links"]
+    links = ask_check(a)
     (consul,) = [item for item in links if item["name"] == "consul"]
     assert (consul["state"], AGENT in consul["remedy"]) == ("broken", True)
 
@@ -146,7 +147,7 @@ def test_both_are_members_and_the_check_says_so(pair: Pair) -> None:
     listed = pair.a.output(f"{header} | curl --silent -H @- {API}/agent/members")
     assert {(each["Name"], each["Status"]) for each in json.loads(listed)} == {("host-a", 1), ("host-b", 1)}
     for guest in (pair.a, pair.b):
-        links = json.loads(guest.run(f"{NAME} check --json", check=False, seconds=90).stdout)["links"]
+        links = ask_check(guest)
         states = {item["name"]: item["state"] for item in links}
         assert {states[name] for name in ("consul", "api", "joined", "dns", "dnsmasq", "settings")} == {"ok"}, links
 

@@ -18,7 +18,7 @@ from consul_docker_host.settings.load import project_settings
 from consul_docker_host.snippets.confext import write_confext
 from consul_docker_host.snippets.ignition import ignition
 from tests.support.machines.guest import Guest
-from tests.support.machines.hosts import configure, install_consul, networkd, wait_for_leader
+from tests.support.machines.hosts import ask_check, configure, install_consul, networkd, wait_for_leader
 from tests.support.packages import ADDRESS, NAME
 from tests.unit.kit import copy_checkout
 from tests.vm.conftest import Lab
@@ -92,8 +92,7 @@ def test_ignition_s_files_make_a_host_whose_usr_is_merged(host: Guest, plan: Pla
     host.wait_until(f"ip -4 -o address show dev dummy0 | grep -qF {ADDRESS}/32", 60)
     configure(host, ROLE="server", BOOTSTRAP_EXPECT="1")
     wait_for_leader(host)
-    answer = json.loads(host.run(f"{NAME} check --json", check=False, seconds=90).stdout)
-    broken = [item for item in answer["links"] if item["state"] == "broken" and item["name"] != "registrator"]
+    broken = [item for item in ask_check(host) if item["state"] == "broken" and item["name"] != "registrator"]
     assert broken == []
 
 

@@ -15,6 +15,7 @@ from tests.support.machines.hosts import (
     DIG,
     INSTALL_SECONDS,
     TINY,
+    ask_check,
     configure,
     ifupdown,
     install,
@@ -61,7 +62,7 @@ def host(lab: Lab) -> Guest:
     load_images(guest)
     load_tiny_image(guest)
     install(guest)
-    configure(guest, ROLE="server", BOOTSTRAP_EXPECT="1")
+    configure(guest, ROLE="server", BOOTSTRAP_EXPECT="1", REGISTRATOR_ENGINE="image")
     wait_for_leader(guest)
     wait_for_registrator(guest)
     return guest
@@ -190,8 +191,9 @@ def test_the_packages_own_program_takes_over_and_gives_back(host: Guest) -> None
         print(f"{engine}: {seconds_until_equal(host):.1f} s")
         is_container = f"docker ps --format '{{{{.Names}}}}' | grep -qx {CONTAINER}"
         host.wait_until(is_container if engine == "image" else f"! {is_container}", RESYNC)
-        is_ok = '[.links[] | select(.name == "registrator") | .state] == ["ok"]'
-        host.wait_until(f"{NAME} check --json | jq --exit-status '{is_ok}'", RESYNC)
+        host.wait_until(
+            lambda: [item["state"] for item in ask_check(host) if item["name"] == "registrator"] == ["ok"], RESYNC
+        )
     clear(host)
 
 
