@@ -127,7 +127,7 @@ def split(
     workers: Mapping[str, int],
     count: int,
 ) -> list[int]:
-    """Return the shard's number of each group: the split whose longest part is the shortest."""
+    """Return the shard's number of each group: parts are as short as can be, and a longer group stands alone."""
 
     def fitting(rest: Sequence[tuple[str, str]], limit: float) -> int:
         return bisect.bisect(range(len(rest)), limit, key=lambda last: seconds_of(rest[: last + 1], times, workers))
@@ -143,7 +143,7 @@ def split(
     low, high = 0.0, seconds_of(groups, times, workers)
     while high - low > PRECISION:
         middle = (low + high) / 2
-        if filled(middle)[-1] <= count and max_seconds(groups, filled(middle), times, workers) <= middle:
+        if filled(middle)[-1] <= count:
             high = middle
         else:
             low = middle
@@ -158,16 +158,3 @@ def seconds_of(
     for suite, group in groups:
         by_suite.setdefault(suite, []).append(times[suite][group])
     return sum(max(sum(seconds) / max(workers.get(suite, 1), 1), *seconds) for suite, seconds in by_suite.items())
-
-
-def max_seconds(
-    groups: Sequence[tuple[str, str]],
-    numbers: Sequence[int],
-    times: Mapping[str, Mapping[str, float]],
-    workers: Mapping[str, int],
-) -> float:
-    """Return how long the longest part takes."""
-    parts: dict[int, list[tuple[str, str]]] = {}
-    for group, number in zip(groups, numbers, strict=True):
-        parts.setdefault(number, []).append(group)
-    return max(seconds_of(part, times, workers) for part in parts.values())

@@ -105,3 +105,8 @@ def test_a_part_is_read_as_it_was_written(tmp_path: Path) -> None:
 def test_a_suite_without_times_is_an_error() -> None:
     with pytest.raises(BuildError, match=r"^tests/times\.toml: contains no times of vm\n"):
         parts_of(Shard(number=1, count=2), {"unit": {"a": 1.0}}, WORKERS, ["unit", "vm"])
+
+
+def test_one_very_long_group_does_not_leave_shards_empty():
+    shards = all_parts({"vm": {"a": 10.0, "b": 10.0, "c": 900.0, "d": 10.0, "e": 10.0}}, 5)
+    assert [sorted(shard["vm"].own) for shard in shards if shard] == [["a"], ["b"], ["c"], ["d"], ["e"]]
