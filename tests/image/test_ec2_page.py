@@ -45,7 +45,8 @@ def test_the_commands_start_two_instances_and_delete_the_tokens(aws, tmp_path):
         "ami": ami,
         "address": "192.0.2.1",
     }
-    lines = [line for block in shell_blocks(PAGE) for line in block.splitlines() if not line.startswith(LEFT_OUT)]
+    script = "\n".join(shell_blocks(PAGE)).replace("\\\n", "")
+    lines = [line for line in script.splitlines() if not line.startswith(LEFT_OUT)]
     run(["bash", "-euo", "pipefail", "-c", "\n".join(lines)], cwd=tmp_path / "project", env=environment, timeout=900)
 
     started = [each for found in call("ec2", "describe_instances")["Reservations"] for each in found["Instances"]]
