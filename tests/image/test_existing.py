@@ -31,6 +31,7 @@ from tests.image.kit import (
     own_options,
 )
 from tests.support.packages import SERVER_SETTINGS
+from tests.support.tested import DIST
 
 EPOCH = 1_700_000_000
 # What no cloud's image has.
@@ -43,7 +44,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 @pytest.fixture(scope="module")
 def cloud(tmp_path_factory: pytest.TempPathFactory, suite: str) -> Iterator[Path]:
     """Give an image as a cloud has it: cloud-init, and neither Docker nor dnsmasq nor anything of ours."""
-    work = Workspace(root=ROOT)
+    work = Workspace(root=ROOT, out=DIST)
     asked: dict[str, Any] = {"suite": suite, "format_name": "qcow2", "size": "3G", "given": "", "mirror": ""}
     whole = with_packages(work, read_request(work, **asked, preload=[], is_bios=False), Path)
     packages = tuple(name for name in whole.packages if name not in LATER)

@@ -61,7 +61,7 @@ def stock(
 
     Registrator's image is in it: no registry gives it to these machines.
     """
-    work = Workspace(root=ROOT)
+    work = Workspace(root=ROOT, out=DIST)
     folder = tmp_path_factory.mktemp(SCRATCH.strip(".-"))
     asked: dict[str, Any] = {
         "suite": suite,

@@ -17,6 +17,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
+from consul_docker_host.testbed.speed import scaled
 from tests.support.inventory import new_key, write_inventory
 from tests.support.machines.guest import Guest
 from tests.support.machines.hosts import (
@@ -54,7 +55,7 @@ class Fleet:
     def deploy(self) -> dict[str, Any]:
         """Run `inv deploy` and return its report."""
         argv = [sys.executable, "-m", "invoke", "deploy", f"--inventory={self.folder / 'fleet.py'}", "--json"]
-        result = run(argv, cwd=ROOT, timeout=DEPLOY_SECONDS, check=False)
+        result = run(argv, cwd=ROOT, timeout=scaled(DEPLOY_SECONDS), check=False)
         assert result.stdout.startswith("{"), result.output
         report: dict[str, Any] = json.loads(result.stdout)
         return report
