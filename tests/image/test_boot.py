@@ -29,6 +29,7 @@ SERVES = """
 docker image inspect tools:latest >/dev/null || echo 'preloaded: no'
 docker run --detach --restart=always --name web --publish 8080:80 --volume /usr:/usr:ro \
     --env SERVICE_NAME=webservice tools:latest python3 -m http.server 80 --directory /www >/dev/null
+echo "randomised: $(cat /proc/sys/kernel/randomize_va_space) $(grep -rls randomize_va /etc/sysctl* | wc -l)"
 echo "preload: $(ls /var/lib/consul-docker-host/preload 2>/dev/null | wc -l) left"
 """
 FETCH = "import sys, urllib.request as r; print(r.urlopen(sys.argv[1], timeout=10).read().decode())"
@@ -104,6 +105,10 @@ def test_what_was_preloaded_is_docker_s_and_no_longer_on_the_disk_twice(pair: Pa
     told = pair.server.told()[0]
     assert told["preload"] == "0 left"
     assert "preloaded" not in told
+
+
+def test_an_emulated_boot_has_fixed_addresses_by_no_file_of_the_image(pair):
+    assert pair.server.told()[0]["randomised"] == "0 0"
 
 
 def test_a_container_of_one_finds_a_container_of_the_other_by_name(pair: Pair) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import re
 import shutil
 import tempfile
@@ -32,6 +33,8 @@ LINE = re.compile(r"proof: (ok|broken|skipped) (.*?)\r?$", re.MULTILINE)
 CHECK = re.compile(r"^\s*check ['\"]", re.MULTILINE)
 TAIL = 25
 SCRIPTS = ("boot-test.sh", "boot_test_answers.py", "first-boot.sh")
+# QEMU translates a library again for each address that it is loaded at. systemd applies this to one boot of the copy.
+FIXED_ADDRESSES = "type=11,value=io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0"
 # Architecture -> QEMU's program, its machine, and the paths of Debian's firmware (code, variables).
 EMULATORS = {
     "amd64": ("qemu-system-x86_64", "q35", "/usr/share/OVMF/OVMF_CODE_4M.fd", "/usr/share/OVMF/OVMF_VARS_4M.fd"),
@@ -58,7 +61,11 @@ class Machine:
         # In an empty network of its own the guest has an address, a router and a name server, but reaches nothing else.
         argv = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--"]
         argv += [program, "-machine", machine_type, "-accel", accelerator[0]]
-        argv += ["-cpu", accelerator[1], "-smp", "2", "-m", str(MEMORY_MIB), "-nodefaults", "-display", "none"]
+        # Two processors that share one core spend their time waiting for each other.
+        argv += ["-cpu", accelerator[1], "-smp", str(min(2, len(os.sched_getaffinity(0))))]
+        argv += ["-m", str(MEMORY_MIB), "-nodefaults", "-display", "none"]
+        if self.is_emulated:
+            argv += ["-smbios", FIXED_ADDRESSES]
         if not self.is_bios:
             argv += ["-drive", f"if=pflash,format=raw,unit=0,readonly=on,file={code}"]
             argv += ["-drive", f"if=pflash,format=raw,unit=1,file={folder / 'vars.fd'}"]

@@ -30,6 +30,14 @@ def test_bios_has_no_firmware_files_and_kvm_is_the_host_s_processor() -> None:
     argv = Machine(architecture="amd64", is_bios=True, is_emulated=False).argv(Path("/x"), DISK, SEED)
     assert not [word for word in argv if "pflash" in word]
     assert (argv[argv.index("-accel") + 1], argv[argv.index("-cpu") + 1]) == ("kvm", "host")
+    assert "-smbios" not in argv
+
+
+@pytest.mark.parametrize(("cores", "processors"), [(1, "1"), (2, "2"), (16, "2")])
+def test_a_machine_has_no_more_processors_than_there_are_cores(monkeypatch, cores, processors):
+    monkeypatch.setattr("os.sched_getaffinity", lambda _: set(range(cores)))
+    argv = Machine(architecture="amd64").argv(Path("/x"), DISK, SEED)
+    assert argv[argv.index("-smp") + 1] == processors
 
 
 def test_what_is_missing_to_boot_an_image_is_named_by_its_packages(monkeypatch: pytest.MonkeyPatch) -> None:
