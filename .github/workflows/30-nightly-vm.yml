@@ -21,7 +21,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        task: [test.vm --strict --long, bench.host]
+        task:
+          - test --strict --long --suite vm --shard 1/10
+          - test --strict --long --suite vm --shard 2/10
+          - test --strict --long --suite vm --shard 3/10
+          - test --strict --long --suite vm --shard 4/10
+          - test --strict --long --suite vm --shard 5/10
+          - test --strict --long --suite vm --shard 6/10
+          - test --strict --long --suite vm --shard 7/10
+          - test --strict --long --suite vm --shard 8/10
+          - test --strict --long --suite vm --shard 9/10
+          - test --strict --long --suite vm --shard 10/10
+          - bench.host
     env:
       XDG_CACHE_HOME: /var/tmp/cache
     steps:
@@ -46,7 +57,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1/6, 2/6, 3/6, 4/6, 5/6, 6/6]
+        shard: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16,
+                17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32]
     env:
       XDG_CACHE_HOME: /var/tmp/cache
       # Some long tests need a newer Consul than the default.
@@ -71,6 +83,6 @@ jobs:
       - run: sudo --preserve-env=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL ./inv test --strict --long --suite "$SUITES" --shard "$SHARD"
         env:
           SUITES: unit,package,install,attack,clients,repository,deploy
-          SHARD: ${{ matrix.shard }}
+          SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
         if: always()

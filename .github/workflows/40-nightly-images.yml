@@ -78,17 +78,25 @@ jobs:
       - run: sudo podman run --rm docker-host rpm --verify consul-docker-host
 
   image:
-    name: test.image --long --suite ${{ matrix.suite }}
+    name: long ${{ matrix.suite }} ${{ matrix.shard }}
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
         suite: [bookworm, trixie]
+        shard: [1/6, 2/6, 3/6, 4/6, 5/6, 6/6]
     env:
       XDG_CACHE_HOME: /var/tmp/cache
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test.image --strict --long --args=--suite=${{ matrix.suite }}
+      # The tests get Terraform and the AWS client with micromamba, which has to be on sudo's PATH.
+      - run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
+      - run: sudo --preserve-env=XDG_CACHE_HOME,PYTEST_ADDOPTS ./inv test --strict --long --suite image --shard "$SHARD"
+        env:
+          PYTEST_ADDOPTS: --suite=${{ matrix.suite }}
+          SHARD: ${{ matrix.shard }}
