@@ -213,7 +213,7 @@ def run_steps(
                     return
             with still_connected(host):
                 after[host.name] = note_package(host)
-            if after[host.name] and changes_of(opened, host, dry=False):
+            if after[host.name] and steps_with_commands(opened, host, dry=False):
                 nodes[host.name] = node_of(opened.fact(host, Itself))
 
         state.set_stage(StateStage.Prepare)
@@ -252,13 +252,24 @@ def note_failure(opened: Session, host: Host, op_hash: str, step: str) -> None:
 
 
 def changes_of(opened: Session, host: Host, *, dry: bool) -> tuple[str, ...]:
-    """Return the names of the steps that changed the host, or would."""
+    """Return the names of the steps that changed the host, or would.
+
+    A host that was only waited for has not changed. A plan names the wait, or the rollout would skip that host.
+    """
+    steps = steps_with_commands(opened, host, dry=dry)
+    if not dry and all(is_health_check(opened.state.ops[host][step].operation_meta) for step in steps):
+        return ()
+    return tuple(step_of(opened.state, host, step) for step in steps)
+
+
+def steps_with_commands(opened: Session, host: Host, *, dry: bool) -> tuple[str, ...]:
+    """Return the hashes of the steps that ran a command on the host, or would."""
     steps: list[str] = []
     # An operation that raised an error while it was prepared has an entry in the order alone.
     for op_hash in (each for each in host.op_hash_order if each in opened.state.ops[host]):
         meta = opened.state.get_op_data_for_host(host, op_hash).operation_meta
         if meta.will_change if dry else (meta.is_complete() and meta.did_change()):
-            steps.append(step_of(opened.state, host, op_hash))
+            steps.append(op_hash)
     return tuple(steps)
 
 

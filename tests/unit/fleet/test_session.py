@@ -69,6 +69,14 @@ def test_the_same_version_is_not_enough(tmp_path, answer):
     assert "Install the package" in plan({"@fake/a": host})["@fake/a"].changed
 
 
+def test_a_host_that_was_only_waited_for_has_not_changed(tmp_path):
+    check = json.dumps({"links": [{"name": "joined", "state": "broken", "text": "has no leader"}]})
+    hosts = {"@fake/a": fake(tmp_path, as_it_should_be() | {"check.sh": check})}
+    assert plan(hosts)["@fake/a"].changed == ("Wait until the host is healthy",)
+    done = plan(hosts, dry=False)["@fake/a"]
+    assert (done.state, done.changed) == (State.OK, ())
+
+
 def test_a_damaged_package_is_named(tmp_path):
     host = fake(tmp_path, as_it_should_be())
     (package,) = tmp_path.glob("*.deb")
