@@ -80,7 +80,9 @@ def test_the_timer_writes_what_roots_check_finds(hosts):
     assert [found[key] for key in ("has_leader", "raft_peers", "raft_voters", "servers_alive")] == [1, 3, 3, 3]
     days = {key.split('"')[1]: round((value - time.time()) / DAY) for key, value in found.items() if "expiry" in key}
     assert days == {"CA_FILE": 7300, "CERT_FILE": 365, "connect_root": 7300}
-    assert one.output(f"journalctl -q -u {NAME}-metrics.service") == ""
+    # Before version 249 systemd's own lines about a unit ignore the unit's LogLevelMax=.
+    writers = "--unit" if int(one.output("systemctl --version").split()[1]) >= 249 else "_SYSTEMD_UNIT"
+    assert one.output(f"journalctl -q {writers}={NAME}-metrics.service") == ""
 
 
 def test_an_ordinary_user_is_only_referred_to_root(hosts):
