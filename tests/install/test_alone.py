@@ -44,6 +44,10 @@ def test_the_target_is_active(host: Host) -> None:
     assert host.failed_units() == ""
 
 
+def test_the_journal_reports_no_failure_of_dnsmasq(host: Host) -> None:
+    assert host.output("journalctl -q --identifier=dnsmasq --priority=crit") == ""
+
+
 def test_outside_names_resolve(host: Host) -> None:
     for asked in ("", "@127.0.0.1", f"@{ADDRESS}"):
         assert host.output(f"{DIG} {upstream.NAME} {asked}") == upstream.ADDRESS

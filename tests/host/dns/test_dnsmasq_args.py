@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from host_program.dns import dnsmasq_conf, files
+from host_program.dns import dnsmasq_args, dnsmasq_conf, files
+from host_program.health.probes import ports
 from host_program.settings import load_host
 from tests.host.conftest import FakeHost, needs_root
 from tests.host.dns.kit import RUNNING, SOCKETS, apply, update
@@ -188,6 +189,31 @@ def test_a_dnsmasq_that_starts_while_the_sockets_are_listed_is_no_other_server(h
     host.replace("ss", f"[ ! -e {seen} ] || owner='{owner}'; : >{seen}; echo \"{line} $owner\"")
     seen.parent.mkdir(exist_ok=True)
     assert update(host).holder == ""
+    seen.unlink()
+    assert [each.unit for each in ports.on_port_53(load_host(str(host.root)))] == ["dnsmasq.service"]
+
+
+@pytest.mark.parametrize(
+    ("version", "expected"), [("2.85", True), ("2.86rc1", True), ("2.87", False), ("2.100", False), ("UNKNOWN", False)]
+)
+def test_the_release_of_dnsmasq_is_read_from_its_banner(version, expected):
+    assert dnsmasq_args.is_before(f"Dnsmasq version {version}  Copyright (c) 2000-2021", (2, 87)) is expected
+
+
+@pytest.mark.parametrize(
+    ("is_old", "arguments", "conf", "expected"),
+    [
+        (True, "--local-service", "", True),
+        (True, "", "local-service\n", True),
+        (True, "--local-service", "bind-interfaces\n", False),
+        (True, "", "", False),
+        (False, "--local-service", "", False),
+    ],
+)
+def test_an_old_dnsmasq_for_local_networks_follows_new_bridges(host, monkeypatch, is_old, arguments, conf, expected):
+    monkeypatch.setattr(dnsmasq_args, "is_before", lambda *_: is_old)
+    words = written(host, Case(files={BEFORE: "", CONF: conf}, arguments=arguments, words=()))
+    assert ("--bind-dynamic" in words) is expected
 
 
 def test_a_socket_of_systemd_s_own_is_not_remembered(host: FakeHost) -> None:

@@ -43,6 +43,7 @@ class Facts(NamedTuple):
     has_ipv6: bool
     uses_site_servers: bool  # see consul/rendering/upstream_fallback.py
     accepts_retry: bool = False  # from 2.88 on
+    misses_new_networks: bool = False  # before 2.87 --local-service learns of them only with --bind-dynamic
 
 
 class Names(NamedTuple):
@@ -74,7 +75,10 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
     ours = f"{LIBRARY}/dnsmasq.conf" if is_purged else OUR_FILE
     profiles = read_text(host.path("/sys/kernel/security/apparmor/profiles"))
     test = ("dnsmasq", "--test", "--conf-file=/dev/null", _mapped(host))
-    accepts_retry = not host.root and run(*test, RETRY, seconds=30).is_ok
+    # A test that fails writes "FAILED to start up" into the journal, so none runs that is known to fail.
+    version = "" if host.root else run("dnsmasq", "--version", seconds=30).out
+    may_test = not host.root and not is_before(version, (2, 86))
+    accepts_retry = may_test and not is_before(version, (2, 88)) and run(*test, RETRY, seconds=30).is_ok
     return Facts(
         vendor=vendor,
         config=config,
@@ -83,11 +87,18 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
         unread_lines="" if OUR_FILE in config.files else read_text(host.path(ours)),
         was_everywhere=state.DNSMASQ_EVERYWHERE.exists(host),
         is_confined="dnsmasq (enforce)" in profiles,
-        accepts_mapped=accepts_retry or (not host.root and run(*test, seconds=30).is_ok),
+        accepts_mapped=accepts_retry or (may_test and run(*test, seconds=30).is_ok),
         has_ipv6=f"{1:032} " in read_text("/proc/net/if_inet6"),
         uses_site_servers=state.UPSTREAM_FALLBACK.exists(host),
         accepts_retry=accepts_retry,
+        misses_new_networks=is_before(version, (2, 87)),
     )
+
+
+def is_before(banner: str, release: tuple[int, int]) -> bool:
+    """Return whether the output of ``dnsmasq --version`` names an earlier release; some builds name none."""
+    found = re.match(r"Dnsmasq version (\d+)\.(\d+)", banner)
+    return found is not None and (int(found[1]), int(found[2])) < release
 
 
 def render(host: Host, facts: Facts, names: Names) -> Arguments:
@@ -168,7 +179,7 @@ def _addresses(host: Host, facts: Facts) -> tuple[list[str], bool]:
         excepted = [host.built_in.interface, *(["lo"] if port.loopback else [])]
     elif port.loopback and not config.has("bind-interfaces"):
         excepted = ["lo"]
-    elif not port.others:
+    elif not port.others and not (facts.misses_new_networks and services):
         return words, False
     words += [f"--except-interface={interface}" for interface in excepted]
     # Enterprise Linux 9 ships bind-interfaces, and dnsmasq refuses to start with both.
