@@ -84,9 +84,6 @@ def _sockets(host: Host) -> list[sockets.Holder]:
     """Return the sockets at port 53, without that of handover.py."""
     since = state.DNSMASQ_HANDOVER.read(host).strip()
     found = sockets.holders(53, seconds=30, root=host.root)
-    if not all(each.unit for each in found):
-        # ss lists the processes before the sockets, and misses the owner of one that a starting dnsmasq opens between.
-        found = sockets.holders(53, seconds=30, root=host.root)
     if not files.is_recent(since or state.DNSMASQ_HANDOVER.read(host).strip(), HANDOVER_SECONDS):
         return found
     own = ("udp", host.built_in.address)

@@ -131,6 +131,12 @@ def holders(*ports: int, seconds: float = 5.0, root: str = "") -> list[Holder]:
 
     The control group is known even where this user, or root in a container, may not see the process.
     """
+    found = _list_holders(ports, seconds, root)
+    # ss reads processes, sockets and control groups one after the other, and misses an owner if they change meanwhile.
+    return found if all(each.unit for each in found) else _list_holders(ports, seconds, root)
+
+
+def _list_holders(ports: tuple[int, ...], seconds: float, root: str) -> list[Holder]:
     wanted = " or ".join(f"sport = :{port}" for port in sorted(ports))
     shown = run("ss", "-Hlntup", "--cgroup", wanted, seconds=seconds)
     if not shown.is_ok:
