@@ -14,7 +14,6 @@ from host_program.system import systemd
 from host_program.system.changes import Change, execute, write
 from host_program.system.files import locked, read_bytes
 from host_program.system.output import Failure, say
-from host_program.system.process import run
 
 _MIRRORED = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 
@@ -131,7 +130,7 @@ def restart(
             check()
             # It counts as started already, because the next apply would otherwise restart it again.
             record(host, inputs)
-            result = run("systemctl", "--no-block", "try-restart", inputs.unit, seconds=30)
+            result = systemd.request_restart(inputs.unit)
             if not result.is_ok:
                 inputs.record.remove(host)
                 raise Failure(f"cannot restart {inputs.name}: {result.err.strip()}")

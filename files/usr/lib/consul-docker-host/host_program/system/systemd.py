@@ -1,4 +1,4 @@
-"""Read the states of units from systemd."""
+"""Read the states of units from systemd, and request a restart."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import time
 from typing import NamedTuple
 
 from host_program.system.files import Prefixed
-from host_program.system.process import have, run
+from host_program.system.process import Done, have, run
 
 DNSMASQ = "dnsmasq.service"
 DOCKER = "docker.service"
@@ -125,6 +125,13 @@ def is_enabled(name: str) -> bool:
 def has_job(name: str) -> bool:
     """Return whether systemd has yet to start, stop or restart a unit."""
     return run("systemctl", "show", "--property=Job", "--value", name).out.strip() not in {"", "0"}
+
+
+def request_restart(name: str) -> Done:
+    """Restart a unit unless it is stopped, without waiting for it."""
+    # Some releases, such as 247, ignore try-restart during a start, which a lone Consul with Type=notify never ends.
+    is_starting = run("systemctl", "is-active", name, seconds=30).out.strip() == "activating"
+    return run("systemctl", "--no-block", "restart" if is_starting else "try-restart", name, seconds=30)
 
 
 def show(*names: str, seconds: float = 5.0) -> dict[str, Unit]:

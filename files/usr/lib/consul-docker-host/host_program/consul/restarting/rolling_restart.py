@@ -11,7 +11,7 @@ from host_program import restarts
 from host_program.consul.config import agent_config, effective
 from host_program.consul.restarting import restart, restart_checks, turn
 from host_program.settings import APPLY, Host
-from host_program.system import scripts
+from host_program.system import scripts, systemd
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, say, shorten
 from host_program.system.process import run
@@ -72,7 +72,7 @@ def _request(host: Host, *, is_server: bool) -> None:
     """
     unit = host.built_in.consul_unit
     if is_server or unit != agent_config.PACKAGED_UNIT:
-        done = run("systemctl", "--no-block", "try-restart", unit)
+        done = systemd.request_restart(unit)
     else:
         scripts.ask(host, "stopping", "agent", "--killed", seconds=20)
         run("systemctl", "kill", "--kill-who=main", "--signal=KILL", unit)
