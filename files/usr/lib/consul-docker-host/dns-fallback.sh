@@ -68,6 +68,9 @@ built_in_arguments() (
     if [ ! -e "$STATE/dnsmasq-everywhere" ] || say "$keys" | grep -q '^[il]'; then
         set -- "$@" "--listen-address=$ADDRESS"
         say "$keys" | grep -q bind- || set -- "$@" --bind-interfaces
+    elif [ -z "$keys" ] && say "$*" | grep -q -e --local-service; then
+        # Before 2.87 dnsmasq would ignore the containers of networks made after its start.
+        set -- "$@" --bind-dynamic
     fi
     # shellcheck source=/dev/null
     [ ! -r "$STATE/settings.env" ] || . "$STATE/settings.env"
