@@ -10,8 +10,9 @@ case $1 in
         tree=$(mktemp -d)
         chmod 0755 "$tree"
         mkdir "$tree/usr" "$tree/tmp"
+        # These are links into /usr, except on a Debian before 12.
         for name in bin sbin lib lib64; do
-            ln -s "usr/$name" "$tree/$name"
+            [ ! -e "/$name" ] || cp -a "/$name" "$tree/"
         done
         tar -C "$tree" -c . | docker import - "$2"
         rm -r "$tree"
