@@ -33,7 +33,8 @@ class Interruption:
         for _ in range(2):
             result = self._run()
             assert result == 0, f"{self.command}: exit code {result} without a kill"
-            runs.append(self.host.output(["cat", JOURNAL]).splitlines())
+            # An argument may contain a carriage return.
+            runs.append(self.host.output(["cat", JOURNAL]).split("\n"))
             self.back()
         return [step for step in runs[0] if step in set(runs[1])]
 

@@ -104,7 +104,7 @@ HOSTS = {
                 ports={"dns": 53},
                 recursors=["{upstream}"],
             ),
-            "/lib/systemd/system/consul.service": UNIT.format(
+            "/usr/lib/systemd/system/consul.service": UNIT.format(
                 group="bin", command="/usr/bin/consul agent -config-dir=/srv/a"
             ),
         },
@@ -116,7 +116,7 @@ HOSTS = {
     "Consul as the name server of its host alone": Existing(
         files={
             "/srv/a/a.json": agent("consul", ports={"dns": 53}, recursors=["{upstream}"]),
-            "/lib/systemd/system/consul.service": UNIT.format(
+            "/usr/lib/systemd/system/consul.service": UNIT.format(
                 group="bin", command="/usr/bin/consul agent -config-dir=/srv/a"
             ),
         },
@@ -130,7 +130,7 @@ HOSTS = {
         files={
             "/srv/a/a.json": agent("consul"),
             "/srv/b/b.json": agent("west", ports=PORTS),
-            "/lib/systemd/system/consul.service": UNIT.format(
+            "/usr/lib/systemd/system/consul.service": UNIT.format(
                 group="bin", command="/usr/bin/consul agent -config-dir=/srv/a"
             ),
             "/lib/systemd/system/consul-west.service": UNIT.format(

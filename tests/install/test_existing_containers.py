@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
 
 DOCKER = """
 set -e
-mount -o remount,rw /proc/sys; sysctl -qw net.ipv4.ip_forward=1; mount -o remount,ro /proc/sys
+mount -o remount,bind,rw /proc/sys; sysctl -qw net.ipv4.ip_forward=1; mount -o remount,bind,ro /proc/sys
 ip link add docker0 type bridge; ip address add 172.17.0.1/16 dev docker0; ip link set docker0 up
 ip netns add app; ip link add veth-app type veth peer name eth0 netns app; ip link set veth-app master docker0 up
 ip -n app address add 172.17.0.2/16 dev eth0; ip -n app link set eth0 up; ip -n app route add default via 172.17.0.1

@@ -26,10 +26,13 @@ pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
 
 # Downloaded but not installed: a scenario installs the neighbour that it is about.
 NEIGHBOURS = ("unbound", "bind9", "openresolv", "resolvconf", "iptables")
+# Before Debian 12 and Ubuntu 22.10, resolved is a part of the package systemd.
+RESOLVED_PACKAGE = "$(test -e /lib/systemd/systemd-resolved || echo systemd-resolved)"
 INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends --no-download"
 READY_SECONDS = 20.0
 UNBOUND = """server:
   interface: 127.0.0.1
+  do-ip6: no
   module-config: "iterator"
   local-zone: "site.lan." static
   local-data: "only.site.lan. A 10.7.7.7"
@@ -86,6 +89,7 @@ class Existing:
     setup: str
     answers: dict[str, str]
     resolv_conf: str = "# written by hand\nnameserver {upstream}\n"
+    marks: tuple[pytest.MarkDecorator, ...] = ()
     files: dict[str, str] = field(default_factory=dict)
     # These are asked at our address once the package is there.
     ours: dict[str, str] = field(default_factory=lambda: {upstream.NAME: upstream.ADDRESS})
@@ -137,6 +141,7 @@ HOSTS = {
     "dnsmasq that fills a set of the firewall": Existing(
         setup="nft add table inet vpn; nft add set inet vpn via '{ type ipv4_addr; }'; systemctl restart dnsmasq",
         files={"/etc/dnsmasq.d/site.conf": f"nftset=/{upstream.NAME}/4#inet#vpn#via\n"},
+        marks=(pytest.mark.not_on("debian-11"),),  # nftset= came with dnsmasq 2.87
         answers={
             "nft flush set inet vpn via; kill -HUP $(cat /run/dnsmasq/dnsmasq.pid); "
             f"{DIG} {upstream.NAME} @127.0.0.1 >/dev/null; nft list set inet vpn via | grep -c {upstream.ADDRESS}": "1",
@@ -150,7 +155,8 @@ HOSTS = {
         "timeout 20 sh -c 'until grep -q \"^nameserver 127\" /etc/resolv.conf; do sleep 0.2; done'",
         files={
             "/srv/servers": "nameserver {upstream}\n",
-            "/etc/unbound/unbound.conf.d/site.conf": 'server:\n  interface: 127.0.0.1\n  module-config: "iterator"\n',
+            "/etc/unbound/unbound.conf.d/site.conf": "server:\n  interface: 127.0.0.1\n  do-ip6: no\n"
+            '  module-config: "iterator"\n',
         },
         answers={OUTSIDE: upstream.ADDRESS, f"{DIG} {upstream.NAME} @127.0.0.1": upstream.ADDRESS},
     ),
@@ -244,7 +250,9 @@ SHORT = {"a stock dnsmasq that serves the LAN"}
 @pytest.mark.parametrize(
     "existing",
     [
-        pytest.param(existing, id=name.replace(" ", "-"), marks=() if name in SHORT else pytest.mark.long)
+        pytest.param(
+            existing, id=name.replace(" ", "-"), marks=() if name in SHORT else (pytest.mark.long, *existing.marks)
+        )
         for name, existing in HOSTS.items()
     ],
 )
@@ -327,6 +335,7 @@ def test_a_stopped_dnsmasq_leaves_a_host_the_servers_that_it_asked_in_turn(
 EVERYWHERE = """server:
   interface: 0.0.0.0
   access-control: 0.0.0.0/0 allow
+  do-ip6: no
   module-config: "iterator"
 forward-zone:
   name: "."

@@ -21,13 +21,13 @@ from tests.support.packages import Installer
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12"), pytest.mark.sequence]
 
-BINARY, UNIT = "/usr/bin/consul", "/lib/systemd/system/consul.service"
+BINARY, UNIT = "/usr/bin/consul", "/usr/lib/systemd/system/consul.service"
 # What a role leaves: no package knows the program, its user and its unit.
 BY_HAND = f"""
 cp -a {BINARY} {UNIT} /root/
 dpkg --purge consul
 mv /root/consul {BINARY}
-mv /root/consul.service {UNIT}
+install -D -m 644 /root/consul.service {UNIT}
 useradd --system --user-group consul
 mkdir -p /etc/consul.d /opt/consul
 """

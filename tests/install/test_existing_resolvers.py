@@ -16,6 +16,7 @@ from tests.install.test_existing_names import (
     OUTSIDE_ADDRESS,
     PUBLIC_SERVER,
     READY_SECONDS,
+    RESOLVED_PACKAGE,
     Existing,
     assert_answers,
     existing_host,
@@ -37,7 +38,7 @@ SERVER = (
     "--host-record=only.site.lan,10.7.7.7"
 )
 # The engine gives containers no IPv6, not even between their own programs.
-ENABLE_IPV6 = "mount -o remount,rw /proc/sys; sysctl -qw net.ipv6.conf.lo.disable_ipv6=0; mount -o remount,ro /proc/sys"
+ENABLE_IPV6 = "unshare --mount sh -c 'mount -o remount,bind,rw /proc/sys; sysctl -qw net.ipv6.conf.lo.disable_ipv6=0'"
 ONLY = "getent hosts only.site.lan | cut -d ' ' -f 1"
 # A VPN whose server is asked for the company's names alone.
 VPN = (
@@ -51,7 +52,8 @@ RESOLVED = "[Resolve]\nDNS={upstream}\nDNSSEC=yes\nDNSOverTLS=opportunistic\n"
 HOSTS = {
     # Nobody signs the names of a site, so its administrator excepts them.
     "resolved that demands signatures, and a VPN": Existing(
-        setup=f"systemctl disable --now dnsmasq; {INSTALL} systemd-resolved; systemctl restart systemd-resolved; {VPN}",
+        setup=f"systemctl disable --now dnsmasq; {INSTALL} {RESOLVED_PACKAGE}; "
+        f"systemctl restart systemd-resolved; {VPN}",
         files={
             "/etc/systemd/resolved.conf.d/site.conf": RESOLVED,
             "/etc/dnssec-trust-anchors.d/site.negative": "example\n",
@@ -62,7 +64,7 @@ HOSTS = {
     ),
     # A common way to give containers the host's names. resolved must not ask dnsmasq for them in turn.
     "dnsmasq that asks resolved": Existing(
-        setup=f"systemctl stop dnsmasq; {INSTALL} systemd-resolved; systemctl restart systemd-resolved dnsmasq",
+        setup=f"systemctl stop dnsmasq; {INSTALL} {RESOLVED_PACKAGE}; systemctl restart systemd-resolved dnsmasq",
         files={
             "/etc/systemd/resolved.conf.d/site.conf": "[Resolve]\nDNS={upstream}\n",
             "/etc/dnsmasq.d/site.conf": "interface=eth0\nbind-interfaces\nno-resolv\nserver=127.0.0.53\n",
@@ -88,7 +90,7 @@ HOSTS = {
 @pytest.fixture(scope="module")
 def owners(engine: docker.DockerClient, ready: str) -> str:
     """Give the image of a host that can install the programs."""
-    return with_downloads(engine, ready, "existing-resolvers", ("systemd-resolved", "libnss-resolve", "openresolv"))
+    return with_downloads(engine, ready, "existing-resolvers", (RESOLVED_PACKAGE, "libnss-resolve", "openresolv"))
 
 
 @pytest.mark.parametrize("existing", HOSTS.values(), ids=[name.replace(" ", "-") for name in HOSTS])
@@ -116,7 +118,7 @@ def test_programs_that_ask_resolved_keep_their_names_where_dnsmasq_answers_less(
 ) -> None:
     """Beside a file of the administrator's, resolved asks the servers there unless a file of its own names others."""
     existing = Existing(
-        setup=f"systemctl disable --now dnsmasq; {INSTALL} systemd-resolved libnss-resolve; rm -f /etc/resolv.conf; "
+        setup=f"systemctl disable --now dnsmasq; {INSTALL} {RESOLVED_PACKAGE} libnss-resolve; rm -f /etc/resolv.conf; "
         f"echo nameserver {upstream.address} >/etc/resolv.conf; systemctl restart systemd-resolved",
         files={"/etc/dnsmasq.d/site.conf": "stop-dns-rebind\n"},
         answers={OUTSIDE: OUTSIDE_ADDRESS, "grep -c '^hosts:.* resolve ' /etc/nsswitch.conf": "1"},
@@ -136,7 +138,7 @@ def test_a_site_server_that_programs_ask_before_resolved_is_named_and_the_remedy
 ) -> None:
     """It denies Consul's names, as a public server does."""
     existing = Existing(
-        setup=f"systemctl disable --now dnsmasq; {PUBLIC_SERVER}; {INSTALL} systemd-resolved; "
+        setup=f"systemctl disable --now dnsmasq; {PUBLIC_SERVER}; {INSTALL} {RESOLVED_PACKAGE}; "
         "ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf; "
         "echo DNS=198.51.100.1 >>/etc/systemd/resolved.conf; systemctl restart systemd-resolved",
         answers={},

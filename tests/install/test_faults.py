@@ -164,8 +164,10 @@ def test_a_look_at_a_sound_host_is_short(server: Host) -> None:
 
 def test_a_dnsmasq_that_lost_the_addresses_of_its_host_is_told_of_them(server: Host) -> None:
     container_ends = "ip link add other type veth peer name another && ip link delete other"
-    with mended(server, f"ip address delete 192.0.2.77/32 dev lo; rm {DNSMASQ_FILE}; {NAME} apply"):
+    undo = f"ip address delete 192.0.2.77/32 dev lo; mv /etc/dnsmasq.conf.was /etc/dnsmasq.conf; rm {DNSMASQ_FILE}"
+    with mended(server, f"{undo}; {NAME} apply"):
         # Only a dnsmasq that follows the host's addresses looks at them again.
+        server.run("sed -i.was '/^bind-interfaces/d' /etc/dnsmasq.conf")
         server.put(DNSMASQ_FILE, "bind-dynamic\n")
         server.run(f"{NAME} apply")
         server.wait_until(f"pgrep -af bind-dynamic || ! grep -q bind-interfaces /run/{NAME}/dnsmasq.env", 10)

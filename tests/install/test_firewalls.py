@@ -35,7 +35,11 @@ esac
 """
 CONTAINER = f"""
 set -e
+# A kernel without modules has no list of them, and Debian 11's firewalld fails on that.
+[ -e /proc/modules ] || sed -i s,/proc/modules,/dev/null, /usr/lib/python3/dist-packages/firewall/core/modules.py
+# It leaves its rules behind if it is stopped while it starts, or fails while it stops.
 systemctl disable --now firewalld
+nft flush ruleset
 mkdir -p {FOLDER} /etc/docker
 ip link add appnet type bridge
 ip address add 172.30.0.1/24 dev appnet
@@ -84,9 +88,9 @@ FIREWALLS = {
     ),
     "nftables": (NFT, "nft delete table inet story", f"nft insert rule inet story input ip daddr {ADDRESS} accept"),
     "two tables of nftables": (
-        NFT + NFT.replace("story", "second"),
-        "nft delete table inet story; nft delete table inet second",
-        f"nft insert rule inet second input ip daddr {ADDRESS} accept && nft insert rule inet story",
+        NFT + NFT.replace("story", "other"),
+        "nft delete table inet story; nft delete table inet other",
+        f"nft insert rule inet other input ip daddr {ADDRESS} accept && nft insert rule inet story",
     ),
     "ufw": ("ufw --force enable", "ufw --force disable; ufw --force reset", f"ufw allow to {ADDRESS}"),
     "firewalld, in no zone": (

@@ -23,7 +23,7 @@ from tests.install.release_kit import (
     wait_for_upgrade,
 )
 from tests.install.rpm_kit import Rpm
-from tests.support.packages import DIG, NAME, NEXT
+from tests.support.packages import ADDRESS, DIG, NAME, NEXT
 from tests.support.releases import FIRST, RELEASES
 
 pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
@@ -66,6 +66,8 @@ def test_settings_key_data_and_mask_are_kept_and_the_check_passes(upgrade, momen
     if moment == "after a reboot":
         reboot(host)
         wait_for_upgrade(host)
+        # The test bed overwrites resolv.conf at each boot, and no job waits for its repair.
+        host.wait_until(f"grep -q '^nameserver {ADDRESS}' /etc/resolv.conf", 10)
     assert state_of(host) == upgrade.before
     assert_check_passes(host)
     assert host.output(f"systemctl show --value --property=LoadState {REGISTRAR}") == "masked"

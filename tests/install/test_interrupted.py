@@ -173,10 +173,10 @@ def test_a_full_disk_leaves_the_old_version_whole(host: Host, installer: Install
     host.run(FILL.format(folder=folder))
     failed = deb.dpkg("--force-confold", "--install", installer.target, check=False)
     left = host.output(f"ls -A {folder} | grep -c dpkg-new || :")
-    whole = host.run(f"diff -r /var/tmp/full {folder}", check=False).returncode
+    changed = host.run(f"diff -r /var/tmp/full {folder}", check=False).output.strip()
     host.run(f"umount {folder}; rm -rf /var/tmp/full")
     assert failed.returncode != 0
     assert "No space left" in failed.output
-    assert (whole, left) == (0, "0") or folder.startswith("/etc")
+    assert (changed, left) == ("", "0") or folder.startswith("/etc")
     heal(host, installer.target)
     deb.dpkg("--purge", NAME)

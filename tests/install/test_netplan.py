@@ -9,7 +9,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab, reboot
 from tests.install.deb_kit import Deb
-from tests.install.test_existing_names import INSTALL, with_downloads
+from tests.install.test_existing_names import INSTALL, RESOLVED_PACKAGE, with_downloads
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
@@ -25,7 +25,7 @@ UPLINK = """network:
       addresses: [{address}/24]
       link-local: []
       accept-ra: false
-      routes: [{{to: default, via: {gateway}}}]
+      routes: [{{to: 0.0.0.0/0, via: {gateway}}}]
 """
 OWN = "10.99.0.1"
 OWN_LINK = f"""  bridges:
@@ -36,8 +36,6 @@ HAS_OWN = f"ip -4 -o address show dev dummy0 | grep -qF ' {OWN}/32 '"
 # As keepalived or a cloud's agent adds them.
 ADD_FOREIGN = "ip address add 198.51.100.9/32 dev eth0 && ip route add 203.0.113.0/24 dev eth0"
 UPLINK_STATE = "ip -4 -o address show dev eth0; ip -4 route show dev eth0"
-# Before Debian 12 and Ubuntu 22.10, resolved is a part of the package systemd.
-RESOLVED = "$(test -e /lib/systemd/systemd-resolved || echo systemd-resolved)"
 # Beside a server in resolved.conf, resolved needs the DNS settings of our interface.
 USE_RESOLVED = """
 mkdir -p /etc/systemd/resolved.conf.d
@@ -49,14 +47,14 @@ systemctl enable systemd-resolved && systemctl restart systemd-resolved
 
 @pytest.fixture(scope="module")
 def image(engine: docker.DockerClient, ready: str) -> str:
-    return with_downloads(engine, ready, "netplan", (f"netplan.io {RESOLVED}",))
+    return with_downloads(engine, ready, "netplan", (f"netplan.io {RESOLVED_PACKAGE}",))
 
 
 def use_netplan(host: Host, more: str = "") -> None:
     gateway = host.output("ip -4 route show default | cut -d' ' -f3")
     host.run(f"{INSTALL} netplan.io", seconds=120)
     host.put("/etc/netplan/site.yaml", UPLINK.format(address=host.address(), gateway=gateway) + more, mode=0o600)
-    host.run("netplan generate; systemctl enable --now systemd-networkd; systemctl restart systemd-networkd")
+    host.run("set -e; netplan generate; systemctl enable systemd-networkd; systemctl restart systemd-networkd")
     host.wait_until("networkctl --no-legend list eth0 | grep -q configured", 30)
 
 
@@ -69,7 +67,7 @@ def assert_resolves(host: Host, address: str, when: str) -> None:
 
 def test_foreign_addresses_and_routes_of_the_uplink_stay(lab, image, upstream, installer):
     with lab.host(image, name="floating", resolv_conf=upstream.resolv_conf) as host:
-        host.run(f"{INSTALL} {RESOLVED}", seconds=120)
+        host.run(f"{INSTALL} {RESOLVED_PACKAGE}", seconds=120)
         host.run(USE_RESOLVED.format(upstream=upstream.address))
         use_netplan(host)
         address = host.address()
@@ -138,7 +136,7 @@ def test_an_interface_of_netplans_keeps_its_address(
         assert_works(host, "after the install")
         reboot(host)
         assert_works(host, "after a boot")
-        host.run("netplan generate; networkctl reload; systemctl restart systemd-networkd")
+        host.run("set -e; netplan generate; networkctl reload; systemctl restart systemd-networkd")
         assert_works(host, "after a change of netplan's")
         installer.purge(host)
         host.wait_until(HAS_OWN, 10)

@@ -82,7 +82,7 @@ def absences(host, since):
     """Yield each time from the request to stop Consul until its next process runs as a follower."""
     stopped = 0.0
     for moment, line in events(host, since):
-        if "Stopping consul.service" in line:
+        if "systemd[1]: Stopping " in line:
             stopped = moment
         elif stopped and "Consul agent running!" in line:
             yield stopped, moment
@@ -96,7 +96,7 @@ def stops_as_leader(host, since):
         # Consul reports "cluster leadership lost" only after its leader's routines have ended.
         if "entering leader state" in line or "entering follower state" in line:
             leads = "entering leader state" in line
-        elif "Stopping consul.service" in line:
+        elif "systemd[1]: Stopping " in line:
             count, leads = count + (leads and moment >= since), False
     return count
 
@@ -121,7 +121,8 @@ def under_writes(hosts):
     for host in hosts:
         host.put("/root/writer.py", WRITER)
         writer = f"python3 /root/writer.py {host.name}-{since}"
-        host.run(f"systemd-run --collect --unit=writer -p StandardOutput=truncate:/root/written {writer}")
+        host.put("/root/written", "")
+        host.run(f"systemd-run --collect --unit=writer -p StandardOutput=append:/root/written {writer}")
         host.wait_until("test -s /root/written", 30)
     try:
         yield outcome

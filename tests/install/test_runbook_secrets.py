@@ -45,7 +45,8 @@ def load(client, *others):
     for host in (client, *others):
         host.put("/root/prober.py", Path(dns_prober.__file__).read_bytes())
         prober = f"python3 /root/prober.py {ADDRESS} 53 web.service.consul 50"
-        host.run(f"systemd-run --unit=prober --property=StandardOutput=truncate:/root/prober.json {prober}")
+        host.put("/root/prober.json", "")
+        host.run(f"systemd-run --unit=prober --property=StandardOutput=append:/root/prober.json {prober}")
     client.put("/root/writer.sh", WRITER)
     client.run("rm -f /root/stop; systemd-run --unit=writer sh -c 'sh /root/writer.sh >/root/acked 2>/root/refused'")
     yield
@@ -187,6 +188,7 @@ def test_no_rotation_begins_while_a_client_to_be_expelled_would_receive_the_key(
 def test_an_expelled_client_can_do_nothing_and_has_no_new_secret(hosts):
     first, second, third, client, stolen = hosts
     old = stored(stolen)
+    route = stolen.output("ip -4 route show default")
     stolen.run("consul kv put before/expulsion 1 && ip link set eth0 down")
     with load(client, second):
         follow(first, "--expel web-3\n")
@@ -194,18 +196,19 @@ def test_an_expelled_client_can_do_nothing_and_has_no_new_secret(hosts):
         give(first, third, "--server")
         give(first, client)
         follow(first, "rotate --finish")
-    stolen.run("ip link set eth0 up")
+    stolen.run(f"ip link set eth0 up && ip route replace {route}")
     stolen.wait_until(f"bash -c ': >/dev/tcp/{first.address()}/8300'", 30)
     assert_retired(first, old)
     for command in ("kv get kept/1", "kv put forged 1"):
         assert stolen.run(f"consul {command}", check=False).returncode
     stolen.run(f"consul services register -name=forged; consul join {first.address()}", check=False)
+    # Consul writes each key that it receives into its keyring's file, which a restart removes.
+    found = stolen.file("/opt/consul/serf/local.keyring").text
+    assert own_key(stolen) in found
     assert join(stolen, stolen.file(LEAKED).text, check=False).returncode == 1
     assert "forged" not in first.output("consul catalog services")
     assert "web-3" not in first.output("consul members; consul catalog nodes")
-    # Consul writes each key that it receives into its keyring's file.
-    found = stolen.output(f"cat /opt/consul/serf/local.keyring {DIRECTORY}/* /run/{NAME}/*.d/*")
-    assert own_key(stolen) in found
+    found += stolen.output(f"cat $(find /opt/consul/serf -name '*.keyring') {DIRECTORY}/* /run/{NAME}/*.d/*")
     assert [name for name, secret in {**stored(first), "key": own_key(first)}.items() if secret in found] == []
     stolen.run(DIE)
 

@@ -41,6 +41,10 @@ listen-address=198.51.100.1
 enable-dbus
 """
 BUS = "uk.org.thekelleys.dnsmasq"
+# The rpm that stands in for Enterprise Linux's dnsmasq has none.
+BUS_POLICY = (
+    f'<busconfig><policy user="root"><allow own="{BUS}"/><allow send_destination="{BUS}"/></policy></busconfig>'
+)
 # DHCPREQUEST of 02:00:00:00:00:07 for 198.51.100.15, to be answered by unicast: header, cookie, type 3, address, end.
 REQUEST = (
     r"\x01\x01\x06\x00\x00\x00\x00\x07\x00\x00\x00\x00"
@@ -117,10 +121,13 @@ def test_an_administrator_switches_the_sandbox_off(host: Host) -> None:
 
 
 @pytest.fixture
-def site(host: Host) -> Iterator[str]:
+def site(host: Host, distribution: Distribution) -> Iterator[str]:
     """Give the prefix of a command on a machine that gets addresses and files from the host's dnsmasq."""
     host.run(f"set -e\n{SITE}")
     host.put("/etc/dnsmasq.d/site.conf", DHCP)
+    if distribution.family is Family.RPM:
+        host.put("/etc/dbus-1/system.d/dnsmasq.conf", BUS_POLICY)
+        host.run("systemctl reload-or-restart dbus")
     restart(host, "dnsmasq.service")
     yield "ip netns exec machine"
     host.run("rm /etc/dnsmasq.d/site.conf && ip link del site0 && ip netns del machine")

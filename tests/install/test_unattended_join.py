@@ -6,6 +6,7 @@ import pytest
 
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.settings.host_values import host_values, settings_text
+from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import temporary_image
 from consul_docker_host.testbed.lab import reboot
@@ -106,6 +107,8 @@ def test_set_starts_the_wait_a_removal_ends_it_and_a_late_file_joins(boot, first
         late.wait_until(lambda: "cannot be read" in journal(late), 60)
         installer.remove(late)
         assert state(late) == "inactive"
+        if installer.family is Family.RPM:
+            late.run(["mv", f"{SETTINGS}.rpmsave", SETTINGS])
         installer.install(late)
         late.wait_until(lambda: state(late) == "active", 60)
         late.put(FILE, token(first), mode=0o600)

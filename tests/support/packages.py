@@ -85,8 +85,8 @@ class Installer:
         return self._manage("remove", [self.name], host)
 
     def purge(self, host: Host) -> Result:
-        """Remove the package and its configuration files; an rpm has no such step."""
-        return self._manage("purge", [self.name], host)
+        """Remove the package and its configuration files; for an rpm, its removal does that."""
+        return self._manage("remove" if self.family is Family.RPM else "purge", [self.name], host)
 
     def become_server(self, host: Host) -> None:
         """Make the host a cluster of one, as the file's own comments tell, and wait until it answers."""

@@ -36,7 +36,7 @@ def is_excluded(case: pytest.Item, *, is_short: bool) -> bool:
     enough, only = names_of(case, "short_form_on", known), names_of(case, "only_on", known)
     if not isinstance(distribution, Distribution):
         return False
-    if only and distribution.name not in only:
+    if (only and distribution.name not in only) or distribution.name in names_of(case, "not_on", known):
         return True
     is_of_another_family = bool(families) and distribution.family not in families
     return is_of_another_family or (is_short and bool(enough) and distribution.name not in enough)
