@@ -144,6 +144,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "--no-block reload systemd-resolved.service",
         *(f"--no-block start consul-docker-host-{name}.service" for name in ("held", "late", "restart")),
         "--no-block start consul-docker-host.target",
+        "--no-block restart *.service",
         "--no-block try-restart *.service",
         "--quiet is-active *.service",
         "--version",

@@ -19,6 +19,11 @@ from tests.support.packages import NAME, Installer
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
 MOMENTS, LONG_MOMENTS = 2, 50
+LOAD_BYTECODE = """
+import marshal, pathlib, sys
+for path in pathlib.Path(sys.argv[1]).rglob("*.pyc"):
+    marshal.loads(path.read_bytes()[16:])
+"""
 
 
 @pytest.fixture(scope="module")
@@ -173,10 +178,13 @@ def test_a_full_disk_leaves_the_old_version_whole(host: Host, installer: Install
     host.run(FILL.format(folder=folder))
     failed = deb.dpkg("--force-confold", "--install", installer.target, check=False)
     left = host.output(f"ls -A {folder} | grep -c dpkg-new || :")
-    changed = host.run(f"diff -r /var/tmp/full {folder}", check=False).output.strip()
+    # The way back compiles the program again, and Python 3.9 does not write the same bytes each time.
+    loaded = host.run(["python3", "-c", LOAD_BYTECODE, folder], check=False)
+    changed = host.run(f"diff -r -x '*.pyc' /var/tmp/full {folder}", check=False).output.strip()
     host.run(f"umount {folder}; rm -rf /var/tmp/full")
     assert failed.returncode != 0
     assert "No space left" in failed.output
+    assert loaded.returncode == 0, loaded.output
     assert (changed, left) == ("", "0") or folder.startswith("/etc")
     heal(host, installer.target)
     deb.dpkg("--purge", NAME)

@@ -31,6 +31,7 @@ OWN = "10.99.0.1"
 OWN_LINK = f"""  bridges:
     dummy0:
       addresses: [{OWN}/32]
+      optional: true  # a bridge without ports has no carrier, for which netplan 1.1 makes a boot wait
 """
 HAS_OWN = f"ip -4 -o address show dev dummy0 | grep -qF ' {OWN}/32 '"
 # As keepalived or a cloud's agent adds them.
