@@ -32,7 +32,7 @@ MARKS = (
     "family(name): is about distributions that install this format, deb or rpm",
     "short_form_on(*names): these distributions are enough for the short form; --long and --distro run the others",
     "only_on(*names): the test environment exists for these distributions alone",
-    "not_on(*names): a program of these distributions lacks what the scenario is about",
+    "not_on(*names): these distributions lack what the scenario is about",
 )
 
 

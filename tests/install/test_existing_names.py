@@ -151,12 +151,12 @@ HOSTS = {
     # unbound gets its servers from resolvconf, which also knows dnsmasq's address.
     "unbound that gets its servers from resolvconf": Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} resolvconf; {INSTALL} unbound; systemctl restart unbound; "
-        "resolvconf -a eth0.site </srv/servers; "
+        "chmod +x /etc/resolvconf/update.d/unbound; resolvconf -a eth0.site </srv/servers; "
         "timeout 20 sh -c 'until grep -q \"^nameserver 127\" /etc/resolv.conf; do sleep 0.2; done'",
         files={
             "/srv/servers": "nameserver {upstream}\n",
             "/etc/unbound/unbound.conf.d/site.conf": "server:\n  interface: 127.0.0.1\n  do-ip6: no\n"
-            '  module-config: "iterator"\n',
+            '  module-config: "iterator"\nremote-control:\n  control-enable: yes\n',
         },
         answers={OUTSIDE: upstream.ADDRESS, f"{DIG} {upstream.NAME} @127.0.0.1": upstream.ADDRESS},
     ),

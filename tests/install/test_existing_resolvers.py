@@ -90,7 +90,7 @@ HOSTS = {
 @pytest.fixture(scope="module")
 def owners(engine: docker.DockerClient, ready: str) -> str:
     """Give the image of a host that can install the programs."""
-    return with_downloads(engine, ready, "existing-resolvers", (RESOLVED_PACKAGE, "libnss-resolve", "openresolv"))
+    return with_downloads(engine, ready, "existing-resolvers", (RESOLVED_PACKAGE, "openresolv"))
 
 
 @pytest.mark.parametrize("existing", HOSTS.values(), ids=[name.replace(" ", "-") for name in HOSTS])
@@ -113,6 +113,7 @@ def test_names_are_found_beside_the_package_and_after_it(
         assert_answers(host, existing.answers, "after the purge")
 
 
+@pytest.mark.not_on("debian-11")  # the libnss-resolve that fits its systemd cannot be downloaded
 def test_programs_that_ask_resolved_keep_their_names_where_dnsmasq_answers_less(
     lab: Lab, owners: str, upstream: Upstream, installer: Installer
 ) -> None:
@@ -123,7 +124,8 @@ def test_programs_that_ask_resolved_keep_their_names_where_dnsmasq_answers_less(
         files={"/etc/dnsmasq.d/site.conf": "stop-dns-rebind\n"},
         answers={OUTSIDE: OUTSIDE_ADDRESS, "grep -c '^hosts:.* resolve ' /etc/nsswitch.conf": "1"},
     )
-    with existing_host(lab, owners, "asked", upstream, existing) as host:
+    image = with_downloads(lab.client, owners, "nss-resolve", ("libnss-resolve",))
+    with existing_host(lab, image, "asked", upstream, existing) as host:
         assert_answers(host, existing.answers, "before")
         installer.install(host)
         assert_answers(host, existing.answers, "after the install")
