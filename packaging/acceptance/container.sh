@@ -18,7 +18,9 @@ case $1 in
         rm -r "$tree"
         ;;
     agent)
-        tar -C / -c usr/bin/consul | docker import --change 'ENV PATH=/usr/bin' - "$2"
+        # Docker 20.10.5 creates missing directories for root alone.
+        tar -C / -c --no-recursion usr usr/bin usr/bin/consul |
+            docker import --change 'ENV PATH=/usr/bin' - "$2"
         cp --remove-destination /usr/bin/consul "$3/consul"
         dpkg --purge consul
         ;;
