@@ -49,11 +49,15 @@ VPN = (
     "resolvectl dns vpn0 10.66.0.1; resolvectl domain vpn0 '~corp.example'"
 )
 RESOLVED = "[Resolve]\nDNS={upstream}\nDNSSEC=yes\nDNSOverTLS=opportunistic\n"
+# The step that docs/operate/dns.md names for this release.
+EXCEPT_CONSUL = (
+    "systemctl --version | grep -q '^systemd 247' && echo consul >>/etc/dnssec-trust-anchors.d/site.negative"
+)
 HOSTS = {
     # Nobody signs the names of a site, so its administrator excepts them.
     "resolved that demands signatures, and a VPN": Existing(
         setup=f"systemctl disable --now dnsmasq; {INSTALL} {RESOLVED_PACKAGE}; "
-        f"systemctl restart systemd-resolved; {VPN}",
+        f"{EXCEPT_CONSUL}; systemctl restart systemd-resolved; {VPN}",
         files={
             "/etc/systemd/resolved.conf.d/site.conf": RESOLVED,
             "/etc/dnssec-trust-anchors.d/site.negative": "example\n",
