@@ -190,8 +190,9 @@ def last_use(tag: str) -> float:
 
 def prune(client: docker.DockerClient, tag: str) -> None:
     """Remove the former images of an image's name. One that a host still runs on stays until the next time."""
-    images = client.images.list(name=REPOSITORY)
-    same = {other for image in images for other in image.tags if name_of(other) == name_of(tag)}
+    # images.list() also inspects each image, and fails at one that another process removes meanwhile.
+    images = client.api.images(name=REPOSITORY)
+    same = {other for image in images for other in image["RepoTags"] or () if name_of(other) == name_of(tag)}
     for former in sorted(same - current_tags(same)):
         with contextlib.suppress(APIError):
             client.images.remove(former)
