@@ -56,7 +56,8 @@ def test_join_check_and_status_name_a_newer_client(hosts):
 def rules_after_upkeep(server, rules):
     server.put("/root/rules.hcl", rules)
     as_root(server, f"consul acl policy update -name {NAME}-agent -rules @/root/rules.hcl")
-    server.run(f"systemctl start {UPKEEP}")
+    # A start would join a run of the timer that has read the policy already.
+    server.run(f"systemctl restart {UPKEEP}")
     return json.loads(as_root(server, f"consul acl policy read -format json -name {NAME}-agent").stdout)["Rules"]
 
 

@@ -96,8 +96,9 @@ def assert_retired(server, tokens):
 
 
 def gossip_keys(server):
-    pools = json.loads(server.output(f'curl -sf -H "X-Consul-Token: $(cat {DIRECTORY}/management.token)" {KEYRING}'))
-    return {key for pool in pools for key in pool["Keys"]}
+    answer = server.output(f'echo "X-Consul-Token: $(cat {DIRECTORY}/management.token)" | curl -sS -H @- {KEYRING}')
+    assert answer.startswith("["), answer
+    return {key for pool in json.loads(answer) for key in pool["Keys"]}
 
 
 def own_key(host):
