@@ -12,6 +12,7 @@ from host_program.consul.config import agent_config
 from host_program.consul.restarting import restart, restart_checks, rolling_restart, turn
 from host_program.consul.restarting.turn import KEY
 from host_program.settings import load_host
+from host_program.system import systemd
 from host_program.system.changes import Change
 from host_program.system.output import Failure
 from host_program.system.process import Done
@@ -111,6 +112,7 @@ def start(host, monkeypatch):
         monkeypatch.setattr(time, "time", lambda: made.now + turn.SLOT_SECONDS)
         monkeypatch.setattr(quorum, "is_listening", lambda each: each != made.peers[-1] or made.now >= made.up_at)
         monkeypatch.setattr(rolling_restart, "run", made.run)
+        monkeypatch.setattr(systemd, "request_restart", made.run)
         monkeypatch.setattr(restart_checks, "require_safe", lambda *_: None)
         monkeypatch.setattr(restart, "has_job", lambda _: False)
         monkeypatch.setattr(restart, "timeout_factor", lambda: 1)
