@@ -220,6 +220,8 @@ def test_a_cluster_without_acls_is_backed_up_recovered_and_restored(hosts):
     copy_backup(first, heir)
     run(first, "leave --yes")
     assert is_idle(first)
+    assert is_idle(heir), heir.output("consul members")
+    heir.run("test ! -e /opt/consul/raft")
     run(heir, f"restore {BACKUP}")
     client.wait_until(lambda: has_keys(client), 60)
 

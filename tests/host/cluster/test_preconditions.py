@@ -31,6 +31,8 @@ def host(rendered, tmp_path, monkeypatch):
     ("path", "text"),
     [
         (SNAPSHOT, ALONE),
+        (SNAPSHOT, f"{ALONE}alive: renamed 192.0.2.1:8301\n"),
+        (SNAPSHOT, f"{ALONE}alive: this 192.0.2.7:8301\n"),
         (SNAPSHOT, f"{JOINED}leave\n"),
         (FILE, "ROLE=server\nDATACENTER=east\nRETRY_JOIN=192.0.2.9\nCONSUL_ACCESS=read\n"),
         ("/etc/consul.d/own.hcl", 'encrypt = ""\nui_config { enabled = true }\n'),

@@ -30,9 +30,8 @@ def start(rendered, tmp_path, monkeypatch):
         now = ORIGINAL | changed
         if not changed:
             write(host, f"{DATA}/node-id", "1")
-            write(
-                host, f"{DATA}/serf/local.snapshot", "".join(f"alive: {each} 10.0.0.9:8301\n" for each in KINDS[kind])
-            )
+            lines = (f"alive: {name} 10.0.0.{number}:8301\n" for number, name in enumerate(KINDS[kind], 1))
+            write(host, f"{DATA}/serf/local.snapshot", "".join(lines))
             if "server" in kind:
                 write(host, f"{DATA}/raft/raft.db", "")
         write(host, "/etc/machine-id", now["machine"])

@@ -22,15 +22,17 @@ def directory(host: Host, config: Effective) -> str:
 
 def members(host: Host, place: str) -> set[str]:
     """Return the names of the members that the agent knew last, with its own."""
-    names: set[str] = set()
+    names: dict[str, str] = {}
     # https://github.com/hashicorp/serf/blob/master/serf/snapshot.go
     for line in read_text(host.path(f"{place}/{SNAPSHOT}")).splitlines():
         event, _, rest = line.partition(": ")
         if event == "alive":
-            names.add(rest.rpartition(" ")[0])
+            name, _, address = rest.rpartition(" ")
+            # A renamed agent is still listed under its former name, at the same address.
+            names[address] = name
         elif event == "leave":
             names.clear()
-    return names
+    return set(names.values())
 
 
 def was_server(host: Host, place: str) -> bool:
