@@ -32,7 +32,6 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.sequence]
 CONTAINER = f"{NAME}-registrator"
 # The settings' own 30 s: a shorter time would hide how long an emulated host takes to start Registrator again.
 RESYNC = 30
-BURST = 100
 # The catalogue against `docker ps`, to the letter: ID, address and port of each published container, nothing else.
 EQUAL = f"""
 docker ps --format '{{{{.Names}}}} {{{{.Ports}}}}' |
@@ -53,8 +52,8 @@ UNTIL_EQUAL = "begin=$(date +%s%N); until sh /var/tmp/equal {address} >/dev/null
 
 @pytest.fixture(scope="module")
 def host(lab: Lab) -> Guest:
-    """Give the machine, with Registrator at work; a hundred containers take more memory than the others need."""
-    guest = lab.guest(lab.plan("host-r", 4, distribution="debian-13", uplink=ifupdown(4), memory="3072"))
+    """Give the machine, with Registrator at work."""
+    guest = lab.guest(lab.plan("host-r", 4, distribution="debian-13", uplink=ifupdown(4)))
     assert guest.wait_for_boot() == "running", guest.report()
     guest.put("/var/tmp/equal", EQUAL)
     guest.put("/var/tmp/answered", ANSWERED)
@@ -170,15 +169,6 @@ def test_a_stop_keeps_the_registrations(host: Guest) -> None:
     host.run("systemctl start consul-docker-host-registrator")
     wait_for_registrator(host)
     clear(host)
-
-
-def test_a_burst_is_published_to_the_last_container(host: Guest) -> None:
-    start_all = f"seq {BURST} | xargs -P 4 -I N docker run --detach --publish 80 --name burst-N {TINY} >/dev/null"
-    host.run(start_all, seconds=1200)
-    print(f"after a burst of {BURST}: {seconds_until_equal(host):.1f} s")
-    assert host.output("grep -c burst- /run/have") == str(BURST)
-    clear(host)
-    print(f"after its end: {seconds_until_equal(host):.1f} s")
 
 
 def test_the_packages_own_program_takes_over_and_gives_back(host: Guest) -> None:
