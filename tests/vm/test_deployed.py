@@ -53,11 +53,12 @@ class Fleet:
     folder: Path
 
     def deploy(self) -> dict[str, Any]:
-        """Run `inv deploy` and return its report."""
+        """Run `inv deploy` and return its report; it must succeed."""
         argv = [sys.executable, "-m", "invoke", "deploy", f"--inventory={self.folder / 'fleet.py'}", "--json"]
         result = run(argv, cwd=ROOT, timeout=scaled(DEPLOY_SECONDS), check=False)
         assert result.stdout.startswith("{"), result.output
         report: dict[str, Any] = json.loads(result.stdout)
+        assert report["ok"], result.output
         return report
 
 
@@ -84,6 +85,8 @@ def prepare(guest: Guest) -> None:
     install_consul(guest)
     guest.run("apt-get install --yes --no-install-recommends openssh-server", seconds=INSTALL_SECONDS)
     load_images(guest)
+    # For the check that a deploy runs over ssh: its time limits are those of a machine that is not emulated.
+    guest.run("echo CONSUL_DOCKER_HOST_PATIENCE=10 >>/etc/environment")
 
 
 @pytest.fixture(scope="module")
@@ -113,7 +116,6 @@ def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Fleet:
 
 def test_one_deploy_makes_a_cluster_of_healthy_hosts(fleet: Fleet) -> None:
     report = fleet.deploy()
-    assert report["ok"], report
     assert [each["state"] for each in report["hosts"]] == ["ok", "ok", "ok"], report
     members = fleet.guests[2].output("consul members").splitlines()[1:]
     assert {line.split()[0] for line in members} == {guest.name for guest in fleet.guests}
@@ -121,7 +123,6 @@ def test_one_deploy_makes_a_cluster_of_healthy_hosts(fleet: Fleet) -> None:
 
 def test_a_second_one_changes_nothing(fleet: Fleet) -> None:
     report = fleet.deploy()
-    assert report["ok"], report
     assert [each["changed"] for each in report["hosts"]] == [[], [], []]
 
 
