@@ -50,3 +50,15 @@ class Deb:
     def main_process(self, unit: str) -> str:
         """Return the unit's process, 0 where it has none."""
         return self.host.output(["systemctl", "show", "--property=MainPID", "--value", unit])
+
+
+def heal(host: Host, package: str) -> None:
+    """Do what dpkg tells its user to do after an interruption, and see that all is whole."""
+    deb = Deb(host)
+    deb.dpkg("--force-confold", "--configure", "--pending", check=False)
+    if not deb.status().startswith("ii"):
+        # The unpacking itself was interrupted: dpkg asks for the package again.
+        deb.dpkg("--force-confold", "--install", package)
+    assert deb.status() == "ii"
+    assert deb.verify() == ""
+    assert host.output("dpkg --audit") == ""

@@ -1,9 +1,8 @@
-"""Scenario: dpkg is killed, the disk is full, /etc is read-only: the state is old or new, and a retry heals."""
+"""Scenario: dpkg is killed in an installation or a removal, or /etc is read-only: a retry heals."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
@@ -11,29 +10,20 @@ from consul_docker_host.testbed import tree
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
-from tests.install.deb_kit import Deb
-from tests.install.kit import FILL, assert_late_writers_leave_nothing
+from tests.install.deb_kit import Deb, heal
+from tests.install.kit import assert_late_writers_leave_nothing
 from tests.install.step_kit import Interruption, choose, script_of, scripts
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
-MOMENTS, LONG_MOMENTS = 2, 50
-LOAD_BYTECODE = """
-import marshal, pathlib, sys
-for path in pathlib.Path(sys.argv[1]).rglob("*.pyc"):
-    marshal.loads(path.read_bytes()[16:])
-"""
 
 
 @pytest.fixture(scope="module")
-def host(
-    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, old: Path
-) -> Iterator[Host]:
-    """Give a host with all that the package depends on, and both versions at hand."""
+def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer) -> Iterator[Host]:
+    """Give a host with all that the package depends on, and the package at hand."""
     with lab.host(ready, name=f"{distribution.name}-killed", resolv_conf=upstream.resolv_conf) as host:
         installer.bring(host)
-        Deb(host).put(old)
         yield host
 
 
@@ -41,23 +31,6 @@ def host(
 def before(host: Host) -> tree.Tree:
     """Give the host's tree without the package."""
     return host.tree()
-
-
-@pytest.fixture
-def moments(request: pytest.FixtureRequest) -> int:
-    return LONG_MOMENTS if request.config.getoption("long") else MOMENTS
-
-
-def heal(host: Host, package: str) -> None:
-    """Do what dpkg tells its user to do after an interruption, and see that all is whole."""
-    deb = Deb(host)
-    deb.dpkg("--force-confold", "--configure", "--pending", check=False)
-    if not deb.status().startswith("ii"):
-        # The unpacking itself was interrupted: dpkg asks for the package again.
-        deb.dpkg("--force-confold", "--install", package)
-    assert deb.status() == "ii"
-    assert deb.verify() == ""
-    assert host.output("dpkg --audit") == ""
 
 
 def assert_as_before(host: Host, before: tree.Tree) -> None:
@@ -131,30 +104,6 @@ def test_a_start_that_is_under_way_does_not_hinder_a_purge(host: Host, installer
     assert_late_writers_leave_nothing(host, ["dpkg", "--purge", NAME])
 
 
-@pytest.mark.timeout(1800)
-def test_an_upgrade_killed_at_any_step_is_the_old_or_the_new_version(
-    host: Host, installer: Installer, old: Path, moments: int
-) -> None:
-    deb = Deb(host)
-
-    def go_back() -> None:
-        deb.dpkg("--force-confold", "--install", f"/var/tmp/{old.name}")
-
-    go_back()
-    command = ["dpkg", "--force-confold", "--install", installer.target]
-    upgrade = Interruption(host=host, command=command, back=go_back)
-    steps = upgrade.steps()
-    assert scripts(steps) == ["prerm", "preinst", "postrm", "postinst"]
-    deb.dpkg("--force-confold", "--install", installer.target)
-    new = deb.version()
-    for step in choose(steps, moments):
-        go_back()
-        upgrade.kill(step)
-        heal(host, installer.target)
-        assert deb.version() in {"0.0.9", new}
-        assert host.failed_units() == ""
-
-
 def test_a_read_only_etc_is_told_and_a_retry_succeeds(host: Host, before: tree.Tree, installer: Installer) -> None:
     deb = Deb(host)
     deb.dpkg("--purge", NAME)
@@ -166,25 +115,3 @@ def test_a_read_only_etc_is_told_and_a_retry_succeeds(host: Host, before: tree.T
     heal(host, installer.target)
     deb.dpkg("--purge", NAME)
     assert tree.compare(before, host.tree()) == tree.Difference(left=(), changed=(), missing=())
-
-
-@pytest.mark.parametrize(
-    "folder", ["/usr/lib/consul-docker-host", pytest.param("/etc/dnsmasq.d", marks=pytest.mark.long)]
-)
-def test_a_full_disk_leaves_the_old_version_whole(host: Host, installer: Installer, old: Path, folder: str) -> None:
-    deb = Deb(host)
-    deb.dpkg("--force-confold", "--install", f"/var/tmp/{old.name}")
-    # All that is there fits, and nothing more.
-    host.run(FILL.format(folder=folder))
-    failed = deb.dpkg("--force-confold", "--install", installer.target, check=False)
-    left = host.output(f"ls -A {folder} | grep -c dpkg-new || :")
-    # The way back compiles the program again, and Python 3.9 does not write the same bytes each time.
-    loaded = host.run(["python3", "-c", LOAD_BYTECODE, folder], check=False)
-    changed = host.run(f"diff -r -x '*.pyc' /var/tmp/full {folder}", check=False).output.strip()
-    host.run(f"umount {folder}; rm -rf /var/tmp/full")
-    assert failed.returncode != 0
-    assert "No space left" in failed.output
-    assert loaded.returncode == 0, loaded.output
-    assert (changed, left) == ("", "0") or folder.startswith("/etc")
-    heal(host, installer.target)
-    deb.dpkg("--purge", NAME)
