@@ -94,6 +94,7 @@ def test_disabled_stays_disabled_when_the_upgrade_was_killed(
     host.run(NEXT_SECOND)
     Rpm(host).run("--upgrade", "--replacepkgs", installer.target)
     assert not host.service(TARGET).is_enabled
+    host.run(["systemctl", "enable", TARGET])
 
 
 @pytest.mark.parametrize(
