@@ -190,6 +190,8 @@ def test_the_packages_own_program_takes_over_and_gives_back(host: Guest) -> None
 def test_a_removal_takes_its_services_along_and_names_who_still_asks(host: Guest) -> None:
     # Enabled, Consul outlives the package; what Registrator did not make stays in it.
     host.run("systemctl enable consul")
+    # By itself Consul does not choose between the host's address and that of Docker's bridge.
+    host.put("/etc/consul.d/own.hcl", f'bind_addr = "{host.address}"\n')
     register = 'curl --silent --fail --request PUT --data \'{"Name": "own"}\''
     host.run(f"{register} http://{ADDRESS}:8500/v1/agent/service/register")
     start(host, "asks", f"--dns {ADDRESS}")
