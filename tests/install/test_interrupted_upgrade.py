@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from consul_docker_host.testbed import tree
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
@@ -39,7 +40,7 @@ def host(
 def test_an_upgrade_killed_at_any_step_is_the_old_or_the_new_version(
     host: Host, installer: Installer, old: Path, moments: int
 ) -> None:
-    deb = Deb(host)
+    deb, before = Deb(host), host.tree()
 
     def go_back() -> None:
         deb.dpkg("--force-confold", "--install", f"/var/tmp/{old.name}")
@@ -57,6 +58,8 @@ def test_an_upgrade_killed_at_any_step_is_the_old_or_the_new_version(
         heal(host, installer.target)
         assert deb.version() in {"0.0.9", new}
         assert host.failed_units() == ""
+    deb.dpkg("--purge", NAME)
+    assert tree.compare(before, host.tree()) == tree.Difference(left=(), changed=(), missing=())
 
 
 @pytest.mark.parametrize(

@@ -41,7 +41,13 @@ def host(
 
 
 @pytest.fixture(scope="module")
-def clean(host: Host, installer: Installer) -> tree.Tree:
+def before(host: Host) -> tree.Tree:
+    """Give the host's tree before any version was installed."""
+    return host.tree()
+
+
+@pytest.fixture(scope="module")
+def clean(host: Host, before: tree.Tree, installer: Installer) -> tree.Tree:
     """Give the host's tree with the package, as an undisturbed installation leaves it."""
     Rpm(host).run("--upgrade", installer.target)
     host.wait_until(lambda: is_settled(host), 30)
@@ -86,7 +92,7 @@ def test_a_killed_upgrade_heals(
 
 @pytest.mark.long
 def test_disabled_stays_disabled_when_the_upgrade_was_killed(
-    host: Host, upgrade: Interruption, upgrade_steps: list[str], installer: Installer
+    host: Host, before: tree.Tree, upgrade: Interruption, upgrade_steps: list[str], installer: Installer
 ) -> None:
     go_back(host)
     host.run(["systemctl", "disable", TARGET])
@@ -94,7 +100,8 @@ def test_disabled_stays_disabled_when_the_upgrade_was_killed(
     host.run(NEXT_SECOND)
     Rpm(host).run("--upgrade", "--replacepkgs", installer.target)
     assert not host.service(TARGET).is_enabled
-    host.run(["systemctl", "enable", TARGET])
+    Rpm(host).run("--erase", NAME)
+    assert tree.compare(before, host.tree()) == tree.Difference(left=(), changed=(), missing=())
 
 
 @pytest.mark.parametrize(
