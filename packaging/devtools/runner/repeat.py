@@ -19,7 +19,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace, write_text
 from devtools.runner.load import MOST as MOST_LOAD
 from devtools.runner.load import running_load
-from devtools.runner.suites import LONG_TIMEOUT, NO_TESTS, SUITES, TESTED_VARIABLE, tested
+from devtools.runner.suites import NO_TESTS, SUITE_TIMEOUT, SUITES, TESTED_VARIABLE, tested
 from devtools.runner.times import results_folder
 
 MOST_TIMES = 1000
@@ -133,7 +133,7 @@ def run_once(work: Workspace, chosen: Wanted) -> Round:
     begin = time.monotonic()
     # The caller's own variables, such as FPM_GEMS, count as they do in `inv test`.
     variables = {**os.environ, TESTED_VARIABLE: str(tested(work).dist)}
-    result = run(argv, cwd=work.root, env=variables, timeout=LONG_TIMEOUT, check=False)
+    result = run(argv, cwd=work.root, env=variables, timeout=SUITE_TIMEOUT, check=False)
     seconds = time.monotonic() - begin
     if result.returncode in {NO_TESTS, USAGE_ERROR}:
         reason = f"{chosen.case}: pytest selected no test\n{result.output.strip()}"

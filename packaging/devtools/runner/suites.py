@@ -37,8 +37,8 @@ from devtools.runner.summary import conclude
 from devtools.runner.times import read_times, results_folder, save_long_run, save_run, times_file
 from devtools.runner.together import Run, longest_first, run_together
 
-SUITE_TIMEOUT = 2 * 3600.0
-LONG_TIMEOUT = 4 * 3600.0
+# Ends a suite that hangs. The install suite needs about half of it on two slow cores, beside another suite.
+SUITE_TIMEOUT = 4 * 3600.0
 # A user may look at a failed machine for as long as it takes.
 KEPT_TIMEOUT = 24 * 3600.0
 # The variable in which the tests find the directory with the artefacts.
@@ -253,9 +253,7 @@ def tested(work: Workspace) -> Workspace:
 
 def timeout_of(choice: Choice) -> float:
     """Return how many seconds a suite may take."""
-    if choice.is_kept:
-        return KEPT_TIMEOUT
-    return LONG_TIMEOUT if choice.is_long else SUITE_TIMEOUT
+    return KEPT_TIMEOUT if choice.is_kept else SUITE_TIMEOUT
 
 
 def recorded(
