@@ -75,7 +75,9 @@ def test_one_deploy_makes_a_secure_cluster_and_keeps_no_secret(fleet):
     assert voters(fleet.server) == SERVERS
     assert sorted(client.output(f"{DIG} consul.service.consul").split()) == sorted(h.address() for h in fleet.servers)
     assert client.output(f"curl -s -X PUT -d 1 {API}/kv/article") == "true"
-    assert client.output(f"curl -s -o /dev/null -w '%{{http_code}}' {API}/snapshot") == "403"
+    # A server answers for a stale snapshot itself. If one is forwarded with TLS, a reset can overtake the refusal.
+    for host, path in ((fleet.server, "snapshot?stale"), (client, "acl/tokens"), (client, "operator/keyring")):
+        assert host.output(f"curl -s -o /dev/null -w '%{{http_code}}' {API}/{path}") == "403", (host.name, path)
     assert fleet.server.output(f"{NAME} token --list").splitlines()[1:] == []
     kept = {path.name for path in fleet.folder.rglob("*") if path.is_file()}
     assert kept == {"fleet.py", "all.py", "key", "key.pub", "known_hosts"}
