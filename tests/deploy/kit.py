@@ -24,7 +24,7 @@ from consul_docker_host.testbed.rpm import rpm_image
 from consul_docker_host.testbed.speed import scaled
 from tests.support.containers.settled import ready_image
 from tests.support.inventory import new_key, write_inventory
-from tests.support.packages import Installer, built_package
+from tests.support.packages import NAME, Installer, built_package
 from tests.support.tested import DIST
 from tests.support.variants import build_variant
 
@@ -168,6 +168,19 @@ def install_by_hand(fleet: Fleet, folder: Path) -> None:
 def pids(host: Host) -> dict[str, str]:
     """Return the main process of each program that a setting may restart."""
     return {name: host.output(f"systemctl show --property=MainPID --value {name}") for name in ("consul", "dnsmasq")}
+
+
+def keyring(host: Host) -> str:
+    """Return the gossip keys of all members, which these hosts do not store.
+
+    Gossip does not promise delivery. As the deploy does, this asks again if a member has not answered, and only then.
+    """
+    for _ in range(4):
+        done = host.run(f"{NAME} consul keyring -list", check=False)
+        if "nodes reported success" not in done.output:
+            break
+    assert done.returncode == 0, done.output
+    return done.stdout
 
 
 @contextlib.contextmanager

@@ -12,7 +12,7 @@ import pytest
 
 from consul_docker_host.core.workspace import Workspace
 from devtools.release.version import current_version
-from tests.deploy.kit import NO_ANSWER, Fleet, of, pids, pyinfra, trouble
+from tests.deploy.kit import NO_ANSWER, Fleet, keyring, of, pids, pyinfra, trouble
 from tests.support.containers.namespace import CONTAINER, GONE, IN_IT
 from tests.support.packages import DIG, NAME
 from tests.support.tested import DIST
@@ -37,7 +37,7 @@ def test_a_first_deploy_makes_healthy_hosts_of_three_distributions(fleet: Fleet)
     path = fleet.folder / "gossip-keys" / "fleet.key"
     assert report["messages"][0] == f"made the gossip key of the new cluster: {path}"
     assert path.stat().st_mode & 0o777 == 0o600
-    assert path.read_text().strip() in fleet.server.output(f"{NAME} consul keyring -list")
+    assert path.read_text().strip() in keyring(fleet.server)
     for host in fleet.hosts:
         assert of(report, host)["before"] == ""
         assert of(report, host)["after"].startswith(VERSION)

@@ -19,7 +19,7 @@ from consul_docker_host.testbed.speed import scaled
 from pyinfra_deploy.facts import APPLIED
 from pyinfra_deploy.lock import KEY, SECONDS
 from pyinfra_deploy.sources import host_module
-from tests.deploy.kit import NO_ANSWER, USER, Fleet, fleet_of, of, pids, ready_ssh_image, waves
+from tests.deploy.kit import NO_ANSWER, USER, Fleet, fleet_of, keyring, of, pids, ready_ssh_image, waves
 from tests.support.cluster import API
 from tests.support.packages import ADDRESS, NAME
 
@@ -120,8 +120,7 @@ def test_servers_without_a_cluster_form_it_together_and_the_client_joins(fleet: 
     assert_says_nothing(result, secrets)
     output = fleet.clients[0].output("consul members")
     assert sum(" alive " in line for line in output.splitlines()) == len(fleet.hosts), output
-    keyring = fleet.clients[0].output(f"{NAME} consul keyring -list")
-    assert secrets["gossip"] in keyring
+    assert secrets["gossip"] in keyring(fleet.clients[0])
 
 
 def deploy_without_session(fleet: Fleet, *, then: str = "true") -> Result:
@@ -232,7 +231,7 @@ def test_another_gossip_key_reaches_every_member(fleet: Fleet, secrets: dict[str
     fleet.write({**closed(fleet), "cdh_acl": "allow"}, **own(fleet))
     planned = fleet.inv("deploy", "--dry", check=True)
     assert "the cluster's gossip key would be changed first" in planned.stdout
-    assert secrets["another gossip"] not in fleet.server.output(f"{NAME} consul keyring -list")
+    assert secrets["another gossip"] not in keyring(fleet.server)
     result = fleet.inv("deploy")
     assert_says_nothing(result, secrets)
     assert result.returncode == 0, result.output
@@ -240,7 +239,7 @@ def test_another_gossip_key_reaches_every_member(fleet: Fleet, secrets: dict[str
     assert len(waves(result)) == len(fleet.hosts)
     for host in fleet.hosts:
         assert host.output("consul members | grep -c ' alive '") == str(len(fleet.hosts))
-    listed = fleet.server.output(f"{NAME} consul keyring -list")
+    listed = keyring(fleet.server)
     assert (secrets["another gossip"] in listed, secrets["gossip"] in listed) == (True, False)
 
 

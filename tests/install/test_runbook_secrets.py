@@ -29,7 +29,6 @@ while [ ! -e /root/stop ]; do
     sleep 0.1
 done
 """
-KEYRING = f"{API}/operator/keyring"
 LEAKED = "/root/leaked.token"
 
 
@@ -95,10 +94,10 @@ def assert_retired(server, tokens):
     assert {status(server, secret, each) for secret in tokens.values() for each in requests} == {"403"}
 
 
-def gossip_keys(server):
-    answer = server.output(f'echo "X-Consul-Token: $(cat {DIRECTORY}/management.token)" | curl -sS -H @- {KEYRING}')
-    assert answer.startswith("["), answer
-    return {key for pool in json.loads(answer) for key in pool["Keys"]}
+def gossip_keys(hosts):
+    """Return the keys of each agent from its files: a query by gossip may miss an agent."""
+    pools = (host.output("cat /opt/consul/serf/*.keyring | jq -r '.[]'").split() for host in hosts)
+    return [set(keys) for keys in pools]
 
 
 def own_key(host):
@@ -140,7 +139,8 @@ def test_a_rotation_survives_kills_and_a_restart_and_no_request_fails(hosts):
         despite_kills(second, "--finish")
         newest = follow(second, "rotate --finish").split()[-1]
     assert [processes(host) for host in hosts.each[:4]] == before
-    assert gossip_keys(first) == {own_key(first)} != {old_key}
+    assert own_key(first) != old_key
+    assert gossip_keys(hosts) == [{own_key(first)}] * 5
     assert all(secrets(host)["agent.token"] == secrets(first)["agent.token"] for host in hosts)
     assert set(stored(first).values()).isdisjoint(old.values())
     assert_retired(first, old)
@@ -181,7 +181,7 @@ def test_no_rotation_begins_while_a_client_to_be_expelled_would_receive_the_key(
     run(first, "consul force-leave -prune web-3")
     first.wait_until("! consul members | grep web-3", 30)
     assert "removed by force-leave still runs" in patched(first, IMPATIENT, "rotate").stderr
-    assert gossip_keys(first) == {key}
+    assert gossip_keys(hosts) == [{key}] * 5
     stolen.run("systemctl stop consul; systemctl start consul")
     first.wait_until("consul members | grep 'web-3 .* alive'", 60)
 
