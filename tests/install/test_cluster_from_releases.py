@@ -12,6 +12,7 @@ import pytest
 
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.distributions import Family
+from host_program.cluster.fetch import NODE_PREFIX
 from host_program.consul import releases as consul_releases
 from tests.install import init_kit
 from tests.install.release_kit import SETTINGS, install_release, load_former_image, wait_for_restart
@@ -59,6 +60,8 @@ def stored(site):
     """Return what the upgrade must keep."""
     hosts = [getattr(site, name) for name in NAMES]
     nodes = json.loads(site.consumer.output("curl -fsS 169.254.1.1:8500/v1/catalog/nodes"))
+    # The temporary agent of `join` may register once more while it leaves.
+    nodes = [each for each in nodes if not each["Node"].startswith(NODE_PREFIX)]
     return {
         "nodes": {each["Node"]: (each["ID"], each["Address"]) for each in nodes},
         "voters": members.voters(site.second),
@@ -77,7 +80,7 @@ def test_no_request_fails_and_the_cluster_keeps_all_that_it_had(site, installer)
 
     members.as_root(site.second, "consul kv put site/motto kept")
     before = stored(site)
-    assert (len(before["nodes"]), len(before["voters"])) == (5, 3)
+    assert (len(before["nodes"]), len(before["voters"])) == (5, 3), (before["nodes"], before["voters"])
     reports = site.requests_during(upgrade)
     print(f"{len(failed_of(reports))} of {len(reports)} requests failed")
     assert len(reports) > 3000
