@@ -7,6 +7,8 @@ to start with, so there the test takes both out of the installed release. The ea
 from __future__ import annotations
 
 import json
+import time
+from collections import Counter
 
 import pytest
 
@@ -74,6 +76,7 @@ def stored(site):
 def test_no_request_fails_and_the_cluster_keeps_all_that_it_had(site, installer):
     def upgrade(site):
         for host in (*site.servers, site.client, site.consumer):
+            print(f"{time.monotonic():.0f} s: upgrade of {host.name}")
             installer.install(host)
             wait_for_restart(host)
             site.settle()
@@ -83,6 +86,11 @@ def test_no_request_fails_and_the_cluster_keeps_all_that_it_had(site, installer)
     assert (len(before["nodes"]), len(before["voters"])) == (5, 3), (before["nodes"], before["voters"])
     reports = site.requests_during(upgrade)
     print(f"{len(failed_of(reports))} of {len(reports)} requests failed")
+    kinds = Counter(
+        (int(each["at"]), each["target"], each.get("error", ""), *each["answers"]) for each in failed_of(reports)
+    )
+    for (second, *kind), count in sorted(kinds.items()):
+        print(f"{second} s: {count} of {kind}")
     assert len(reports) > 3000
     assert failed_of(reports) == []
     assert stored(site) == before
