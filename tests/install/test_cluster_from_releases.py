@@ -62,7 +62,7 @@ def stored(site):
     """Return what the upgrade must keep."""
     hosts = [getattr(site, name) for name in NAMES]
     nodes = json.loads(site.consumer.output("curl -fsS 169.254.1.1:8500/v1/catalog/nodes"))
-    # The temporary agent of `join` may register once more while it leaves.
+    # The temporary agent of the release's `join` may have left its node behind.
     nodes = [each for each in nodes if not each["Node"].startswith(NODE_PREFIX)]
     return {
         "nodes": {each["Node"]: (each["ID"], each["Address"]) for each in nodes},

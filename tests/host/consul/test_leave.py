@@ -14,6 +14,7 @@ import tempfile
 import time
 import uuid
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -21,7 +22,7 @@ import pytest
 from consul_docker_host.core.run import Result
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.speed import scaled
-from host_program.consul import releases
+from host_program.consul import admin_agent, releases
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, copy_tree
 from tests.host.healthy import ADDRESS
 from tests.host.judge import consul_program
@@ -37,6 +38,8 @@ SYSTEMCTL = """case $1 in
 esac"""
 LEFT = 3
 TOKEN = str(uuid.uuid4())
+# A server looks this often for members to forget: ReapInterval of Serf.
+REAP_SECONDS = 15
 
 
 class Cluster:
@@ -228,3 +231,32 @@ def test_check_names_acls_that_the_servers_do_not_enforce(cluster: Cluster) -> N
     wait(lambda: cluster.ask(0, "agent/self"))
     report = json.loads(cluster.command("check", "--json").stdout)
     assert [item["state"] for item in report["links"] if "the servers have none" in item["text"]] == ["warn"]
+
+
+@pytest.mark.timeout(300)
+def test_temporary_agents_leave_no_node_behind(cluster: Cluster) -> None:
+    """The worst moment to leave is just before the server forgets members; the first agent shows when that is."""
+
+    def members() -> list[str]:
+        return [each["Name"] for each in cluster.ask(0, "agent/members")]
+
+    def join_and_leave(number: int) -> None:
+        time.sleep(number * 0.25)
+        name = f"t{number}"
+        config = admin_agent.isolated(str(cluster.host.root / name), 9000 + number) | admin_agent.TEMPORARY
+        config |= {"node_name": name, "bind_addr": ADDRESSES[1], "retry_join": [f"{ADDRESSES[0]}:8301"]}
+        file = cluster.host.write(f"{name}/agent.json", json.dumps(config))
+        argv = [*cluster.enter, str(consul_program()), "agent", f"-config-file={file}"]
+        agent = cluster.spawn(argv, subprocess.DEVNULL)
+        wait(lambda: name in members())
+        agent.terminate()
+        agent.wait(scaled(20))
+
+    cluster.start("s")
+    join_and_leave(0)
+    wait(lambda: members() == ["n0"])
+    time.sleep(REAP_SECONDS - 5)
+    with ThreadPoolExecutor(16) as pool:
+        list(pool.map(join_and_leave, range(1, 17)))
+    wait(lambda: members() == ["n0"])
+    wait(lambda: [each["Node"] for each in cluster.ask(0, "catalog/nodes")] == ["n0"])

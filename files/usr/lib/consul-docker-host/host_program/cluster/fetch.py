@@ -84,19 +84,16 @@ def _configuration(token: JoinToken, directory: str, servers: list[str], source:
     join = [each if " " in each or each.count(":") == 1 else with_port(each, gossip_port) for each in servers]
     return {
         **document,
+        **admin_agent.TEMPORARY,
         "node_name": f"{NODE_PREFIX}{os.urandom(4).hex()}",
         "datacenter": token.datacenter,
         "domain": token.domain,
         "bind_addr": source,
         "encrypt": token.gossip_key,
-        "disable_keyring_file": True,
         "tls": {**tls, "https": {"verify_incoming": False}},
         "auto_encrypt": {"tls": True},
         "acl": {"enabled": True, "default_policy": "deny", "tokens": {"agent": token.secret}},
         "retry_join": join,
-        "retry_interval": "1s",
-        "leave_on_terminate": True,
-        "advertise_reconnect_timeout": "1s",
     }
 
 

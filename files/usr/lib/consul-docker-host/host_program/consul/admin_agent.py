@@ -42,6 +42,15 @@ SHARED = (
     *("auto_encrypt.tls", "auto_encrypt.dns_san", "auto_encrypt.ip_san", "protocol", "segment", "partition"),
     *("gossip_lan", "serf_lan_allowed_cidrs", "license_path", "domain"),
 )
+# The settings of a member that lives as long as one command.
+TEMPORARY = {
+    "retry_interval": "1s",
+    "disable_keyring_file": True,
+    "leave_on_terminate": True,
+    # The others forget it this long after it has left, instead of after a day. It must have exited by then: it may
+    # register its node again while it leaves, which takes over 3 s, and nothing else would remove that node.
+    "advertise_reconnect_timeout": "10s",
+}
 # Commands that print the names of members and services.
 NAMING = {"catalog", "members", "operator"}
 # These variables say where and how the agent is asked, and root's shell may have them.
@@ -157,15 +166,11 @@ def configuration(host: Host, effective_config: Effective, directory: str, join:
     if releases.has(version.observe(host), releases.GRPC_TLS):
         document["ports"]["grpc_tls"] = -1
     document.update(
+        TEMPORARY,
         node_name=f"{os.uname().nodename.partition('.')[0][:40]}-{os.path.basename(directory)}",
         server=False,
         retry_join=join or [first],
-        retry_interval="1s",
         retry_max=5,
-        leave_on_terminate=True,
-        # The others forget it some seconds after it has left. Otherwise it would be in their list for a day.
-        advertise_reconnect_timeout="1s",
-        disable_keyring_file=True,
     )
     if effective_config.get("auto_encrypt.tls") is True:
         # Before it joins, it asks the hosts of retry_join for a certificate, at this port. Only servers answer.
