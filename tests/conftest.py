@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import sys
@@ -23,6 +24,8 @@ if not (sys.pycache_prefix or sys.dont_write_bytecode):
 os.environ.pop("SOURCE_DATE_EPOCH", None)
 # A run in the background starts with Ctrl-C ignored, and so would the programs whose Ctrl-C is tested.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+# Thousands of collected tests stay in memory, and Python's default has the collector walk them again and again.
+gc.set_threshold(50_000)
 # Their assertions tell what was compared, as those of the tests do.
 pytest.register_assert_rewrite("tests.unit.kit", "tests.unit.shipped", "tests.package.readers")
 pytest_plugins = ("tests.support.sequence", "tests.support.needs", "tests.support.keep")

@@ -53,13 +53,20 @@ def render(target: Path, own: str = "") -> Path:
     return target
 
 
-def copy_tree(source: Path, target: Path) -> None:
+def copy_tree(source: Path | str, target: Path | str) -> None:
     """Copy a host's tree. Python's modules are most of the files, and are linked: replace one, never write into it."""
-
-    def copy(file: str, copied: str) -> None:
-        (os.link if file.endswith((".py", ".pyc")) else shutil.copy2)(file, copied)
-
-    shutil.copytree(source, target, symlinks=True, copy_function=copy)
+    # Two thousand tests begin with this, and shutil.copytree takes almost twice as long.
+    os.makedirs(target)  # noqa: PTH103
+    with os.scandir(source) as entries:
+        for entry in entries:
+            copied = f"{target}/{entry.name}"
+            if entry.is_dir(follow_symlinks=False):
+                copy_tree(entry.path, copied)
+            elif entry.name.endswith((".py", ".pyc")):
+                os.link(entry.path, copied)
+            else:
+                shutil.copy2(entry.path, copied, follow_symlinks=False)
+    shutil.copymode(source, target)
 
 
 def compile_program(root: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import shutil
@@ -48,14 +49,20 @@ def model_keys(model: type[BaseModel], prefix: str = "") -> list[str]:
     return keys
 
 
+@functools.cache
+def checkout_names() -> list[str]:
+    """Return the paths of all that a build reads."""
+    paths = [path.relative_to(ROOT) for folder in CHECKOUT_FOLDERS for path in walk(ROOT / folder)]
+    return [*map(str, paths), *CHECKOUT_FILES]
+
+
 def copy_checkout(target: Path, *, reverse: bool = False) -> Workspace:
     """Copy what a build reads and return the copy as a workspace; ``reverse`` makes the files in reversed order."""
-    sources = [path for folder in CHECKOUT_FOLDERS for path in walk(ROOT / folder)]
-    sources += [ROOT / name for name in CHECKOUT_FILES]
-    for source in sorted(sources, reverse=reverse):
-        copied = target / source.relative_to(ROOT)
-        copied.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(source, copied)
+    names = sorted(checkout_names(), reverse=reverse)
+    for folder in dict.fromkeys(name.rpartition("/")[0] for name in names):
+        (target / folder).mkdir(parents=True, exist_ok=True)
+    for name in names:
+        shutil.copy(f"{ROOT}/{name}", f"{target}/{name}")
     # Tests name artefacts by their version, and a release changes that of the project.
     write_version(Workspace(root=target), VERSION)
     return Workspace(root=target)
