@@ -14,16 +14,20 @@ import pytest
 
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.distributions import Family
+from consul_docker_host.testbed.speed import is_within
 from host_program.cluster.fetch import NODE_PREFIX
 from host_program.consul import releases as consul_releases
 from tests.install import init_kit
 from tests.install.release_kit import SETTINGS, install_release, load_former_image, wait_for_restart
 from tests.install.traffic_kit import NAMES, Site, bare_hosts, failed_of
 from tests.support import members
+from tests.support.containers.application import REQUEST_SECONDS
 from tests.support.packages import NAME
 from tests.support.releases import FIRST, SECOND, THIRD
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.timeout(1800)]
+# The consumer's own look-ups wait while its dnsmasq and its Consul restart, which takes longer on a busy machine.
+LOOK_UP_SECONDS = 10
 RENDER = f"/usr/lib/{NAME}/host_program/consul/render.py"
 WITHOUT_NEWER_KEYS = f"sed -i 's/in TOKENS.items():/in list(TOKENS.items())[:1]:/' {RENDER}"
 
@@ -84,8 +88,9 @@ def test_no_request_fails_and_the_cluster_keeps_all_that_it_had(site, installer)
     members.as_root(site.second, "consul kv put site/motto kept")
     before = stored(site)
     assert (len(before["nodes"]), len(before["voters"])) == (5, 3), (before["nodes"], before["voters"])
-    reports = site.requests_during(upgrade)
-    print(f"{len(failed_of(reports))} of {len(reports)} requests failed")
+    reports = site.requests_during(upgrade, timeout=LOOK_UP_SECONDS + REQUEST_SECONDS)
+    slowest = max(reports, key=lambda each: each["seconds"])
+    print(f"{len(failed_of(reports))} of {len(reports)} requests failed; the slowest: {slowest}")
     kinds = Counter(
         (int(each["at"]), each["target"], each.get("error", ""), *each["answers"]) for each in failed_of(reports)
     )
@@ -93,6 +98,7 @@ def test_no_request_fails_and_the_cluster_keeps_all_that_it_had(site, installer)
         print(f"{second} s: {count} of {kind}")
     assert len(reports) > 3000
     assert failed_of(reports) == []
+    assert is_within(slowest["seconds"], REQUEST_SECONDS), slowest
     assert stored(site) == before
     for name in NAMES:
         host = getattr(site, name)

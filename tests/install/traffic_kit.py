@@ -15,7 +15,7 @@ from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
 from tests.support import members
 from tests.support.containers import application
-from tests.support.containers.application import Consumer, load_application
+from tests.support.containers.application import REQUEST_SECONDS, Consumer, load_application
 from tests.support.containers.settled import ready_image
 from tests.support.documented import written_file
 from tests.support.packages import ADDRESS, DIG, NAME
@@ -110,16 +110,17 @@ class Site:
             yield moments
             self.delays.setdefault(event, []).append(max(float(gone.result()) - moments[0], 0.0))
 
-    def requests_during(self, event):
+    def requests_during(self, event, timeout=REQUEST_SECONDS):
         """Return the reports of all requests from the beginning of an event until the site has settled again."""
-        consumer = Consumer(self.consumer, str(RATE), "600", *(f"{way}={to}" for way, to in TARGETS.items()))
+        targets = (f"{way}={to}" for way, to in TARGETS.items())
+        consumer = Consumer(self.consumer, str(RATE), "600", *targets, timeout=timeout)
         time.sleep(2)
         begin = time.monotonic()
         event(self)
         self.settle()
         end = time.monotonic()
         # The slowest request has ended by then.
-        time.sleep(QUIET_SECONDS)
+        time.sleep(timeout + 1)
         reports = [each for each in consumer.since(begin) if each["at"] < end]
         self.consumer.run("systemctl stop consumer")
         return reports

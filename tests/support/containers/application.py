@@ -45,6 +45,7 @@ PODMAN_FILES = {
 CONSUMER = Path(__file__).parents[1] / "programs/consumer.py"
 GUIDE = Path(__file__).parents[3] / "docs/operate/application.md"
 SHUTDOWN_SECONDS = 120
+REQUEST_SECONDS = 3
 
 
 def engine_image(lab, engine):
@@ -93,11 +94,12 @@ def reboot(host):
 class Consumer:
     """programs/consumer.py on a host. Its clock is that of this process."""
 
-    def __init__(self, host, *arguments):
+    def __init__(self, host, *arguments, timeout=REQUEST_SECONDS):
         self.host = host
         host.put("/root/consumer.py", CONSUMER.read_bytes())
         host.run("systemctl stop consumer; rm -f /run/consumer.log", check=False)
         options = ("--collect", "--unit=consumer", "--property=StandardOutput=append:/run/consumer.log")
+        options += (f"--setenv=REQUEST_SECONDS={timeout}",)
         host.run(["systemd-run", *options, "python3", "-u", "/root/consumer.py", *arguments])
         self._offset, self._lines = 0, []
 

@@ -4,9 +4,11 @@
 
 A target is SERVICE, for each instance that its SRV records name; or LABEL=SERVICE@HOST:PORT, for one request that
 tries the addresses of HOST in turn, as curl does. It ends after SECONDS. It runs on a host, with the standard library.
+A request fails after the seconds in the variable REQUEST_SECONDS.
 """
 
 import json
+import os
 import socket
 import struct
 import sys
@@ -17,7 +19,7 @@ DNS = ("169.254.1.1", 53)
 A, SRV, NXDOMAIN = 1, 33, 3
 # A look-up may wait for a restart of Consul.
 DNS_SECONDS = 12.0
-REQUEST_SECONDS = 3.0
+REQUEST_SECONDS = float(os.environ["REQUEST_SECONDS"])
 # A container is published when it starts, a moment before it listens.
 START_SECONDS = 1.0
 LOCK = threading.Lock()
