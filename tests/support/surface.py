@@ -2,7 +2,7 @@
 
 To record a release, run this in the root of its source:
 
-    PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python PATH/surface.py >COMMIT.toml
+    PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python PATH/surface.py >surface-VERSION.toml
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
-RECORDS = ("surface-b12270f.toml", "surface-a5ff597.toml")
+RECORDS = ("surface-b12270f.toml", "surface-a5ff597.toml", "surface-0.3.0.toml")
 
 
 def names_in(text):
