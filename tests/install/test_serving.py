@@ -26,8 +26,9 @@ REGISTRAR = f"{NAME}-registrator"
 STAY, LEAVE, DIE = "stay", "leave", "die"
 # How long gossip may take to notice a dead host, on a busy machine.
 NOTICE_SECONDS = 20
-# A server's first sync fails if it comes before the server has applied its log; Consul repeats it within this time.
-SYNC_SECONDS = 30
+# A server's first sync may come before it has applied its log. It then fails, or does not see the former services and
+# leaves them to the next regular one, which comes within this time. The manual names that limit.
+SYNC_SECONDS = 120
 # A Docker that starts closes the ports of running containers while it writes its rules again.
 RULES_SECONDS = 1
 
@@ -69,7 +70,8 @@ def wait_for(consumer, services, *, is_in_dns=True):
         is_right = all(each["answers"] == [each["target"]] * is_in_dns and not each["error"] for each in own)
         return is_right and {each["target"] for each in own} == set(services)
 
-    consumer.wait_until(holds, 90, f"{' '.join(services)}: {'in' if is_in_dns else 'not in'} DNS")
+    what = f"{' '.join(services)}: {'in' if is_in_dns else 'not in'} DNS"
+    consumer.wait_until(holds, 90 if is_in_dns else NOTICE_SECONDS + SYNC_SECONDS, what)
 
 
 def command(line):
