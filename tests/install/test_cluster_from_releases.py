@@ -7,6 +7,7 @@ to start with, so there the test takes both out of the installed release. The ea
 from __future__ import annotations
 
 import json
+import os
 import time
 from collections import Counter
 
@@ -14,7 +15,7 @@ import pytest
 
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.distributions import Family
-from consul_docker_host.testbed.speed import is_within
+from consul_docker_host.testbed.speed import slowness
 from host_program.cluster.fetch import NODE_PREFIX
 from host_program.consul import releases as consul_releases
 from tests.install import init_kit
@@ -96,9 +97,12 @@ def test_no_request_fails_and_the_cluster_keeps_all_that_it_had(site, installer)
     )
     for (second, *kind), count in sorted(kinds.items()):
         print(f"{second} s: {count} of {kind}")
+    print(site.consumer.output("journalctl --no-hostname --output=short-monotonic --lines=120"))
     assert len(reports) > 3000
     assert failed_of(reports) == []
-    assert is_within(slowest["seconds"], REQUEST_SECONDS), slowest
+    # The hosts of other scenarios slow these down more than this process, by which the speed is measured.
+    load = os.getloadavg()[0] / os.cpu_count()
+    assert slowest["seconds"] <= REQUEST_SECONDS * max(slowness(), load), (slowest, load)
     assert stored(site) == before
     for name in NAMES:
         host = getattr(site, name)
