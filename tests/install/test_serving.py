@@ -31,6 +31,17 @@ NOTICE_SECONDS = 20
 SYNC_SECONDS = 120
 # A Docker that starts closes the ports of running containers while it writes its rules again.
 RULES_SECONDS = 1
+# An upgrade starts the script `away` just before it kills a client's Consul. A slow `ss` keeps it running until then.
+KILL_WHILE_AWAY_RUNS = f"""set -e
+printf '#!/bin/sh\\nwhile [ -e /run/slow ]; do sleep 0.02; done\\nexec /usr/bin/ss "$@"\\n' >/usr/local/sbin/ss
+chmod +x /usr/local/sbin/ss
+touch /run/slow
+systemctl start {NAME}-away
+until pgrep --full '^/bin/sh /usr/local/sbin/ss -Hlun'; do sleep 0.1; done
+systemctl kill --kill-whom=main --signal=KILL consul
+systemctl --no-block restart consul
+rm /run/slow /usr/local/sbin/ss
+"""
 
 
 def services_of(*names):
@@ -176,10 +187,11 @@ def test_dns_has_the_containers_that_serve(hosts, consumer, event, name):
     ("name", "restart"),
     [
         ("consumer", "systemctl restart consul"),
+        ("consumer", KILL_WHILE_AWAY_RUNS),
         ("server", "systemctl restart consul"),
         ("consumer", f"echo no-negcache >/etc/dnsmasq.d/own.conf && {NAME} apply | grep 'dnsmasq is being restarted'"),
     ],
-    ids=["a client's Consul", "a server's Consul", "dnsmasq"],
+    ids=["a client's Consul", "a client's Consul in an upgrade", "a server's Consul", "dnsmasq"],
 )
 def test_look_ups_wait_for_a_restart_on_their_own_host(hosts, consumer, name, restart):
     services = services_of("client")
