@@ -16,7 +16,7 @@ from consul_docker_host.commands.program import Inv
 from consul_docker_host.commands.wiring import Wiring
 from consul_docker_host.core.environment import Environment, ensure, hold
 from consul_docker_host.core.workspace import ROOT
-from devtools.commands import docs, test
+from consul_docker_host.maintainers.commands import docs, test
 
 ENVIRONMENT = Environment(root=ROOT)
 hold(ENVIRONMENT)

@@ -2,7 +2,8 @@
 
 import os
 import sys
-from importlib.machinery import ModuleSpec
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec, PathFinder
 
 # Under sudo, root's __pycache__ directories would keep the user from upgrading or removing the installation.
 if os.geteuid() == 0 and os.stat(__path__[0]).st_uid != 0:  # noqa: PTH116 - pathlib is slow to import
@@ -10,15 +11,16 @@ if os.geteuid() == 0 and os.stat(__path__[0]).st_uid != 0:  # noqa: PTH116 - pat
 
 
 class _FormerNames:
-    """Lets compat.py find modules that have moved; it is asked last, so only for a name that does not exist."""
+    """Lets compat/ supply the modules, names and arguments of earlier releases."""
 
     @staticmethod
-    def find_spec(name: str, *_: object) -> ModuleSpec | None:
-        if not name.startswith(f"{__name__}."):
+    def find_spec(name: str, path: Sequence[str] | None = None, *_: object) -> ModuleSpec | None:
+        if not name.startswith(f"{__name__}.") or name.split(".")[1] == "compat":
             return None
         from consul_docker_host.compat import find  # noqa: PLC0415
 
-        return find(name)
+        return find(name, path)
 
 
-sys.meta_path.append(_FormerNames)
+# After the hooks of other programs, such as pytest's, which rewrites the assertions of its plug-ins.
+sys.meta_path.insert(sys.meta_path.index(PathFinder), _FormerNames)

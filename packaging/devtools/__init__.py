@@ -1,1 +1,5 @@
-"""The maintainers' tools: test runner, linters, benchmarks, documentation and releases. The wheel has none of them."""
+"""The name that release 0.3 gave consul_docker_host.maintainers in a checkout. The wheel must not have it."""
+
+from consul_docker_host.compat.devtools import install
+
+install()

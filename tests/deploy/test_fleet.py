@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.workspace import Workspace
-from devtools.release.version import current_version
+from consul_docker_host.maintainers.release.version import current_version
 from tests.deploy.kit import NO_ANSWER, Fleet, keyring, of, pids, pyinfra, trouble
 from tests.support.containers.namespace import CONTAINER, GONE, IN_IT
 from tests.support.packages import DIG, NAME

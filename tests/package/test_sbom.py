@@ -11,7 +11,7 @@ import pytest
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace, file_digest
-from devtools.release.sbom import sum_of
+from consul_docker_host.maintainers.release.sbom import sum_of
 from tests.package.conftest import artefact
 from tests.package.readers import read_deb, read_rpm
 from tests.unit.kit import copy_checkout, inv

@@ -13,7 +13,7 @@ import pytest
 from consul_docker_host.core.checkout import project_files
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from devtools.release.version import current_version
+from consul_docker_host.maintainers.release.version import current_version
 
 pytestmark = pytest.mark.slow
 
@@ -64,7 +64,7 @@ def test_the_wheel_has_the_builder_the_deploy_and_the_payload(source, wheel):
         content = {name: archive.read(name) for name in archive.namelist() if ".dist-info/" not in name}
     assert content.keys() == expected.keys()
     assert content == expected
-    assert [name for name in content if b"from devtools" in content[name] or "devtools" in name] == []
+    assert {name.partition("/")[0] for name in content} == {"consul_docker_host", "pyinfra_deploy"}
     assert {"consul_docker_host/py.typed", "pyinfra_deploy/py.typed"} < content.keys()
 
 

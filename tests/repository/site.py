@@ -14,10 +14,10 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, cache_folder
+from consul_docker_host.maintainers.release.version import current_version
 from consul_docker_host.repository import yum
 from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import GPG, make_key, short_home, signer
-from devtools.release.version import current_version
 from tests.support import variants
 from tests.support.kept import kept_directory
 from tests.support.tested import DIST

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from consul_docker_host.core.report import say
-from devtools.bench.figures import report
-from devtools.docs.figures import Bar, Curve, Figure, Table
-from devtools.runner.results import FIGURES_VARIABLE
+from consul_docker_host.maintainers.bench.figures import report
+from consul_docker_host.maintainers.docs.figures import Bar, Curve, Figure, Table
+from consul_docker_host.maintainers.runner.results import FIGURES_VARIABLE
 
 OWN = "this package"
 

@@ -9,9 +9,9 @@ import docker
 import pytest
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.maintainers.runner.results import needs_reason
 from consul_docker_host.testbed.engine import running_engine
 from consul_docker_host.testbed.lab import Lab, allow_many_hosts, test_network
-from devtools.runner.results import needs_reason
 from tests.support.keep import kept_if_failed
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from consul_docker_host.core.run import run
+from consul_docker_host.maintainers.runner.suites import FLAVOUR_VARIABLE
 from consul_docker_host.package.description import Format
-from devtools.runner.suites import FLAVOUR_VARIABLE
 from tests.support.packages import NAME
 from tests.support.variants import build_variant
 

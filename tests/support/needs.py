@@ -8,9 +8,9 @@ import functools
 
 import pytest
 
+from consul_docker_host.maintainers.runner.results import NEEDS_CONSUL, needs_in, needs_reason
 from consul_docker_host.testbed import NeedsRootError, tools
 from consul_docker_host.testbed.consul_binary import VERSION
-from devtools.runner.results import NEEDS_CONSUL, needs_in, needs_reason
 from pyinfra_deploy.sources import host_module
 
 releases = host_module("consul.releases")

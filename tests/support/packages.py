@@ -11,10 +11,10 @@ import createrepo_c
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import Result, run
+from consul_docker_host.maintainers.runner.suites import FLAVOUR_VARIABLE
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
-from devtools.runner.suites import FLAVOUR_VARIABLE
 from tests.support.tested import DIST
 
 NAME = "consul-docker-host"

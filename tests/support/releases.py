@@ -10,8 +10,8 @@ from pathlib import Path
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, built_once, cache_folder
+from consul_docker_host.maintainers.release.version import current_version
 from consul_docker_host.testbed.distributions import Family
-from devtools.release.version import current_version
 
 FIRST, SECOND, THIRD = "7ecead3", "b12270f", "a5ff597"
 # The version that each released commit gives its packages.

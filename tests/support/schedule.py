@@ -12,8 +12,8 @@ import pytest
 from xdist.scheduler import LoadScopeScheduling  # type: ignore[import-untyped]
 
 from consul_docker_host.core.workspace import Workspace
-from devtools.runner.shards import group_of
-from devtools.runner.times import read_times, times_file
+from consul_docker_host.maintainers.runner.shards import group_of
+from consul_docker_host.maintainers.runner.times import read_times, times_file
 
 
 class DistributionScheduling(LoadScopeScheduling):  # type: ignore[misc]

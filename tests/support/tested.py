@@ -6,6 +6,6 @@ import os
 from pathlib import Path
 
 from consul_docker_host.core.workspace import ROOT
-from devtools.runner.suites import TESTED_VARIABLE
+from consul_docker_host.maintainers.runner.suites import TESTED_VARIABLE
 
 DIST = Path(os.environ.get(TESTED_VARIABLE) or ROOT / "dist")

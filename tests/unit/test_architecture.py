@@ -25,7 +25,7 @@ MODULES = {
     for path in walk(BUILDER)
     if path.suffix == ".py" and path != BUILDER / "__init__.py"
 }
-OTHERS = [path for top in ("pyinfra_deploy", "packaging/devtools") for path in walk(ROOT / top) if path.suffix == ".py"]
+OTHERS = [path for path in walk(ROOT / "pyinfra_deploy") if path.suffix == ".py"]
 SOURCES = [ROOT / "tasks.py", *MODULES.values(), *OTHERS]
 
 
@@ -50,7 +50,7 @@ def graph():
 
 def test_import_linter_sees_every_module_and_subpackages_are_flat(graph):
     assert graph.find_descendants(PREFIX) == {f"{PREFIX}.{name}" for name in MODULES}, "an __init__.py is missing"
-    assert not [name for name in MODULES if name.count(".") > 1]
+    assert not [name for name in MODULES if name.count(".") > 1 and not name.startswith(("compat.", "maintainers."))]
 
 
 def test_no_import_cycle_passes_through_an_init_file(graph):
@@ -62,7 +62,9 @@ def test_no_import_cycle_passes_through_an_init_file(graph):
 def test_upper_layers_take_the_settings_only_to_make_plans(graph):
     takers = graph.find_modules_that_directly_import(f"{PREFIX}.settings.model")
     planners = graph.find_modules_that_directly_import(f"{PREFIX}.package.plans")
-    assert not [name for name in takers - planners if name.split(".")[1] not in {"settings", "package"}]
+    assert not [
+        name for name in takers - planners if name.split(".")[1] not in {"settings", "package", "compat", "maintainers"}
+    ]
 
 
 @pytest.mark.parametrize("path", SOURCES, ids=name_of)

@@ -4,8 +4,8 @@ import pytest
 
 from consul_docker_host.core import run
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.maintainers.runner.results import needs_in
 from consul_docker_host.testbed import tools
-from devtools.runner.results import needs_in
 from tests.support import needs
 from tests.support.cache import sections
 from tests.support.programs import conda

@@ -11,7 +11,7 @@ import yaml
 
 import tasks
 from consul_docker_host.core.workspace import ROOT
-from devtools.release.status import KEY_FILE
+from consul_docker_host.maintainers.release.status import KEY_FILE
 from host_program.cli.commands import COMMANDS
 from tests.unit.kit import walk
 

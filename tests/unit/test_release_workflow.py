@@ -17,10 +17,10 @@ import yaml
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.maintainers.release.status import KEY_FILE
+from consul_docker_host.maintainers.release.tag import date_version
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository.signing import make_key
-from devtools.release.status import KEY_FILE
-from devtools.release.tag import date_version
 from tests.support.checkout import commit
 from tests.unit.kit import copy_checkout, fake_program, path_with, walk
 

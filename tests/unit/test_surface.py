@@ -10,7 +10,7 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
-RECORDS = ("surface-b12270f.toml", "surface-a5ff597.toml", "surface-0.3.0.toml")
+RECORDS = ("surface-b12270f.toml", "surface-a5ff597.toml", "surface-5f246b5f.toml")
 
 
 def names_in(text):
@@ -31,5 +31,5 @@ def today():
 
 @pytest.mark.parametrize("record", RECORDS)
 def test_no_public_name_of_a_release_has_disappeared(today, record):
-    gone = names_in((ROOT / "tests/unit" / record).read_text(encoding="utf-8")) - today
+    gone = names_in((ROOT / "tests/released" / record).read_text(encoding="utf-8")) - today
     assert not gone, "\n  ".join([f"names of {record} are gone; restore them, or add an alias:", *sorted(gone)])

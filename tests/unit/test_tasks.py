@@ -17,8 +17,8 @@ from consul_docker_host.commands.program import WITHOUT_EFFECT, Inv
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.maintainers.commands import bench, release, test
 from consul_docker_host.settings.load import project_settings
-from devtools.commands import bench, release, test
 from tests.unit.kit import copy_checkout, inv
 
 

@@ -9,9 +9,9 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT
+from consul_docker_host.maintainers.runner.suites import SUITES, needs_of
 from consul_docker_host.testbed import tools
 from consul_docker_host.testbed.system_packages import SystemPackage, ensure_packages, read_packages
-from devtools.runner.suites import SUITES, needs_of
 from tests.unit.kit import DEFAULTS, fake_program, path_with
 
 THERE = SystemPackage(name="coreutils", probe="ls", purpose="lists", suites=("unit",))

@@ -1,0 +1,1 @@
+"""The maintainers' tools: test runner, linters, benchmarks, documentation and releases. The wheel has none of them."""

@@ -1,0 +1,174 @@
+"""The benchmark tasks."""
+
+# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from consul_docker_host.commands.build import ALL, build_into
+from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.report import say
+from consul_docker_host.core.workspace import Workspace
+
+if TYPE_CHECKING:
+    from consul_docker_host.maintainers.docs.figures import Measured
+
+
+def bench_build(*, rounds: str = "7") -> None:
+    """Benchmark a build against two bare fpm calls."""
+    from consul_docker_host.maintainers.bench import bench_build
+
+    _in_process("build", Workspace(), bench_build.build, rounds=rounds)
+
+
+def bench_repository(*, rounds: str = "7") -> None:
+    """Benchmark adding a package to a repository of 2,000, compared with apt-ftparchive."""
+    from consul_docker_host.maintainers.bench.bench_repository import repository
+
+    _in_process("repo", Workspace(), repository, rounds=rounds)
+
+
+def bench_image(*, suite: str = "bookworm", with_: str = "", rounds: str = "3") -> None:
+    """Benchmark making an image, with and without a cached base, against bare mmdebstrap."""
+    from consul_docker_host.maintainers.bench import bench_image as benchmark
+    from consul_docker_host.maintainers.runner import suites
+
+    work = suites.tested(Workspace())
+    build_into(work, *ALL)
+    _in_process("image", work, partial(benchmark.image, suite=suite, given=with_), rounds=rounds)
+
+
+def bench_host(*, rounds: str = "1") -> None:
+    """Benchmark the boot of a virtual machine, with and without the package."""
+    _figures("host", "vm", "vm/bench_host.py", rounds=rounds)
+
+
+def bench_install(*, rounds: str = "5") -> None:
+    """Benchmark an install against the same package without maintainer scripts."""
+    _figures("install", "install", "install/bench_install.py", rounds=rounds)
+
+
+def bench_footprint(*, rounds: str = "3") -> None:
+    """Benchmark the CPU time and memory that the package takes on a host."""
+    _figures("footprint", "install", "install/bench_footprint.py", rounds=rounds, options=("--distro=debian-13",))
+
+
+def bench_cluster(*, rounds: str = "3") -> None:
+    """Benchmark init and join, against bare Consul agents that start with the same configuration."""
+    _figures("cluster", "install", "install/bench_cluster.py", rounds=rounds, options=("--distro=debian-13",))
+
+
+def bench_scale(*, hosts: str = "100") -> None:
+    """Benchmark clusters of 10 and more hosts with 5,000 services, and estimate what larger ones need."""
+    if not (hosts.isascii() and hosts.isdigit() and 10 < int(hosts) <= 240):
+        raise BuildError(f"--hosts {hosts}: must be between 11 and 240")
+    options = ("--distro=debian-13", f"--hosts={hosts}")
+    _figures("scale", "install", "install/bench_scale.py", rounds="1", options=options)
+
+
+def bench_own(*, rounds: str = "3") -> None:
+    """Benchmark cdh test on one distribution with a warm cache."""
+    _figures("own", "install", "install/bench_own.py", rounds=rounds)
+
+
+def bench_deploy(*, rounds: str = "1") -> None:
+    """Benchmark a deploy to fifty hosts against bare ssh running the same commands."""
+    _figures("deploy", "deploy", "deploy/bench_deploy.py", rounds=rounds)
+
+
+def bench_check(*, rounds: str = "5") -> None:
+    """Benchmark how the registrar, check and apply grow from 100 to 1,000 containers."""
+    _figures("check", "install", "install/bench_check.py", rounds=rounds, options=("--distro=debian-13",))
+
+
+def bench_services(*, rounds: str = "15") -> None:
+    """Benchmark services --all with 5,000 instances, against the bare calls of Consul's API."""
+    _figures("services", "install", "install/bench_services.py", rounds=rounds, options=("--distro=debian-13",))
+
+
+def bench_registrar(*, rounds: str = "3", registrator: str = "") -> None:
+    """Benchmark how soon another host resolves a new container, against bare registrations by Consul's API."""
+    options = _registrator_option(registrator)
+    _figures("registrar", "install", "install/bench_registrar.py", rounds=rounds, options=options, needs=("unit",))
+
+
+def bench_traffic(*, rounds: str = "1", registrator: str = "") -> None:
+    """Benchmark an application's failed requests during reboots and restarts, against the article's set-up."""
+    options = ("--distro=debian-13", *_registrator_option(registrator))
+    _figures("traffic", "install", "install/bench_traffic.py", rounds=rounds, options=options, needs=("clients",))
+
+
+def bench_boot(*, rounds: str = "9", registrator: str = "") -> None:
+    """Benchmark how soon after power-on another host reaches a container, against the article's set-up."""
+    options = ("--distro=debian-13", *_registrator_option(registrator))
+    _figures("boot", "install", "install/bench_boot.py", rounds=rounds, options=options)
+
+
+def _registrator_option(registrator: str) -> tuple[str, ...]:
+    if not registrator:
+        return ()
+    program = Path(registrator).expanduser().absolute()
+    if not os.access(program, os.X_OK) or program.is_dir():
+        raise BuildError(f"--registrator {registrator}: is not a program", hint="build Registrator, and name the file")
+    return (f"--registrator={program}",)
+
+
+def bench_guard(*, rounds: str = "15") -> None:
+    """Benchmark the guard's overhead on containers' DNS queries and HTTP requests."""
+    _figures("guard", "unit", "host/bench_guard.py", rounds=rounds)
+
+
+def bench_dns(*, rounds: str = "5") -> None:
+    """Benchmark containers' DNS queries against dnsmasq, CoreDNS and unbound in front of a stock Consul agent."""
+    _figures("dns", "unit", "host/bench_dns.py", rounds=rounds)
+
+
+def bench_test() -> None:
+    """Compare the last runs of ./inv test with its time budget, for a warm and a cold cache."""
+    from consul_docker_host.maintainers.runner import budget
+
+    budget.compare(Workspace())
+
+
+def record_figures() -> None:
+    """Write the figures of the last benchmarks to docs/figures.toml, for docs/concepts/performance.md."""
+    from consul_docker_host.maintainers.bench.figures import record
+    from consul_docker_host.maintainers.docs.figures import figures_file
+
+    work = Workspace()
+    say(f"{work.shown(figures_file(work))}: {', '.join(record(work))}")
+
+
+def _in_process(name: str, work: Workspace, benchmark: Callable[..., Sequence[Measured]], *, rounds: str) -> None:
+    from consul_docker_host.maintainers.bench.figures import PREFIX, measuring, report
+
+    count = rounds_of(rounds)
+    with measuring(work, f"{PREFIX}{name}", rounds=count) as notes:
+        report(notes, *benchmark(work, rounds=count))
+
+
+def _figures(
+    name: str, suite: str, file: str, *, rounds: str, options: Sequence[str] = (), needs: Sequence[str] = ()
+) -> None:
+    from consul_docker_host.maintainers.bench.figures import PREFIX, measuring
+    from consul_docker_host.maintainers.runner import suites
+
+    work, count = Workspace(), rounds_of(rounds)
+    suites.prepare(work, (suite, *needs))
+    build_into(suites.tested(work), *ALL)
+    with measuring(work, f"{PREFIX}{name}", rounds=count) as notes:
+        is_done = suites.run_figures(work, file, rounds=count, notes=notes, options=options)
+        # pytest also succeeds if it skips all, for want of a tool.
+        if not (is_done and notes.exists()):
+            raise BuildError("the benchmark failed", hint="see the messages above")
+
+
+def rounds_of(text: str) -> int:
+    """Return the number of rounds that ``--rounds`` gives."""
+    if not (text.isascii() and text.isdigit() and 0 < int(text) < 1000):
+        raise BuildError(f"--rounds {text}: must be between 1 and 999")
+    return int(text)

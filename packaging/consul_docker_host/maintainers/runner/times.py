@@ -1,0 +1,118 @@
+"""tests/times.toml: how many seconds each group of tests takes, so that shards are balanced on every machine.
+
+The file is committed: machines of a pipeline start without a cache, and all of them must split the tests alike.
+tests/times-long.toml has the same for --long, which takes hours and is therefore recorded shard by shard.
+"""
+
+from __future__ import annotations
+
+import json
+import tomllib
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from consul_docker_host.core.checkout import clean_commit
+from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.workspace import Workspace, write_text
+from consul_docker_host.maintainers.runner.results import SuiteResult
+
+Times = dict[str, dict[str, float]]
+HEAD = """\
+# Seconds of each suite's groups of tests in the short form, by which `./inv test --shard K/N` is balanced.
+# `./inv test.times` writes this file from the last complete runs in this checkout.
+"""
+LONG_HEAD = """\
+# Seconds of the groups that have passed in the long form, by which `./inv test --long --shard K/N` is balanced.
+# `./inv test.times` adds those that have passed in this checkout.
+"""
+
+
+def times_file(work: Workspace, *, is_long: bool = False) -> Path:
+    """Return the committed file."""
+    return work.root / "tests" / ("times-long.toml" if is_long else "times.toml")
+
+
+def results_folder(work: Workspace) -> Path:
+    """Return where the last run of each suite is recorded."""
+    return work.build / "results"
+
+
+def read_times(work: Workspace, *, is_long: bool = False) -> Times:
+    """Return the seconds of each group by its suite; a group without a long time counts with its short one."""
+    long = _long_times(work) if is_long else {}
+    return {suite: groups | long.get(suite, {}) for suite, groups in _read(times_file(work)).items()}
+
+
+def _long_times(work: Workspace) -> Times:
+    path = times_file(work, is_long=True)
+    return _read(path) if path.exists() else {}
+
+
+def _read(path: Path) -> Times:
+    try:
+        tables = tomllib.loads(path.read_text(encoding="utf-8"))
+        return {suite: {group: float(seconds) for group, seconds in table.items()} for suite, table in tables.items()}
+    except (OSError, AttributeError, TypeError, ValueError) as error:
+        raise BuildError(
+            f"{path}: {error}", hint="./inv test.times writes it, after a run of ./inv test --all"
+        ) from error
+
+
+def times_text(times: Mapping[str, Mapping[str, float]], head: str = HEAD) -> str:
+    """Return the file's text; suites keep the order that they have, groups are sorted."""
+    lines = [head]
+    for suite, groups in times.items():
+        lines.append(f"[{suite}]")
+        lines += [f"{json.dumps(group)} = {max(seconds, 0.1):.1f}" for group, seconds in sorted(groups.items())]
+        lines.append("")
+    return "\n".join(lines)
+
+
+def save_run(work: Workspace, result: SuiteResult, *, at_once: int = 1) -> None:
+    """Record a complete run of a suite in its short form, for `test.times` and `release`."""
+    record = {
+        "commit": clean_commit(work.root),
+        "seconds": result.seconds,
+        "at_once": at_once,
+        "failures": len(result.failures),
+        "groups": result.group_seconds(),
+    }
+    write_text(results_folder(work) / f"{result.suite}.json", json.dumps(record, indent=1) + "\n")
+
+
+def save_long_run(work: Workspace, result: SuiteResult) -> None:
+    """Add the groups that have passed in the long form to those of earlier shards, for `test.times`."""
+    name = f"{result.suite}.long"
+    incomplete = {case.group for case in result.cases if case.outcome.is_bad or case.needs}
+    groups = (read_run(work, name) or {}) | result.group_seconds()
+    passed = {group: seconds for group, seconds in groups.items() if group not in incomplete}
+    write_text(results_folder(work) / f"{name}.json", json.dumps(passed, indent=1) + "\n")
+
+
+def read_run(work: Workspace, name: str) -> dict[str, Any] | None:
+    """Return the last complete run of a suite, or of a kind of budget.py; None where none is recorded."""
+    try:
+        record = json.loads((results_folder(work) / f"{name}.json").read_text(encoding="utf-8"))
+    except (OSError, ValueError):
+        return None
+    return record if isinstance(record, dict) else None
+
+
+def rewrite_times(work: Workspace, suites: tuple[str, ...]) -> tuple[str, ...]:
+    """Write the files from the recorded runs and return their suites; those without a good run keep their times."""
+    path = times_file(work)
+    former = read_times(work) if path.exists() else {}
+    runs = {suite: run for suite in suites if (run := read_run(work, suite)) and not run["failures"]}
+    long_runs = {suite: run for suite in suites if (run := read_run(work, f"{suite}.long"))}
+    if not (runs or long_runs):
+        raise BuildError(
+            f"{results_folder(work)}: contains no complete run without a failure", hint="run ./inv test --all"
+        )
+    groups_by_suite = {suite: runs[suite]["groups"] if suite in runs else former.get(suite, {}) for suite in suites}
+    write_text(path, times_text({suite: groups for suite, groups in groups_by_suite.items() if groups}))
+    if long_runs:
+        known = _long_times(work)
+        long = {suite: groups for suite in suites if (groups := known.get(suite, {}) | long_runs.get(suite, {}))}
+        write_text(times_file(work, is_long=True), times_text(long, LONG_HEAD))
+    return (*runs, *(f"{suite} (long)" for suite in long_runs))
