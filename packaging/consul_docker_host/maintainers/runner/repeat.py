@@ -9,7 +9,7 @@ import os
 import shutil
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -125,9 +125,9 @@ def repeat(work: Workspace, chosen: Wanted) -> None:
     conclude(chosen, rounds, folder)
 
 
-def run_once(work: Workspace, chosen: Wanted) -> Round:
-    """Run the test once and return how it ended."""
-    argv = [sys.executable, "-m", "pytest", chosen.case, "-q"]
+def run_once(work: Workspace, chosen: Wanted, *, options: Sequence[str] = ()) -> Round:
+    """Run the test once and return how it ended; ``options`` are further ones for pytest."""
+    argv = [sys.executable, "-m", "pytest", chosen.case, "-q", *options]
     if chosen.is_long:
         argv.append("--long")
     begin = time.monotonic()
