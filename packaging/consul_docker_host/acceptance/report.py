@@ -20,7 +20,7 @@ def report_file(folder: Path, suite: str) -> Path:
 class Report:
     """The test cases of one distribution, and the Consul that they ran with."""
 
-    def __init__(self, name: str, consul: Consul) -> None:
+    def __init__(self, name: str, consul: Consul | None = None) -> None:
         self.name = name
         self.consul = consul
         self.cases: list[ET.Element] = []
@@ -67,10 +67,11 @@ class Report:
         suite = ET.SubElement(root, "testsuite", {name: str(self.count(tag)) for name, tag in counts.items()})
         seconds = sum(float(case.get("time", 0)) for case in self.cases)
         suite.attrib |= {"name": self.name, "tests": str(len(self.cases)), "time": f"{seconds:.3f}"}
-        properties = ET.SubElement(suite, "properties")
-        for name, value in (("consul", self.consul.version), ("consul_instead_of", self.consul.instead_of)):
-            if value:
-                ET.SubElement(properties, "property", name=name, value=value)
+        if self.consul:
+            properties = ET.SubElement(suite, "properties")
+            for name, value in (("consul", self.consul.version), ("consul_instead_of", self.consul.instead_of)):
+                if value:
+                    ET.SubElement(properties, "property", name=name, value=value)
         suite.extend(self.cases)
         write_text(path, ET.tostring(root, encoding="unicode"))
 

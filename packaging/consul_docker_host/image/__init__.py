@@ -122,7 +122,7 @@ def fill_image(
     image: Path,
     *,
     epoch: int,
-    emulated: tuple[str, ...],
+    emulated: tuple[str, ...] = (),
     consul: Callable[[], Path] | None = None,
 ) -> Manifest:
     """Put the packages into a copy of an existing image's disk and return the manifest of its root."""

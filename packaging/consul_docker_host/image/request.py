@@ -222,7 +222,7 @@ def find_format(format_name: str) -> ImageFormat:
     return ImageFormat(format_name)
 
 
-def image_architecture(wanted: str, *, own: str = "") -> str:
+def image_architecture(wanted: str = "", *, own: str = "") -> str:
     """Return the image's architecture: the one that is ``wanted``, else its base's ``own``, else this machine's."""
     supported = " or ".join(ARCHITECTURES.values())
     if wanted and wanted not in ARCHITECTURES.values():

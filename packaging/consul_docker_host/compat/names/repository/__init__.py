@@ -1,0 +1,1 @@
+"""The names that the modules of ``repository`` have lost."""
