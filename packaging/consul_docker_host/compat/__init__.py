@@ -73,7 +73,7 @@ def _has(directory: str, name: str) -> bool:
 
 
 def _public(module: ModuleType) -> list[str]:
-    return [name for name in vars(module) if not name.startswith("_")]
+    return [name for name, value in vars(module).items() if not (name.startswith("_") or isinstance(value, ModuleType))]
 
 
 def _add_lost_names(former: str, module: ModuleType) -> None:
@@ -87,7 +87,7 @@ def _add_lost_names(former: str, module: ModuleType) -> None:
         if name == "__all__":
             return sorted({*_public(module), *_public(lost())})
         # `from package import submodule` asks here first.
-        if hasattr(module, "__path__") and PathFinder.find_spec(name, module.__path__):
+        if "__path__" in vars(module) and PathFinder.find_spec(name, module.__path__):
             return import_module(f"{module.__name__}.{name}")
         if not name.startswith("_") and not isinstance(value := getattr(lost(), name, module), ModuleType):
             return value

@@ -39,7 +39,9 @@ def widened(
 
     @functools.wraps(function)
     def call(*arguments: Any, **keywords: Any) -> Any:
-        current = {renamed.get(name, name): value for name, value in keywords.items() if name not in ignored}
+        current = {name: value for name, value in keywords.items() if name not in ignored and name not in renamed}
+        # A former keyword takes precedence, because dataclasses.replace passes today's as well.
+        current |= {name: keywords[former] for former, name in renamed.items() if former in keywords}
         given = today.bind_partial(*arguments, **current).arguments
         current |= {name: supply(given) for name, supply in supplied.items() if name not in given}
         return function(*arguments, **current)
