@@ -22,10 +22,15 @@ def _tables(name: str) -> dict[str, Any]:
     return tomllib.loads((ROOT / "packaging" / name).read_text(encoding="utf-8"))
 
 
+def defaults() -> Mapping[str, Any]:
+    """Return the tables of settings.toml."""
+    return _tables("settings.toml")
+
+
 def host_defaults() -> dict[str, Any]:
     """Return the default of each setting that a host key has, by the setting's dotted name."""
     places = (key["setting"].split(".") for key in _tables("host-keys.toml")["keys"])
-    found = {f"{table}.{name}": _tables("settings.toml")[table][name] for table, name in places}
+    found = {f"{table}.{name}": defaults()[table][name] for table, name in places}
     return {name: tuple(value) if isinstance(value, list) else value for name, value in found.items()}
 
 

@@ -25,9 +25,10 @@ from pydantic import (
 )
 from pydantic_core import InitErrorDetails, PydanticCustomError
 
+from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.settings import join_tokens, own_package
 from consul_docker_host.settings import values as v
-from consul_docker_host.settings.host_fields import with_host_fields
+from consul_docker_host.settings.host_fields import defaults, with_host_fields
 from consul_docker_host.settings.spelling import as_text, as_type
 from consul_docker_host.settings.translations import NEVER, decided_keys
 from pyinfra_deploy.sources import host_module
@@ -74,11 +75,11 @@ class Table(BaseModel):
             return self
         errors = [
             InitErrorDetails(
-                type=PydanticCustomError("rule", "{reason}", {"reason": fault.reason}),
-                loc=(fault.key,) if fault.key else (),
+                type=PydanticCustomError("rule", "{reason}", {"reason": reason}),
+                loc=(key,) if key else (),
                 input=None,
             )
-            for fault in self.faults()
+            for key, reason, *_ in self.faults()
         ]
         if errors:
             raise ValidationError.from_exception_data(type(self).__name__, errors)
@@ -88,12 +89,12 @@ class Table(BaseModel):
 class Package(Table):
     """The metadata of deb and rpm."""
 
-    name: own_package.Name
+    name: own_package.Name = PROJECT
     version: v.Version
     revision: Annotated[str, v.matching(r"[0-9][A-Za-z0-9]*([.+~][A-Za-z0-9]+)*", "a revision such as 1 or 2.el9")]
     maintainer: v.Maintainer
     homepage: v.Url
-    depends: own_package.Depends
+    depends: own_package.Depends = ()
 
 
 class Overlay(Table):
@@ -324,9 +325,11 @@ class CloudInit(Table):
     """What the cloud-init snippets and install.sh install, and from where."""
 
     package_url: v.PackageUrl
-    install_programs: StrictBool
-    consul_mirror: v.OptionalUrl
-    consul_key_fingerprint: Annotated[tuple[v.Fingerprint, ...], Field(min_length=1)]
+    install_programs: StrictBool = False
+    consul_mirror: v.OptionalUrl = ""
+    consul_key_fingerprint: Annotated[tuple[v.Fingerprint, ...], Field(min_length=1)] = tuple(
+        defaults()["cloud_init"]["consul_key_fingerprint"]
+    )
 
 
 class Check(Table):
@@ -380,7 +383,7 @@ class Settings(Table):
     """All settings of one build."""
 
     package: Package
-    overlay: Overlay
+    overlay: Overlay = Overlay(directory="", modes={})
     link: Link
     consul: Consul
     dns: Dns
