@@ -52,14 +52,14 @@ class InvalidDataError(DeployError):
 class MissingRoleError(DeployError):
     """The host runs a Consul server, and a deploy that takes it for a client may cost its cluster the quorum."""
 
-    def __init__(self) -> None:
+    def __init__(self, *_: object) -> None:
         super().__init__('runs a Consul server, but has no cdh_role: set it to "server" in the inventory')
 
 
 class MissingConsulError(DeployError):
     """The host has no Consul, and cannot install it."""
 
-    def __init__(self) -> None:
+    def __init__(self, *_: object) -> None:
         super().__init__(
             "Consul is not installed, and no repository of this host has it: set cdh_consul to a package or a version, "
             'or to "none" if it comes later or runs in a container'

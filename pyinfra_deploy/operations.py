@@ -71,7 +71,7 @@ Commands = Generator[StringCommand | FileUploadCommand, None, None]
 class NoAnswerError(DeployError):
     """The host runs commands, but gives no answer about its packages, so nothing may be changed there."""
 
-    def __init__(self) -> None:
+    def __init__(self, *_: object) -> None:
         super().__init__("no answer about the installed packages; find out what dpkg or rpm waits for on that host")
 
 

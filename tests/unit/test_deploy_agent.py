@@ -384,7 +384,8 @@ def test_a_blocked_keyring_is_changed_by_the_agent_for_root(host: Host) -> None:
     module = host.root / LIBRARY / "host_program/consul/admin_agent.py"
     module.unlink()
     module.write_text(
-        "from host_program.output import Failure\ndef running(host):\n    raise Failure('no server \\x1b[2J answers')\n"
+        "from host_program.system.output import Failure\n"
+        "def running(host):\n    raise Failure('no server \\x1b[2J answers')\n"
     )
     assert host.ask("gossip-change", stdin=f"\n{NEW_KEY}\n") == "refused no server [2J answers 403\n"
 

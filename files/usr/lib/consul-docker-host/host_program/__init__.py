@@ -10,26 +10,22 @@ import sys
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from importlib.machinery import ModuleSpec
 
 
 class _FormerNames:
-    """Lets compat.py find modules that have moved; no command pays for importing it."""
+    """Lets compat give the names of earlier releases to a script that imports this package."""
 
-    def __init__(self, current: set[str]) -> None:
-        self.current = current
-
-    def find_spec(self, name: str, *_: object) -> ModuleSpec | None:
-        parts = name.split(".")
-        if parts[0] != __name__ or len(parts) < 2 or parts[1] in self.current:
+    def find_spec(self, name: str, path: Sequence[str] | None = None, *_: object) -> ModuleSpec | None:
+        package, _dot, rest = name.partition(".")
+        if package != __name__ or rest.partition(".")[0] in {"", "compat"}:
             return None
         from host_program import compat  # noqa: PLC0415
 
-        return compat.find(name)
+        return compat.find(name, path)
 
 
-_SUBPACKAGES = ("cli", "cluster", "consul", "containers", "dns", "firewall", "health", "settings", "system")
-_CURRENT = {*_SUBPACKAGES, "compat", "reconcile", "restarts", "state"}
-sys.meta_path.insert(0, _FormerNames(_CURRENT))
-# This one is asked only for what a current subpackage lacks.
-sys.meta_path.append(_FormerNames(set()))
+# A command uses no former name, so it does not pay for them.
+if getattr(sys.modules.get("__main__"), "__file__", "") != f"{__path__[0].rpartition('/')[0]}/__main__.py":
+    sys.meta_path.insert(0, _FormerNames())

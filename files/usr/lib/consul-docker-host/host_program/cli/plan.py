@@ -38,7 +38,7 @@ def next_command(plan: Adoption, changes: Sequence[Change] | None = None) -> str
     return APPLY if changes or not all(item.is_done for item in plan.added) else ""
 
 
-def as_text(plan: Adoption, changes: Sequence[Change] | None) -> list[str]:
+def as_text(plan: Adoption, changes: Sequence[Change] | None = ()) -> list[str]:
     """Return the plan for people."""
     lines = ["Found:", *(_line(item) for item in plan.found), "", "Added:"]
     lines += [f"{_line(item)}{'' if item.is_done else '  (not yet)'}" for item in plan.added]
@@ -81,7 +81,7 @@ def as_brief(plan: Adoption) -> list[str]:
     return [f"consul-docker-host: {output.clean(line)}" for line in lines]
 
 
-def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None) -> dict[str, object]:
+def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None = None) -> dict[str, object]:
     """Return the plan as tests/host/plan.schema.json describes it."""
     theirs, agent = facts.effective.theirs, facts.agent
     command = theirs.command

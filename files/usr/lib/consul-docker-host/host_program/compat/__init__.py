@@ -1,13 +1,21 @@
-"""Keep the modules of earlier releases importable by their former names, for scripts of their deploys and of users."""
+"""Keep every public name of earlier releases working, for scripts of their deploys and of users.
+
+``MOVED`` gives a module a former name. names.py lists what a module has lost, and calls.py adapts what takes other
+arguments than it did. Only the import hook of the top-level package imports this, and never for a command.
+"""
 
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
 from importlib import import_module
-from importlib.abc import Loader
-from importlib.machinery import ModuleSpec
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
+from typing import Any
 
+from host_program.compat.calls import ADAPTERS
+
+PREFIX = "host_program."
 MOVED = {
     "access": "consul.access",
     "account": "consul.account",
@@ -83,42 +91,69 @@ GROUPED = {
 }
 MOVED |= {f"consul.{name}": f"consul.{group}.{name}" for group, names in GROUPED.items() for name in names.split()}
 
-# Functions and classes that have left their former module: the new module, and the new name if it differs.
-_CHECKS = "keeps_data_in_memory find_mistake find_lost_servers"
-_COMMANDS = "main refuse_settings change_keyring send_to_keyring share_keys"
-LEFT = {
-    "agent_api": {"endpoint": "consul.discovery:usual"},
-    "background": {"Later": "system.threads:Future"},
-    "facts.processes": {"on_port_53": "health.probes.ports"},
-    "listeners": dict.fromkeys(("trusted", "stranger"), "consul.account"),
-    "plan": {"look": "health.survey", "make": "health.adoption", "is_changeable": "health.adoption"},
-    "quorum": {"Api": "consul.client:Client"},
-    "restart_consul": {
-        **dict.fromkeys(_CHECKS.split(), "consul.restarting.restart_checks"),
-        "find_absence": "consul.restarting.restart_checks:offline_too_long",
-        "find_silence": "consul.restarting.restart_checks:api_unreachable_reason",
-    },
-    "root_agent": dict.fromkeys(_COMMANDS.split(), "consul.admin.command"),
-}
+
+def _today(former: str) -> str:
+    first, dot, rest = former.partition(".")
+    return MOVED.get(former) or MOVED.get(first, first) + dot + rest
 
 
-class Alias(Loader):
+def _lost(table: str, own: str) -> dict[str, Any]:
+    """Return what a table of names.py has for a module of today."""
+    by_former = getattr(import_module(f"{__name__}.names"), table)
+    return {name: each for former in by_former if _today(former) == own for name, each in by_former[former].items()}
+
+
+class _Amending(SourceFileLoader):
+    """Loads a module of today, and gives it what releases had there."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        own, path = self.name.removeprefix(PREFIX), vars(module).get("__path__")
+
+        def look_up(name: str) -> object:
+            if name == "__all__" and (lost := {**_lost("LEFT", own), **_lost("VALUES", own)}):
+                return [each for each in (*vars(module), *lost) if not each.startswith("_")]
+            # `from package import submodule` asks here first.
+            if not name.startswith("_") and not (path and PathFinder.find_spec(name, path)):
+                if place := _lost("LEFT", own).get(name):
+                    source, _, renamed = place.partition(":")
+                    return getattr(import_module(PREFIX + source), renamed or name)
+                if name in (values := _lost("VALUES", own)):
+                    return values[name]
+            raise AttributeError(f"module {self.name!r} has no attribute {name!r}")
+
+        vars(module).setdefault("__getattr__", look_up)
+        if own in ADAPTERS:
+            ADAPTERS[own](module)
+
+
+class Alias:
     """Loads a module under a second name."""
 
     def __init__(self, target: str) -> None:
         self.target = target
 
+    def create_module(self, _: ModuleSpec) -> None:
+        """Let Python create an empty module."""
+
     def exec_module(self, module: ModuleType) -> None:
         """Put the moved module in the place of the empty one; the import statement returns what is there."""
-        moved = sys.modules[module.__name__] = import_module(self.target)
-        for name, place in LEFT.get(module.__name__.removeprefix("host_program."), {}).items():
-            source, _, renamed = place.partition(":")
-            vars(moved).setdefault(name, getattr(import_module(f"host_program.{source}"), renamed or name))
+        sys.modules[module.__name__] = import_module(self.target)
 
 
-def find(name: str) -> ModuleSpec | None:
-    """Return how to import a former name; None if it is not one."""
-    former = name.removeprefix("host_program.")
-    first, dot, rest = former.partition(".")
-    target = MOVED.get(former) or (MOVED[first] + dot + rest if first in MOVED else "")
-    return ModuleSpec(name, Alias(f"host_program.{target}")) if target else None
+def find(name: str, path: Sequence[str] | None = None) -> ModuleSpec | None:
+    """Return how to import a module by a former name or by its own; ``path`` is that of its package."""
+    former = name.removeprefix(PREFIX)
+    if (today := _today(former)) != former:
+        return ModuleSpec(name, Alias(PREFIX + today))  # type: ignore[arg-type]  # importlib.abc is slow to import
+    spec = PathFinder.find_spec(name, path)
+    if spec and spec.origin:
+        spec.loader = _Amending(name, spec.origin)
+    return spec
+
+
+def __getattr__(name: str) -> object:
+    """Return LEFT, which releases had here."""
+    if name != "LEFT":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return import_module(f"{__name__}.names").LEFT
