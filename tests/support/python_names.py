@@ -89,7 +89,7 @@ def record():
     for name, path in (each for package in PACKAGES for each in modules_of(package)):
         module = importlib.import_module(name)
         yield name
-        own = {*defined_in(ast.parse(path.read_bytes()).body), *getattr(module, "__all__", ())}
+        own = {*defined_in(ast.parse(path.read_bytes()).body), *vars(module).get("__all__", ())}
         for key in sorted(key for key in own if not key.startswith("_") and hasattr(module, key)):
             value = getattr(module, key)
             is_ours = str(getattr(value, "__module__", "")).startswith(PACKAGES) and hasattr(value, "__qualname__")
