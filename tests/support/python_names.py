@@ -154,6 +154,8 @@ def broken(text, packages):
                 yield f"{name}.{line[1:]} {fault}"
             continue
         name, module = line, None
+        # To import a former name may add to a class.
+        members_of.cache_clear()
         try:
             module = importlib.import_module(name) if name.partition(".")[0] in packages else None
         except ImportError as error:

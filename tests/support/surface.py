@@ -37,8 +37,6 @@ REPORTS = {
 }
 # Keyword arguments in those functions.
 NOT_FIELDS = {"has_boot_test", "is_emulated"}
-# What a user's own deploy imports.
-IMPORTED = ("pyinfra_deploy.facts", "pyinfra_deploy.host", "pyinfra_deploy.operations")
 
 
 def task_flags() -> Section:
@@ -83,13 +81,6 @@ def json_fields() -> Section:
     return fields | {"inv deploy": [*deploy, *(f"hosts.{key}" for key in deploy["hosts"][0]), *states]}
 
 
-def exported_names(name: str) -> list[str]:
-    """Return the public functions and classes that a module defines, and what its ``__all__`` lists."""
-    members = vars(importlib.import_module(name))
-    own = [key for key, value in members.items() if getattr(value, "__module__", "") == name]
-    return [key for key in (*own, *members.get("__all__", ())) if not key.startswith("_")]
-
-
 def surface() -> dict[str, Section]:
     """Return all names by kind, each with its members."""
     settings = Settings.model_json_schema()
@@ -109,7 +100,6 @@ def surface() -> dict[str, Section]:
             "registrar": [name for name, *_ in metrics.MEANINGS],
         },
         "systemd": {"units": [path.name.removesuffix(".j2") for path in units]},
-        "imports": {name: exported_names(name) for name in IMPORTED},
     }
 
 

@@ -110,8 +110,8 @@ def test_an_ami_is_made_in_a_region(monkeypatch):
 def test_tasks_take_the_path_of_the_settings(work, tmp_path, monkeypatch):
     settings, today = tmp_path / "own.toml", Mock()
     settings.write_text('[consul]\ndatacenter = "west"\n')
-    monkeypatch.setattr(commands_image.image, "make_image", today)
-    monkeypatch.setattr(publishing.publish, "publish_dist", today)
+    monkeypatch.setattr("consul_docker_host.commands.image.make_image", today)
+    monkeypatch.setattr("consul_docker_host.repository.publish.publish_dist", today)
     with pytest.raises(BuildError, match="no Consul"):
         commands_image.make_image()
     commands_image.make_image(format="tar", settings=str(settings))
