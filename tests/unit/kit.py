@@ -38,13 +38,13 @@ ARCHIVE_KEY = "-----BEGIN PGP PUBLIC KEY BLOCK-----\n\nmQINBGX=\n-----END PGP PU
 
 
 def model_keys(model: type[BaseModel], prefix: str = "") -> list[str]:
-    """Return every key of the model's tables, dotted; services are documented apart."""
+    """Return every key of the model's tables, dotted; lists of tables are documented apart."""
     keys = []
     for name, field in model.model_fields.items():
         annotation = field.annotation
         if isinstance(annotation, type) and issubclass(annotation, Table):
             keys += model_keys(annotation, f"{prefix}{name}.")
-        elif name != "services":
+        elif name not in {"services", "applications"}:
             keys.append(f"{prefix}{name}")
     return keys
 

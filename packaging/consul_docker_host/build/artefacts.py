@@ -98,6 +98,7 @@ def build(
             overlays=overlays,
             inputs=inputs or {},
             tree=tree,
+            images=settings.application_images,
         )
         last.remember(work, built)
     for line in lines:
@@ -108,9 +109,10 @@ def build(
 
 
 def overlay_keys(work: Workspace, settings: Settings) -> dict[str, str]:
-    """Return the overlay's key by its directory; empty without an overlay."""
-    directory = settings.overlay.directory
-    return {directory: overlay_key(work.project / directory)} if directory else {}
+    """Return the keys of the overlay and of the applications, by their directories."""
+    directories = [settings.overlay.directory, *(each.directory for each in settings.applications)]
+    images = [work.project / name for name in settings.application_images]
+    return {name: overlay_key(work.project / name, images) for name in directories if name}
 
 
 def tree_key(plan: Plan) -> str:

@@ -35,8 +35,9 @@ class Built:
 
     ``outside`` has the SHA-256 of the files that were read because settings name them, by path; ``settings`` are the
     options that the settings came from, and ``report`` is what programs get instead of the lines. ``trees`` has the key
-    of the tree that each artefact was made from, by the artefact's path, and ``overlays`` that of the overlay, by
-    its directory in the project. ``inputs`` are those of `input_digests`, and ``tree`` is the key of this build's tree.
+    of the tree that each artefact was made from, by the artefact's path, and ``overlays`` those of the overlay and
+    the applications, by their directories in the project, without the files ``images``. ``inputs`` are those of
+    `input_digests`, and ``tree`` is the key of this build's tree.
     """
 
     key: str
@@ -49,6 +50,7 @@ class Built:
     overlays: Mapping[str, str] = field(default_factory=dict)
     inputs: Mapping[str, str] = field(default_factory=dict)
     tree: str = ""
+    images: tuple[str, ...] = ()
 
 
 def input_files(work: Workspace) -> Iterator[Path]:
@@ -93,6 +95,7 @@ def last_build(work: Workspace) -> Built | None:
             overlays=dict(state.get("overlays", {})),
             inputs=dict(state.get("inputs", {})),
             tree=state.get("tree", ""),
+            images=tuple(state.get("images", ())),
         )
     except (OSError, ValueError, KeyError, TypeError):
         return None
@@ -102,11 +105,16 @@ def is_current(work: Workspace, built: Built | None, key: str) -> bool:
     """Return whether the remembered build has this key and its artefacts are unchanged."""
     if built is None or built.key != key:
         return False
-    if any(overlay_key(work.project / name) != former for name, former in built.overlays.items()):
+    if _changed_directories(work, built):
         return False
     files = {work.dist / name: digest for name, digest in built.outputs.items()}
     files |= {Path(name): digest for name, digest in built.outside.items()}
     return all(file_digest(path) == digest for path, digest in files.items())
+
+
+def _changed_directories(work: Workspace, built: Built) -> list[str]:
+    images = [work.project / name for name in built.images]
+    return [name for name, key in built.overlays.items() if overlay_key(work.project / name, images) != key]
 
 
 def input_digests(work: Workspace, settings: Sequence[Source]) -> dict[str, str]:
@@ -126,7 +134,7 @@ def outdated(work: Workspace) -> str:
     if built is None:
         return ""
     changed = [name for name, digest in built.inputs.items() if _digest_of(work, name) != digest]
-    changed += [f"{name}/" for name, key in built.overlays.items() if overlay_key(work.project / name) != key]
+    changed += [f"{name}/" for name in _changed_directories(work, built)]
     changed += [work.shown(Path(name)) for name, digest in built.outside.items() if file_digest(Path(name)) != digest]
     older = [
         name for name, key in built.trees.items() if name.endswith((".deb", ".rpm")) and built.tree not in ("", key)

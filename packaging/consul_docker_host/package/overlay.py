@@ -102,7 +102,7 @@ def with_list(files: list[Rendered]) -> list[Rendered]:
 
 def overlay_list(entries: Iterable[Entry]) -> str:
     """Return a line for each file of the overlay: whether a host keeps its own, the SHA-256 and the path."""
-    own = sorted((each for each in entries if each.origin), key=lambda each: each.path)
+    own = sorted((each for each in entries if each.origin and not each.is_of_application), key=lambda each: each.path)
     return "".join(f"{'keep' if each.is_conffile else 'replace'} {each.sha256} /{each.path}\n" for each in own)
 
 

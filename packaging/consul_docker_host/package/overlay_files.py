@@ -1,4 +1,4 @@
-"""List the files of the user's overlay directory.
+"""List the files of the user's overlay, or of an application's directory.
 
 This module has no heavy imports, because a build that is up to date lists them to find that out.
 """
@@ -9,7 +9,7 @@ import fnmatch
 import os
 import re
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -36,15 +36,17 @@ class Found:
     is_executable: bool = False
 
 
-def list_overlay(directory: Path) -> list[Found]:
-    """Return the files, sorted; a link within the directory stands for a copy of its target."""
+def list_overlay(directory: Path, without: Iterable[Path] = ()) -> list[Found]:
+    """Return the files except ``without``, sorted; a link within the directory stands for a copy of its target."""
     top = Path(os.path.realpath(directory))
-    return list(_walk(top, "", (top,)))
+    skipped = set(map(os.path.realpath, without))
+    found = _walk(top, "", (top,))
+    return [file for file in found if not skipped or os.path.realpath(top / file.name) not in skipped]
 
 
-def overlay_key(directory: Path) -> str:
+def overlay_key(directory: Path, without: Iterable[Path] = ()) -> str:
     """Return a key that changes with each file's name, content and executable bit."""
-    files = list_overlay(directory)
+    files = list_overlay(directory, without)
     return content_key(f"{file!r} {'' if file.fault else file_digest(directory / file.name)}" for file in files)
 
 

@@ -24,13 +24,14 @@ FOLDERS_OF_OTHERS = frozenset(
 )
 # The administrator's directories, whose files override those of a package.
 MOVED = {"usr/lib/systemd/": "etc/systemd/", "usr/lib/NetworkManager/": "etc/NetworkManager/"}
+APPLICATIONS = f"usr/share/{PROJECT}/applications/"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Entry:
     """One file of the tree, owned by root: ``path`` below the root, ``mode`` as bits, ``size`` in bytes.
 
-    ``origin`` is the file of the user's overlay that it was made from; empty for one of ours.
+    ``origin`` is the file of the user's overlay or application that it was made from; empty for one of ours.
     """
 
     path: str
@@ -40,6 +41,11 @@ class Entry:
     size: int
     sha256: str
     origin: str = ""
+
+    @property
+    def is_of_application(self) -> bool:
+        """Whether it is a file of an application, or the list of those."""
+        return self.path.startswith(APPLICATIONS)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

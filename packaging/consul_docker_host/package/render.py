@@ -15,9 +15,10 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package import archive_sources, changelog
+from consul_docker_host.package.applications import render_applications
 from consul_docker_host.package.description import (
     FORMATS,
     Dependency,
@@ -126,7 +127,7 @@ def render_tree(
     """Write build/NAME/tree, replacing an earlier one, and return the plan.
 
     ``made`` adds files to the payload, which is below ``files`` (default: the project's own); ``history`` replaces
-    CHANGELOG.md for a package that is not ours. ``is_main``: it is the package that has the overlay.
+    CHANGELOG.md for a package that is not ours. ``is_main``: it is the package that has the user's files.
     """
     releases = history or changelog.for_version(
         changelog.read_changelog(work.root / "CHANGELOG.md"), settings.package.version
@@ -144,7 +145,12 @@ def render_tree(
         listed = [renamed(file, package.name) for file in listed]
         switched_off = (f"{path}.gz" if path.startswith(MAN_FOLDER) else path for path in left_out)
         ours = [*(file.path for file in listed), *switched_off]
-        listed += with_list(render_overlay(settings, work, ours=ours, day=_day(epoch)))
+        mistakes = Mistakes()
+        with mistakes.collected():
+            listed += with_list(render_overlay(settings, work, ours=ours, day=_day(epoch)))
+        with mistakes.collected():
+            listed += render_applications(settings, work)
+        mistakes.refuse()
     rendered = sorted(listed, key=lambda file: file.path)
     repeated = {file.path for before, file in itertools.pairwise(rendered) if before.path == file.path}
     if repeated:

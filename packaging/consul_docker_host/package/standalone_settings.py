@@ -42,14 +42,15 @@ IRRELEVANT = frozenset(
         *("package.revision", "package.maintainer", "package.homepage", "consul.image", "registrator.engine"),
         *(f"repository.{key}" for key in ("url", "key_file", "channel", "valid_days")),
         *("cloud_init.package_url", "cloud_init.install_programs"),
+        *("docker.applications", "test.needs_network", "test.variables"),
     }
 )
 # With another value than this one there is no snippet.
-ONLY = {"consul.run": "package"} | {
+ONLY = {"consul.run": "package", "applications": ()} | {
     key: default for key, default in host_defaults().items() if key not in HONOURED | IRRELEVANT
 }
 # Host keys that choose what a standalone host does not have, each with the values that it can honour.
-ONLY_KEYS = {"CONSUL_IMAGE": (), "REGISTRATOR_ENGINE": ("image",)}
+ONLY_KEYS = {"CONSUL_IMAGE": (), "REGISTRATOR_ENGINE": ("image",), "APPLICATIONS": ("none", "")}
 # What makes Consul's own user ask a cloud, apart from retry_join.
 USES_CLOUD = re.compile(r'provider=|"(ca_provider|type)": "(aws|azure|gcp)')
 
@@ -58,7 +59,8 @@ def obstacles(settings: Settings) -> Iterator[str]:
     """Yield each setting that a standalone host cannot honour, with its value."""
     for key, only in ONLY.items():
         if (value := operator.attrgetter(key)(settings)) != only:
-            yield f"{key} = {json.dumps(value)} needs the package"
+            setting = "[[applications]]" if key == "applications" else f"{key} = {json.dumps(value)}"
+            yield f"{setting} needs the package"
     if "/" in settings.consul.bind_addr:
         yield f"consul.bind_addr = {json.dumps(settings.consul.bind_addr)} needs the package"
     if settings.guard.enabled and USES_CLOUD.search(json.dumps(settings.consul.extra, default=dict)):

@@ -19,12 +19,15 @@ class Commented:
     tables: dict[str, str]
     keys: dict[str, str]
     services: str
+    applications: str = ""
 
 
 def read_comments(text: str) -> Commented:
     """Return the comments; one above several keys belongs to all of them, one behind a key may go on below it."""
     comments = Commented(tables={}, keys={}, services="")
     home, above, last = "", [""], ""
+    text, mark, applications = text.partition("# Applications that hosts run")
+    comments.applications = f"{mark}{applications}".strip()
     head, mark, services = text.partition("# Services of the host itself")
     comments.services = f"{mark}{services}".strip()
     for line in head.splitlines():
@@ -49,7 +52,12 @@ def read_comments(text: str) -> Commented:
 
 def read_service_comments(comments: Commented) -> Commented:
     """Return the comments within the example of [[services]], which is a comment itself."""
-    lines = (line.removeprefix("#").removeprefix(" ") for line in comments.services.splitlines())
+    return read_example_comments("services", comments.services)
+
+
+def read_example_comments(name: str, text: str) -> Commented:
+    """Return the comments within the example of a list of tables; its first line describes the list."""
+    lines = (line.removeprefix("#").removeprefix(" ") for line in text.splitlines())
     example = read_comments("\n".join(re.sub(r"^\[(\[.*?\])\]", r"\1", line) for line in lines))
-    example.tables["services"] = comments.services.partition("\n")[0].strip("#: ")
+    example.tables[name] = text.partition("\n")[0].strip("#: ")
     return example

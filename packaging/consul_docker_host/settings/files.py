@@ -23,6 +23,14 @@ def missing_files(settings: Settings, root: Path) -> Iterator[Fault]:
     if settings.overlay.modes and not directory:
         reason = "is set without overlay.directory; name the directory of these files"
         yield Fault("overlay.modes", reason, ("overlay.directory",))
+    for index, application in enumerate(settings.applications):
+        key, path = f"applications.{index}", root / application.directory
+        if not application.directory or not path.is_dir():
+            reason = f"{path} is not a directory" if application.directory else "is empty"
+            yield Fault(f"{key}.directory", f"{reason}; name the directory that has the Compose file")
+        for image in application.images if directory else ():
+            if (root / image).resolve().is_relative_to((root / directory).resolve()):
+                yield Fault(f"{key}.images", f"{image!r} is in the overlay, so the package would have it; move it out")
 
 
 def archive_key(root: Path, key_file: str) -> str:

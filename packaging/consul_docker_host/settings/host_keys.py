@@ -29,6 +29,7 @@ Kind = Literal[
     "image",
     "bridges",
     "prefixes",
+    "applications",
     "count",
     "choice",
     "text",

@@ -115,6 +115,9 @@ def _replace(tables: dict[str, Any], location: Location, defaults: Mapping[str, 
     if location[0] == "services":
         _replace_in_services(tables, location)
         return
+    if location[0] == "applications":
+        _replace_in_applications(tables, location)
+        return
     # An item of a list is replaced with its list.
     *parents, key = itertools.takewhile(lambda part: isinstance(part, str), location)
     node, default = tables, defaults
@@ -141,6 +144,16 @@ def _replace_in_services(tables: dict[str, Any], location: Location) -> None:
             checks[keys[1]].pop(keys[2], None)
     else:
         tables["services"][index].pop(keys[0], None)
+
+
+def _replace_in_applications(tables: dict[str, Any], location: Location) -> None:
+    """Remove a wrong value of an application; a key without a default gets a placeholder."""
+    if len(location) == 1:
+        tables["applications"] = []
+        return
+    entries, index = tables["applications"], location[1]
+    kept = {key: value for key, value in entries[index].items() if key != location[2]} if location[2:] else {}
+    entries[index] = {"name": f"application-{index}", "directory": ""} | kept
 
 
 def _broken_rules(table: Table, home: Location = ()) -> Iterator[Mistake]:
@@ -207,12 +220,12 @@ def _place(mistake: Mistake, lines: Sequence[Mapping[Location, int]]) -> tuple[i
     ``lines`` has the positions of the user's sources and, last, those of the defaults.
     """
     above = [mistake.location[:depth] for depth in range(len(mistake.location) - 1, 0, -1)]
-    # The defaults have no services: what is missing in one is missing in the user's file.
-    is_service = mistake.location[0] in {"services", CONSULS_SERVICE}
+    # The defaults have no services or applications: what is missing in one is missing in the user's file.
+    is_entry = mistake.location[0] in {"services", "applications", CONSULS_SERVICE}
     *own, base = range(len(lines))
     # The last source that sets a key has the value that counts.
     for indices, keys in (
-        (own[::-1], [*mistake.keys, *(above if is_service else [])]),
+        (own[::-1], [*mistake.keys, *(above if is_entry else [])]),
         ([base], [*mistake.keys, *above]),
     ):
         for key, index in itertools.product(keys, indices):

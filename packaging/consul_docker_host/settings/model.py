@@ -36,6 +36,11 @@ from pyinfra_deploy.versions import is_within
 
 # Validation context: the caller checks the rules between keys itself, once it knows which values are wrong.
 WITHOUT_RULES = {"with_rules": False}
+# The words that select every application, or none of them.
+SELECTIONS = ("all", "none")
+ApplicationName = Annotated[
+    str, v.matching(r"[a-z0-9][a-z0-9_-]*", "the name of a Compose project; use lower-case letters, digits, - and _")
+]
 
 
 class Fault(NamedTuple):
@@ -245,10 +250,16 @@ class Dns(Table):
 
 @with_host_fields
 class Docker(Table):
-    """How containers find the resolver."""
+    """How containers find the resolver, and which applications run."""
 
     dns: Literal["per-container", "daemon"]
     dns_if_new: StrictBool = True
+    applications: tuple[ApplicationName, ...] = ("all",)
+
+    def faults(self) -> Iterator[Fault]:
+        """Yield a selection that contradicts itself."""
+        if len(set(self.applications)) > 1 and set(SELECTIONS).intersection(self.applications):
+            yield Fault("applications", 'has "all" or "none" beside other words; write one of them, or only names')
 
 
 @with_host_fields
@@ -379,6 +390,31 @@ class Service(Table):
         return value
 
 
+class Application(Table):
+    """A Compose project that the package carries."""
+
+    name: ApplicationName
+    directory: v.Text
+    images: tuple[v.Text, ...] = ()
+
+    @field_validator("name")
+    @classmethod
+    def _not_a_selection(cls, value: str) -> str:
+        if value in SELECTIONS:
+            raise ValueError(f"{value!r} is reserved for the host setting APPLICATIONS; choose another name")
+        return value
+
+
+class Trial(Table):
+    """What `cdh test` and the boot test of an image need to know about applications and units."""
+
+    needs_network: tuple[v.Text, ...] = ()
+    variables: Mapping[
+        Annotated[str, v.matching(r"[A-Za-z_][A-Za-z0-9_]*", "the name of a variable; use letters, digits and _")],
+        Annotated[v.Text, BeforeValidator(as_text)],
+    ] = {}
+
+
 class Settings(Table):
     """All settings of one build."""
 
@@ -395,11 +431,19 @@ class Settings(Table):
     metrics: Metrics = Metrics()
     repository: Repository
     cloud_init: CloudInit
+    test: Trial = Trial()
     services: tuple[Service, ...] = ()
+    applications: tuple[Application, ...] = ()
+
+    @property
+    def application_images(self) -> tuple[str, ...]:
+        """The image files of all applications, relative to the project and without repeats."""
+        return tuple(dict.fromkeys(name for application in self.applications for name in application.images))
 
     def faults(self) -> Iterator[Fault]:
         """Yield broken rules between tables, and between services."""
         yield from self._loops()
+        yield from self._application_names()
         first: dict[str, int] = {}
         for index, service in enumerate(self.services):
             if service.name in first:
@@ -411,6 +455,18 @@ class Settings(Table):
                 if check.args and not self.consul.local_script_checks:
                     reason = f"{service.name!r} has a check with args; set consul.local_script_checks = true"
                     yield Fault(f"services.{index}.checks.{number}.args", reason, ("consul.local_script_checks",))
+
+    def _application_names(self) -> Iterator[Fault]:
+        """Yield names that two applications have, and selected ones that none has."""
+        names = [application.name for application in self.applications]
+        for index, name in enumerate(names):
+            if (earlier := names.index(name)) < index:
+                reason = f"{name!r} is already the name of application {earlier + 1}"
+                yield Fault(f"applications.{index}.name", reason, (f"applications.{earlier}.name",))
+        for name in self.docker.applications:
+            if name not in (*names, *SELECTIONS):
+                reason = f"{name!r} is not the name of an application; use {', '.join((*names, 'all'))} or none"
+                yield Fault("docker.applications", reason, tuple(f"applications.{n}.name" for n in range(len(names))))
 
     def _loops(self) -> Iterator[Fault]:
         """Yield the upstream servers that would ask dnsmasq again, which the host refuses as well.

@@ -58,7 +58,7 @@ def meant_keys(location: Location, suggestion: str) -> tuple[Location, ...]:
 
 def _belongs(homes: list[tuple[str, ...]], key: str) -> str:
     shown = [_brackets(home) for home in homes]
-    if homes == [()]:
+    if () in homes:
         return f"write {_brackets((key,))} at the top level"
     if len(homes) == 1 and (*homes[0], key) in dict(all_tables()):
         return f"write {_brackets((*homes[0], key))}"
@@ -68,7 +68,7 @@ def _belongs(homes: list[tuple[str, ...]], key: str) -> str:
 def _brackets(table: tuple[str, ...]) -> str:
     if not table:
         return ""
-    return f"[[{'.'.join(table)}]]" if table[0] == "services" else f"[{'.'.join(table)}]"
+    return f"[[{'.'.join(table)}]]" if table[0] in {"services", "applications"} else f"[{'.'.join(table)}]"
 
 
 def fields_of(table: tuple[str, ...]) -> Iterator[str]:

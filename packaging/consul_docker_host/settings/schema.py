@@ -14,7 +14,7 @@ from typing import Any, Literal
 from pydantic import BaseModel
 from pydantic_core import to_jsonable_python
 
-from consul_docker_host.settings.comments import read_comments, read_service_comments
+from consul_docker_host.settings.comments import read_comments, read_example_comments, read_service_comments
 from consul_docker_host.settings.deprecated import ACCESS
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import read_toml
@@ -33,7 +33,10 @@ def json_schema(defaults: Path) -> dict[str, Any]:
     source = read_toml(defaults)
     comments = read_comments(source.text)
     services = read_service_comments(comments)
-    texts = {**services.tables, **services.keys, **comments.tables, **comments.keys}
+    applications = read_example_comments("applications", comments.applications)
+    texts = {
+        name: text for each in (services, applications, comments) for name, text in (each.tables | each.keys).items()
+    }
     schema = _table(Settings, "", source.tables, texts)
     schema["properties"]["consul"]["properties"]["write_access"] = {
         **_choice(tuple(ACCESS)),

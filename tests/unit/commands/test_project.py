@@ -10,4 +10,4 @@ def test_the_printed_settings_and_the_schema_have_the_same_tables(capsys):
     print_settings()
     tables = tomllib.loads(capsys.readouterr().out)
     print_schema()
-    assert set(json.loads(capsys.readouterr().out)["properties"]) == {*tables, "services"}
+    assert set(json.loads(capsys.readouterr().out)["properties"]) == {*tables, "services", "applications"}

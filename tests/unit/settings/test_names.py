@@ -235,4 +235,4 @@ def test_a_configuration_of_consul_s_or_dnsmasq_s_own_is_translated_key_by_key(n
 
 def test_a_name_that_is_like_nothing_gets_no_guess() -> None:
     assert suggest_key(("registrator", "zzzzzz")) == "unknown key"
-    assert suggest_key(("docker", "zzzzzz")) == "unknown key; known here: dns, dns_if_new"
+    assert suggest_key(("docker", "zzzzzz")) == "unknown key; known here: dns, dns_if_new, applications"

@@ -73,7 +73,8 @@ def settings_page(work: Workspace) -> str:
             rows.append([names, code(_toml(values[name])), meaning])
         parts += [plain(comments.tables[home])] if comments.tables[home] else []
         parts.append(table(["key", "default", "meaning"], rows))
-    return page("Build settings", "packaging/settings.toml and the settings' model", *parts, *_services(comments))
+    parts += [*_example("applications", comments.applications), *_services(comments)]
+    return page("Build settings", "packaging/settings.toml and the settings' model", *parts)
 
 
 def _further_keys(comment: str) -> Iterator[str]:
@@ -83,13 +84,18 @@ def _further_keys(comment: str) -> Iterator[str]:
     yield block(f"[{FURTHER}]\n" + re.sub(r" (?=[a-z_]+ = \{ )", "\n", examples.strip()), "toml")
 
 
-def _services(comments: Commented) -> Iterator[str]:
-    """Yield the part on the host's own services, with the example of settings.toml."""
-    lines = [line.removeprefix("#").removeprefix(" ") for line in comments.services.splitlines()]
+def _example(name: str, comment: str) -> Iterator[str]:
+    """Yield the part on a list of tables, with the example of settings.toml."""
+    lines = [line.removeprefix("#").removeprefix(" ") for line in comment.splitlines()]
     first = next(number for number, line in enumerate(lines) if line.startswith("[["))
-    yield "## [[services]]"
+    yield f"## [[{name}]]"
     yield plain(" ".join(lines[:first]).strip().rstrip(":")) + "."
     yield block("\n".join(lines[first:]), "toml")
+
+
+def _services(comments: Commented) -> Iterator[str]:
+    """Yield the part on the host's own services."""
+    yield from _example("services", comments.services)
     for name, model in (("[[services]]", Service), ("[[services.checks]]", Check)):
         rows = [[code(key), _default(field), valid_values(field)] for key, field in model.model_fields.items()]
         yield table([f"key of {code(name)}", "default", "values"], rows)

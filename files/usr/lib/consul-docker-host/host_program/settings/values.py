@@ -24,6 +24,7 @@ PATTERNS = {
     "bridges": (r"[A-Za-z0-9_.-]{1,15}\*?", "is not the name of an interface"),
     "interface": ("[A-Za-z0-9_.-]{1,15}", "is not the name of an interface"),
     "prefixes": (r"[A-Za-z0-9][A-Za-z0-9_.:/-]*", "is not the beginning of a label, such as traefik."),
+    "applications": ("[a-z0-9][a-z0-9_-]*", "is not the name of an application, nor all or none"),
 }
 
 
@@ -65,6 +66,8 @@ def normalise(key: Key, value: str, dnsmasq: Collection[str] = ()) -> str:
         return _join(value)
     if key.kind == "servers":
         return " ".join(_server(item, dnsmasq) for item in _items(value))
+    if key.kind == "applications":
+        return _applications([_word(key, item.lower()) for item in _items(value)])
     if key.kind in {"listen", "bridges", "prefixes"}:
         return " ".join(_word(key, item) for item in _items(value))
     return value if key.kind == "text" else _word(key, value)
@@ -110,6 +113,12 @@ def _word(key: Key, text: str) -> str:
     if not is_valid:
         raise ValueError(f"{shown(text)} {reason}")
     return text.lower() if key.kind in {"choice", "datacenter"} else text
+
+
+def _applications(names: list[str]) -> str:
+    if len(set(names)) > 1 and {"all", "none"}.intersection(names):
+        raise ValueError("has all or none beside other words; write one of them alone, or only names")
+    return " ".join(dict.fromkeys(names))
 
 
 def _server(text: str, dnsmasq: Collection[str]) -> str:

@@ -1,0 +1,1 @@
+"""Run the Compose projects that the package carries."""
