@@ -19,6 +19,8 @@ ROOTS = ("etc/", "usr/bin/", "usr/lib/", "usr/share/")
 SECTION = re.compile(r"\[[A-Z][A-Za-z-]*\]")
 DIRECTIVE = re.compile(r"[A-Z][A-Za-z0-9]*=.*")
 PROGRAM = re.compile(r"^Exec[A-Za-z]*=[@+!:-]*(/\S+)", re.MULTILINE)
+# Only disk images have it.
+PRELOAD_UNIT = "consul-docker-host-preload.service"
 OWN_UNIT = re.compile(rf"\b{OWN_PREFIX}[a-z-]*\.(?:service|target|path|timer)\b")
 VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*=.*")
 
@@ -157,7 +159,7 @@ def check_units_together(plan: Plan) -> Iterator[Finding]:
     paths = {entry.path: entry for entry in plan.entries if not entry.origin}
     # A unit that the settings switched off may still be named, because systemd ignores a missing unit.
     unit_paths = (path for path in (*paths, *plan.left_out) if path.startswith("usr/lib/systemd/system/"))
-    units = {PurePosixPath(path).name for path in unit_paths}
+    units = {PurePosixPath(path).name for path in unit_paths} | {PRELOAD_UNIT}
     for path in paths:
         if not path.startswith("usr/lib/systemd/system/"):
             continue

@@ -31,6 +31,7 @@ undo_everything() {
         # The generator adds nothing any more, and no unit of ours starts again.
         mkdir -p /run/consul-docker-host
         : >/run/consul-docker-host/removed
+        remove_applications
         # The units that would restore the others are stopped first.
         stop consul-docker-host-join.service consul-docker-host-upkeep.timer \
             consul-docker-host-upkeep.service consul-docker-host-backup.timer \
@@ -57,6 +58,22 @@ undo_everything() {
     /usr/lib/consul-docker-host/resolver undo || true
     /usr/lib/consul-docker-host/guard down || true
     /usr/lib/consul-docker-host/link down || true
+}
+
+# remove_applications: drain and remove their containers; volumes and mounted directories stay
+remove_applications() {
+    stop 'consul-docker-host-application@*'
+    for started in /var/lib/consul-docker-host-applications/*.started; do
+        [ -e "$started" ] || continue
+        name=$(basename "$started" .started)
+        down="docker compose --project-name $name down"
+        if systemctl --quiet is-active docker.service && (cd / && $down) >/dev/null 2>&1; then
+            rm -f "$started"
+            echo "consul-docker-host: $name is stopped; its volumes and ${started%.*} stay"
+        else
+            echo "consul-docker-host: $name may run again with Docker; to remove it: $down"
+        fi
+    done
 }
 
 stop() { systemctl stop "$@" >/dev/null 2>&1 || true; }

@@ -11,6 +11,8 @@ import io
 from collections.abc import Iterator
 
 from host_program import restarts, state
+from host_program.applications import plan as applications_plan
+from host_program.applications import project
 from host_program.consul import secret_files
 from host_program.consul.rendering import render as consul_render
 from host_program.consul.restarting import restart as consul_restart
@@ -60,19 +62,20 @@ class Reconciliation:
         self.is_dry = is_dry
         self._consul = consul_render.Plan()
         self.is_consul_started = False
+        self.applications: list[project.Application] = []
         self._yielded: list[Change] = []
         self._is_booted = not host.root and systemd.is_booted(host)
 
     @property
     def problems(self) -> list[str]:
         """What the changes so far have found wrong with the settings or their files; the rest is applied."""
-        lines = (*self.host.problems, secret_files.line_problem(self.host))
+        lines = (*self.host.problems, secret_files.line_problem(self.host), project.key_problem(self.host))
         return [*(str(line) for line in lines if line), *self._consul.problems]
 
     @property
     def is_ok(self) -> bool:
         """Whether every setting can be applied."""
-        return self._consul.is_ok and not self.host.problems
+        return self._consul.is_ok and not self.host.problems and not project.key_problem(self.host)
 
     def changes(self) -> Iterator[Change]:
         """Yield the changes in their order."""
@@ -161,6 +164,8 @@ class Reconciliation:
         yield from consul_restart.changes(host, pending, is_package=self.mode is Mode.PACKAGE)
         if host.built_in.registrator:
             yield from restarts.restart_if_stale(host, restarts.registrar(host), pending)
+        self.applications = applications_plan.outdated(host)
+        yield from map(applications_plan.restart, self.applications)
         stopped = self._stopped(units)
         self.is_consul_started = consul_restart.last_start(host) != started or host.built_in.consul_unit in stopped
         if stopped or self._yielded:

@@ -158,3 +158,8 @@ REGISTRATOR_TOKEN = _runtime("registrator.env", "consul")  # the token for Regis
 REGISTRATOR_MISSED = _runtime("registrator-missed", "containers")  # what Registrator has not registered
 REGISTRAR_METRICS = _runtime("registrar.prom", "containers")
 REGISTRAR_STOPPING = _runtime("registrar-stopping.json", "containers")  # containers that were asked to stop
+
+# Applications; applications/project.py names the files in both directories.
+APPLICATIONS_RUN = _runtime("applications", "applications")
+# Their copies and mounted data. It is beside our own directory, which a purge deletes.
+APPLICATIONS = StateFile(f"{STATE}-applications")

@@ -1,7 +1,8 @@
-"""The command "apply": execute the changes of reconcile.py, and wait for Consul. The script "apply" starts it."""
+"""The command "apply": execute the changes of reconcile.py, and wait for the results. The script "apply" starts it."""
 
 from __future__ import annotations
 
+from host_program.applications import plan as applications
 from host_program.consul.restarting.restart import wait_until_ready
 from host_program.reconcile import Mode, Reconciliation
 from host_program.settings import Host
@@ -14,17 +15,22 @@ WAIT_SECONDS = 60
 
 def main(host: Host, arguments: list[str]) -> int:
     """Apply the settings; return 0, or REPORTED if a setting is wrong or a change has failed."""
-    if arguments == ["--upgrade"]:
+    is_upgrade = arguments == ["--upgrade"]
+    reconciliation = Reconciliation(host, Mode.PACKAGE if is_upgrade else Mode("".join(arguments)))
+    if is_upgrade:
         from host_program.cli import upgrade  # noqa: PLC0415 - only the package manager needs it
 
         with upgrade.reporting_downtime(host):
-            return main(host, [Mode.PACKAGE.value])
-    reconciliation = Reconciliation(host, Mode("".join(arguments)))
-    is_ok = changes.execute(reconciliation.changes())
+            is_ok = changes.execute(reconciliation.changes())
+    else:
+        is_ok = changes.execute(reconciliation.changes())
     for problem in reconciliation.problems:
         report(problem)
     # A package manager never waits for Consul.
     is_awaited = reconciliation.is_consul_started and reconciliation.mode is Mode.ADMINISTRATOR
     if is_awaited and not wait_until_ready(reconciliation.host, WAIT_SECONDS * timeout_factor()):
         warn(f"Consul is not ready yet; see {PROGRAM} check")
+    # So that hosts which are changed one after the other are never drained together.
+    if is_upgrade or reconciliation.mode is Mode.ADMINISTRATOR:
+        is_ok = applications.wait(reconciliation.applications, WAIT_SECONDS * timeout_factor()) and is_ok
     return 0 if is_ok and reconciliation.is_ok else changes.REPORTED

@@ -8,6 +8,7 @@ import re
 from collections.abc import Callable
 
 from host_program import settings, state
+from host_program.applications import project
 from host_program.consul import secret_files
 from host_program.consul.config.agent_config import without_secrets
 from host_program.settings import FILE, LIBRARY, Host
@@ -116,11 +117,13 @@ def _write(host: Host, changes: Changes, *, checks_files: bool) -> None:
 
 
 def _file_mistakes(host: Host, changes: Changes) -> list[str]:
-    """Return what is wrong with the files that the changed keys name: Consul would not start with it."""
+    """Return what is wrong with the files and applications that the changed keys name."""
     faults = {key: secret_files.file_fault(host, key) for key in changes if key in host.built_in.secrets}
     mistakes = [f"{key}: {fault}" for key, fault in faults.items() if fault]
     if any(key in changes for key in secret_files.TLS_KEYS) and (problem := secret_files.tls_problem(host)):
         mistakes.append(f"{problem.key}: {problem.reason}")
+    if project.KEY in changes and (unknown := project.key_problem(host)):
+        mistakes.append(f"{unknown.key}: {unknown.reason}")
     return mistakes
 
 

@@ -62,16 +62,17 @@ def services_of(node: Node, containers: Sequence[str]) -> list[str]:
     for given in containers:
         named = [ident for ident, each in running.items() if each.name == given]
         named = named or [ident for ident in running if len(given) >= SHORTEST_ID and ident.startswith(given)]
-        own = [
-            ident
-            for ident, service in node.services.items()
-            if len(named) == 1 and _belongs(ident, service, named[0], running[named[0]].name)
-        ]
+        own = own_services(node, named[0], running[named[0]].name) if len(named) == 1 else []
         if not own:
             reason = "has no service" if len(named) == 1 else "is not the name or ID of one running container"
             raise Failure(f"{shorten(given)} {reason}, and nothing is changed; see {PROGRAM} services")
         found += own
     return sorted(set(found))
+
+
+def own_services(node: Node, container: str, name: str) -> list[str]:
+    """Return the IDs of the services of the container with this ID and name."""
+    return [ident for ident, service in node.services.items() if _belongs(ident, service, container, name)]
 
 
 def _belongs(ident: str, service: Any, container: str, name: str) -> bool:

@@ -21,4 +21,6 @@ NAMES = (
     "maintenance",
     "exposure",
     "container",
+    "application",
+    "units",
 )

@@ -66,10 +66,8 @@ def normalise(key: Key, value: str, dnsmasq: Collection[str] = ()) -> str:
         return _join(value)
     if key.kind == "servers":
         return " ".join(_server(item, dnsmasq) for item in _items(value))
-    if key.kind == "applications":
-        return _applications([_word(key, item.lower()) for item in _items(value)])
-    if key.kind in {"listen", "bridges", "prefixes"}:
-        return " ".join(_word(key, item) for item in _items(value))
+    if key.kind in {"listen", "bridges", "prefixes", "applications"}:
+        return _words(key, value)
     return value if key.kind == "text" else _word(key, value)
 
 
@@ -115,7 +113,10 @@ def _word(key: Key, text: str) -> str:
     return text.lower() if key.kind in {"choice", "datacenter"} else text
 
 
-def _applications(names: list[str]) -> str:
+def _words(key: Key, value: str) -> str:
+    if key.kind != "applications":
+        return " ".join(_word(key, item) for item in _items(value))
+    names = [_word(key, item.lower()) for item in _items(value)]
     if len(set(names)) > 1 and {"all", "none"}.intersection(names):
         raise ValueError("has all or none beside other words; write one of them alone, or only names")
     return " ".join(dict.fromkeys(names))

@@ -55,9 +55,9 @@ class Holder(NamedTuple):
         return "".join(UNIT.findall(self.groups)[-1:])
 
 
-def read(root: str = "") -> Iterator[Listener]:
-    """Yield every socket that listens for TCP, by the tables below ``root``."""
-    for table in TABLES:
+def read(root: str = "", *, process: int | None = None) -> Iterator[Listener]:
+    """Yield every socket that listens for TCP, by the tables below ``root``; in our network, or that of a process."""
+    for table in TABLES if process is None else (each.replace("/net/", f"/{process}/net/") for each in TABLES):
         with contextlib.suppress(OSError), open_regular(root + table) as file:
             for fields in (line.decode("ascii", "replace").split(None, 10) for line in islice(file, 1, None)):
                 # The kernel lists them first, before maybe many thousands of connections.

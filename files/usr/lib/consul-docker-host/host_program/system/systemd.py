@@ -96,6 +96,15 @@ class Unit(NamedTuple):
         """Return whether its state has changed since then, and not because it crashed."""
         return bool(self.changed) and time.monotonic() - self.changed / 1_000_000 < seconds and not self.restarts
 
+    def has_just_crashed(self, seconds: float) -> bool:
+        """Return whether it runs because systemd has restarted it by itself since then."""
+        return self.is_live and bool(self.restarts) and time.monotonic() - self.changed / 1_000_000 < seconds
+
+    @property
+    def is_unusable(self) -> bool:
+        """Whether it is missing, or systemd refuses its file."""
+        return self.load in {"not-found", "bad-setting", "error"}
+
     @property
     def is_failing(self) -> bool:
         """Whether its program has failed, finally or until systemd's next attempt."""

@@ -8,7 +8,7 @@ import threading
 import time
 from typing import Any, NamedTuple
 
-from host_program.containers.registrar import UnansweredError, engine, metrics, options
+from host_program.containers.registrar import UnansweredError, engine, held, metrics, options
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.contract import Published, Service, describe, fold
 from host_program.containers.registrar.metrics import Metrics
@@ -30,6 +30,9 @@ AGAIN = 1.0
 ADDRESS_SECONDS = 60.0
 PAUSED = Published(reasons=("is paused",))
 STOPPING = Published(reasons=("was asked to stop; if it is to go on, restart it",))
+HELD = Published(reasons=("is being updated, and is published when its application serves",))
+# A container that waits to be published is looked at this often (s).
+POLL = 0.2
 
 
 class Seen(NamedTuple):
@@ -121,6 +124,10 @@ class Registrar:
             with contextlib.suppress(UnansweredError):
                 self.correct()
 
+    def waiting(self) -> dict[str, engine.Event]:
+        """Return a hint for each container that waits for something of which the engine sends no event."""
+        return {ident: engine.Event(ident) for ident, seen in self.seen.items() if seen.published is HELD}
+
     def count(self) -> Metrics:
         """Return the counts after a look at everything."""
         return Metrics(
@@ -189,6 +196,8 @@ class Registrar:
             published = Published(reasons=(f"cannot be read: {error}",))
         if is_stopping:
             published = STOPPING if published.services else Published()
+        elif published.services and held.has(self.host, container):
+            published = HELD
         # Without a line, the next look at everything looks at it again: the list may be older than this.
         is_settled = (
             state.get("Running") and not is_stopping and not state.get("Restarting") and not state.get("Paused")
@@ -258,7 +267,9 @@ def main(host: Host, arguments: list[str]) -> int:
     threading.Thread(target=_listen, args=(host, hints), daemon=True).start()
     reported, failed_at, due = "", 0.0, 0.0
     while True:
-        is_everything, containers = hints.take(max(due - time.monotonic(), 0.0))
+        waiting = registrar.waiting()
+        is_everything, containers = hints.take(min(max(due - time.monotonic(), 0.0), POLL if waiting else INTERVAL))
+        containers = {**waiting, **containers}
         try:
             is_due = is_everything or time.monotonic() >= due
             former = registrar.unknown

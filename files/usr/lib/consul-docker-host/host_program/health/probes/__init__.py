@@ -10,6 +10,7 @@ from host_program.consul.config import effective, endpoints
 from host_program.consul.rendering import upstream_fallback
 from host_program.firewall.trace.result import Firewall
 from host_program.health.probes import (
+    applications,
     backup,
     certificates,
     consul,
@@ -25,7 +26,9 @@ from host_program.health.probes import (
     reach,
     servers,
     settings,
+    units,
 )
+from host_program.health.probes.applications import Seen
 from host_program.health.probes.certificates import Certificate
 from host_program.health.probes.consul import Consul
 from host_program.health.probes.docker import Docker
@@ -37,6 +40,7 @@ from host_program.health.probes.published import Published
 from host_program.health.probes.reach import Reach
 from host_program.health.probes.servers import Servers
 from host_program.health.probes.settings import SettingsFile
+from host_program.health.probes.units import Failed
 from host_program.settings import Host
 from host_program.system import systemd
 from host_program.system.docker import choose_unit
@@ -80,6 +84,8 @@ class Facts(NamedTuple):
     node: Node = Node()
     listening: frozenset[int] = frozenset()
     reach: Reach | None = None
+    applications: tuple[Seen, ...] = ()
+    failed_units: tuple[Failed, ...] = ()
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -118,6 +124,8 @@ def gather(host: Host) -> Facts:
     docker_future = Future(lambda: docker.look(host, choose_unit(units_future.get())))
     published_future = Future(lambda: published.look(host) if is_root else None)
     complaints_future = Future(lambda: journal.look(units_future.get()))
+    applications_future = Future(lambda: applications.look(host, is_root=is_root))
+    failed_future = Future(lambda: units.look(host))
 
     # Each of these steps needs the result of the previous one.
     config = effective.read(host)
@@ -183,6 +191,8 @@ def gather(host: Host) -> Facts:
         node=node_future.get(),
         listening=listening,
         reach=reach.look(host, engine.asked or (), services.targets) if services and engine.are_answered else None,
+        applications=applications_future.get(),
+        failed_units=failed_future.get(),
     )
 
 

@@ -1,0 +1,74 @@
+"""Restart the unit of each application that has changed, and wait for the result."""
+
+from __future__ import annotations
+
+import time
+
+from host_program.applications import project
+from host_program.applications.project import Application
+from host_program.settings import Host
+from host_program.system import changes, systemd
+from host_program.system.changes import Change
+from host_program.system.output import PROGRAM, Failure, say, warn
+from host_program.system.process import run
+
+SUBJECT = "application"
+PAUSE = 0.3
+
+
+def outdated(host: Host) -> list[Application]:
+    """Return the applications whose unit has to run: they are new, changed, stopped, or no longer wanted."""
+    every = [Application(host, name) for name in sorted({*project.shipped(host), *project.started(host)})]
+    units = systemd.show(*(each.unit for each in every), seconds=30) if every else {}
+
+    def is_outdated(application: Application) -> bool:
+        unit, fingerprint = units.get(application.unit) or systemd.Unit(application.unit), application.fingerprint()
+        if unit.is_masked or not (fingerprint or application.started.exists(host) or application.requested.read(host)):
+            return False
+        is_removed = not fingerprint and unit.sub == "exited"
+        return fingerprint != application.requested.read(host) or unit.active not in systemd.UP or is_removed
+
+    return list(filter(is_outdated, every))
+
+
+def restart(application: Application) -> Change:
+    """Return the change that lets the unit start, update or remove the application, without waiting for it."""
+    host, fingerprint = application.host, application.fingerprint()
+
+    def request() -> None:
+        application.error.remove(host)
+        # It counts as started already, because the next apply would otherwise interrupt it.
+        changes.execute(changes.write(host, SUBJECT, application.requested, fingerprint.encode(), mode=0o600))
+        done = run("systemctl", "--no-block", "restart", application.unit, seconds=30)
+        if not done.is_ok:
+            application.requested.remove(host)
+            raise Failure(f"cannot start {application.unit}: {done.err.strip()}")
+
+    verb = "remove" if not fingerprint else "update" if application.started.exists(host) else "start"
+    return Change(SUBJECT, f"{verb} the application {application.name}", request)
+
+
+def wait(applications: list[Application], seconds: float) -> bool:
+    """Report what becomes of applications whose units were restarted; return False if an attempt has failed."""
+    end, is_ok = time.monotonic() + seconds, True
+    for application in applications:
+        name, unit = application.name, _result(application, end)
+        if unit is None:
+            warn(f"{name} is still starting; see {PROGRAM} check")
+        elif unit.sub == "exited":
+            say(f"{name} serves" if application.fingerprint() else f"{name} does not run on this host any more")
+        else:
+            reason = "; ".join(application.error.read(application.host).splitlines()) or f"see {PROGRAM} check"
+            warn(f"{name} has not come up, and systemd keeps trying: {reason}")
+            is_ok = False
+    return is_ok
+
+
+def _result(application: Application, end: float) -> systemd.Unit | None:
+    while time.monotonic() < end:
+        is_queued = systemd.has_job(application.unit)
+        unit = systemd.show(application.unit, seconds=30).get(application.unit)
+        if unit and not is_queued and (unit.sub == "exited" or unit.is_failing or unit.is_stopped):
+            return unit
+        time.sleep(PAUSE)
+    return None

@@ -1,0 +1,129 @@
+"""Know which applications the package has and the host runs, and where their files are."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import NamedTuple
+
+from host_program import state
+from host_program.settings import Host, Problem
+from host_program.state import StateFile
+from host_program.system.files import matching, read_bytes, read_text
+from host_program.system.output import PROGRAM
+
+KEY = "APPLICATIONS"
+SHIPPED = f"/usr/share/{PROGRAM}/applications"
+SECRETS = f"/etc/{PROGRAM}/applications"
+
+
+class Service(NamedTuple):
+    """A service of Compose: a digest of all that its containers are made of, their number, and whether they may end."""
+
+    digest: str
+    replicas: int = 1
+    is_job: bool = False
+
+
+class Record(NamedTuple):
+    """What the containers were last started with."""
+
+    fingerprint: str
+    services: dict[str, Service]
+
+
+class Application(NamedTuple):
+    """An application of a host; its paths are without the host's prefix."""
+
+    host: Host
+    name: str
+
+    @property
+    def unit(self) -> str:
+        """The unit that starts it."""
+        return f"{PROGRAM}-application@{self.name}.service"
+
+    @property
+    def shipped(self) -> str:
+        """The package's directory; beside it, NAME.files lists the mode, SHA-256 and path of each file."""
+        return f"{SHIPPED}/{self.name}"
+
+    @property
+    def directory(self) -> str:
+        """The copy that it runs from, where relative mounts keep their data."""
+        return f"{state.APPLICATIONS}/{self.name}"
+
+    @property
+    def secrets(self) -> str:
+        """The administrator's file with its variables."""
+        return f"{SECRETS}/{self.name}.env"
+
+    @property
+    def started(self) -> StateFile:
+        """The file with its Record, which exists while its containers are ours."""
+        return StateFile(f"{self.directory}.started")
+
+    @property
+    def requested(self) -> StateFile:
+        """The fingerprint with which its unit was last started."""
+        return StateFile(f"{state.APPLICATIONS_RUN}/{self.name}.requested")
+
+    @property
+    def error(self) -> StateFile:
+        """Why the last attempt did not start its containers, and in a second line the remedy."""
+        return StateFile(f"{state.APPLICATIONS_RUN}/{self.name}.error")
+
+    def fingerprint(self) -> str:
+        """Return a digest of its files and secrets; empty if this host is not to run it."""
+        import hashlib  # noqa: PLC0415 - most hosts have no application
+
+        if self.name not in selected(self.host):
+            return ""
+        parts = [read_bytes(self.host.path(path)) or b"" for path in (f"{self.shipped}.files", self.secrets)]
+        return hashlib.sha256(b"\0".join([self.host.built_in.address.encode(), *parts])).hexdigest()
+
+    def record(self) -> Record | None:
+        """Return what its containers were started with; None if they never were."""
+        try:
+            fingerprint, services = json.loads(self.started.read(self.host))
+            return Record(fingerprint, {name: Service(*each) for name, each in services.items()})
+        except (ValueError, TypeError, AttributeError):
+            return None
+
+
+def read_list(path: str) -> dict[str, str]:
+    """Return "MODE SHA256" for each path in a list of files."""
+    fields = (line.split(" ", 2) for line in read_text(path).splitlines())
+    return {each[2]: f"{each[0]} {each[1]}" for each in fields if len(each) == 3}
+
+
+def shipped(host: Host) -> list[str]:
+    """Return the names of the package's applications."""
+    return _names(host, f"{SHIPPED}/*.files")
+
+
+def started(host: Host) -> list[str]:
+    """Return the names of the applications whose containers this package has started."""
+    return _names(host, f"{state.APPLICATIONS}/*.started")
+
+
+def _names(host: Host, pattern: str) -> list[str]:
+    return [os.path.basename(path).rpartition(".")[0] for path in matching(host, pattern)]
+
+
+def selected(host: Host) -> list[str]:
+    """Return the applications that this host is to run. A mistake in the key stops none that runs."""
+    names, words = shipped(host), host.values[KEY].split()
+    if any(problem.key == KEY for problem in host.problems):
+        return [name for name in names if name in started(host)]
+    kept = started(host) if key_problem(host) else []
+    return [name for name in names if words == ["all"] or name in words or name in kept]
+
+
+def key_problem(host: Host) -> Problem | None:
+    """Return the problem of a key that names an application which the package lacks."""
+    words = [word for word in host.values[KEY].split() if word not in {"all", "none"}]
+    names = shipped(host) if words else []
+    unknown = " or ".join(word for word in words if word not in names)
+    reason = f"the package has no application {unknown}; it has {', '.join(names) or 'none'}"
+    return host.problem(KEY, reason) if unknown else None

@@ -1,0 +1,130 @@
+"""Find out whether an application serves, from Docker, the containers' sockets and Consul's checks."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from host_program.applications.project import Application, Service
+from host_program.consul import api
+from host_program.consul.admin.maintenance import OF_SERVICE
+from host_program.containers.registrar import UnansweredError, engine, held, listening
+from host_program.containers.registrar.contract import CONTAINER
+from host_program.system import docker
+from host_program.system.output import shorten
+from host_program.system.process import run, timeout_factor
+
+# How long a container may take to listen and to pass Consul's checks.
+START_SECONDS = 120
+# How long it must have run: after its start, and after Docker has restarted it.
+SETTLE_SECONDS, RECOVERY_SECONDS = 2, 15
+LOG_LINES = 3
+Container = dict[str, Any]
+
+
+class Fault(NamedTuple):
+    """Why an application does not serve, the container concerned, and whether that is usual during a start."""
+
+    text: str
+    container: str = ""
+    is_starting: bool = False
+
+    def with_log(self) -> str:
+        """Return the text with the container's last lines."""
+        if not self.container:
+            return self.text
+        done = run("docker", "logs", "--timestamps", f"--tail={LOG_LINES}", self.container)
+        lines = [line.partition(" ")[2] for line in sorted([*done.out.splitlines(), *done.err.splitlines()])]
+        return f"{self.text}; its log: {' | '.join(map(shorten, lines))}" if lines and done.is_ok else self.text
+
+
+def containers(application: Application) -> list[Container]:
+    """Return Docker's description of the project's containers; raise UnansweredError if Docker does not answer."""
+    labels = [f"{held.PROJECT}={application.name}", "com.docker.compose.oneoff=False"]
+    path = f"/containers/json?all=1&filters={json.dumps({'label': labels}, separators=(',', ':'))}"
+    listed = docker.ask_socket(application.host, path, seconds=docker.SECONDS * timeout_factor())
+    if not isinstance(listed, list):
+        raise UnansweredError("Docker does not answer")
+    described = engine.inspect(application.host, [each["Id"] for each in listed])
+    return sorted(filter(None, described.values()), key=name_of)
+
+
+def name_of(container: Container) -> str:
+    """Return a container's name."""
+    return str(container["Name"]).lstrip("/")
+
+
+def label(container: Container, name: str) -> str:
+    """Return a label of a container; empty if it has none."""
+    return str((container["Config"].get("Labels") or {}).get(name, ""))
+
+
+def faults(application: Application, services: dict[str, Service]) -> list[Fault]:
+    """Return all reasons why it does not serve, the lasting ones first."""
+    found, failing = containers(application), _failing_checks(application)
+    result = []
+    for name, service in services.items():
+        own = [each for each in found if label(each, held.SERVICE) == name]
+        if len(own) < service.replicas:
+            result.append(Fault(f"the service {name} has {len(own)} of {service.replicas} containers"))
+        for container in own:
+            age = time.time() - engine.nanoseconds(container["State"].get("StartedAt") or "") / 1e9
+            reasons = (
+                _of_running(application, container, age, failing) if _runs(container) else _of_ended(container, service)
+            )
+            if first := next(reasons, None):
+                result.append(Fault(f"{name_of(container)} {first[0]}", name_of(container), first[1]))
+    return sorted(result, key=lambda fault: fault.is_starting)
+
+
+def _runs(container: Container) -> bool:
+    return bool(container["State"]["Status"] == "running")
+
+
+def _of_ended(container: Container, service: Service) -> Iterator[tuple[str, bool]]:
+    status, code = container["State"]["Status"], container["State"]["ExitCode"]
+    outcome = "ran out of memory" if container["State"].get("OOMKilled") else f"exited with {code}"
+    if status == "restarting":
+        yield f"keeps restarting: it {outcome}", False
+    elif status != "exited":
+        yield "has not started" if status == "created" else f"is {status}", False
+    elif code or not service.is_job:
+        yield f"has stopped: it {outcome}", False
+
+
+def _of_running(
+    application: Application, container: Container, age: float, failing: dict[str, str]
+) -> Iterator[tuple[str, bool]]:
+    """Yield what is wrong with a running container, each with whether that is usual during a start."""
+    health, is_young = container["State"].get("Health") or {}, age < START_SECONDS * timeout_factor()
+    if container.get("RestartCount") and age < RECOVERY_SECONDS:
+        yield f"has crashed, and was restarted {age:.0f} s ago (restarts: {container['RestartCount']})", False
+    if health.get("Status") == "unhealthy":
+        last = (health.get("Log") or [{}])[-1]
+        yield f"fails its healthcheck: {shorten(last.get('Output') or '') or 'no output'}", False
+    for reason in listening.closed_ports(application.host, container).values():
+        yield reason, is_young
+    if health.get("Status") == "starting":
+        yield "has not passed its healthcheck yet", True
+    if output := failing.get(container["Id"][:12]):
+        yield f"is not in DNS, because its check in Consul fails: {shorten(output)}", is_young
+    if age < SETTLE_SECONDS:
+        yield "has just started", True
+
+
+def _failing_checks(application: Application) -> dict[str, str]:
+    """Return the output of a critical check by the ID of its container; other items report a Consul that is down."""
+    checks = api.ask(application.host, "agent/checks").value
+    critical = [
+        check
+        for ident, check in (checks.items() if isinstance(checks, dict) else ())
+        if check.get("Status") == "critical" and check.get("ServiceID") and not ident.startswith(OF_SERVICE)
+    ]
+    services = api.ask(application.host, "agent/services").value if critical else None
+    metadata = {ident: each.get("Meta") or {} for ident, each in services.items()} if isinstance(services, dict) else {}
+    return {
+        metadata.get(check["ServiceID"], {}).get(CONTAINER, ""): check.get("Output") or "it has not run yet"
+        for check in critical
+    }

@@ -1,0 +1,57 @@
+"""Check the item "application": each Compose project of the package that this host runs serves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from host_program.applications import project
+from host_program.health.finding import Finding, broken, ok, starting, warn
+from host_program.health.probes import Facts
+from host_program.health.probes.applications import Seen
+from host_program.settings import APPLY, SET
+
+
+def check(facts: Facts) -> Iterator[Finding]:
+    """Yield a line for each application."""
+    if problem := project.key_problem(facts.host):
+        yield broken(str(problem), f"{SET} {project.KEY}=NAME,NAME (or all, or none)")
+    for seen in facts.applications:
+        finding = _judge(facts, seen)
+        yield finding._replace(text=f"{seen.name}: {finding.text}")
+
+
+def _judge(facts: Facts, seen: Seen) -> Finding:
+    unit = seen.unit
+    if not facts.is_root:
+        return warn("only root can check this", "sudo consul-docker-host check")
+    if unit.is_masked:
+        return broken(f"{unit.name} is masked", f"systemctl unmask {unit.name} && {APPLY}")
+    is_lasting = bool(seen.fault) and not seen.is_starting
+    if seen.error:
+        also = (
+            "the former version still serves" if not (seen.fault or seen.is_current) else seen.container and seen.fault
+        )
+        return broken("; ".join(filter(None, (seen.error, also))), seen.remedy)
+    # While the unit replaces the containers, some of them are stopped or missing.
+    if seen.is_queued or (
+        unit.is_running and not unit.restarts and not (is_lasting and seen.is_current and seen.container)
+    ):
+        return starting(seen.fault if seen.is_starting else "its unit gets the images and starts the containers")
+    return _of_containers(facts, seen)
+
+
+def _of_containers(facts: Facts, seen: Seen) -> Finding:
+    unit = seen.unit
+    if seen.is_starting:
+        return starting(seen.fault)
+    if seen.container:
+        return broken(seen.fault, f"docker logs {seen.container}; after a fix: docker restart {seen.container}")
+    if seen.fault:
+        return broken(
+            seen.fault, f"systemctl restart {unit.name}" if facts.docker.is_answering else 'fix "docker" first'
+        )
+    if unit.is_running or unit.is_failing:
+        return starting("its containers are ready, and its unit is about to finish")
+    if not seen.is_current:
+        return warn("serves, but its files or secrets have changed since its start", APPLY)
+    return ok("serves")
