@@ -6,6 +6,10 @@ on:
   push:
     branches: [main]
     tags: ["v*"]
+  # Distributions and Consul change even if your project does not.
+  schedule:
+    - cron: "17 4 * * 1"
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -26,7 +30,8 @@ jobs:
           persist-credentials: false
       - run: pipx install "$CDH_SOURCE"
       - run: cdh build --version "$VERSION"
-      - run: cdh test --version "$VERSION" --junit reports
+      # With applications, first write their `images` here: docker pull IMAGE && docker save --output FILE IMAGE
+      - run: cdh test --strict --version "$VERSION" --junit reports
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: always()
         with:
@@ -36,6 +41,28 @@ jobs:
         with:
           name: dist
           path: dist
+
+  image:
+    if: github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    needs: package
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      VERSION: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: |
+          sudo apt-get update -qq
+          sudo apt-get install -y -qq debian-archive-keyring dosfstools e2fsprogs fdisk mmdebstrap mtools ovmf qemu-system-x86 qemu-utils
+      - run: pipx install "consul-docker-host-builder[image] @ $CDH_SOURCE"
+      - run: sudo "$(command -v cdh)" image --suite trixie --version "$VERSION"
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: image
+          path: dist/images
+          retention-days: 14
 
   publish:
     if: github.ref_type == 'tag'

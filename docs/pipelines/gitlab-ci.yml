@@ -1,5 +1,6 @@
 # .gitlab-ci.yml: builds and tests your package; a tag such as v1.4.0 also publishes it in the project's package registry.
 # The runner's containers must be privileged, because the test starts containers of its own.
+# For a weekly run, add a schedule under Build > Pipeline schedules; this file cannot have one.
 stages:
   - package
   - publish
@@ -21,7 +22,8 @@ package:
   script:
     # Without a tag: the version in cdh.toml.
     - cdh build --version "$CI_COMMIT_TAG"
-    - cdh test --version "$CI_COMMIT_TAG" --junit reports
+    # With applications, first write their `images` here, as `docker save` does.
+    - cdh test --strict --version "$CI_COMMIT_TAG" --junit reports
   cache:
     key: cdh-downloads
     # Not engine/: the cache is a zip, which does not keep the hard links and owners in Docker's layers.
@@ -34,6 +36,24 @@ package:
       - dist
     reports:
       junit: reports/TEST-*.xml
+
+disk-image:
+  stage: publish
+  timeout: 60 minutes
+  dependencies: []
+  rules:
+    - if: $CI_COMMIT_TAG || $CI_PIPELINE_SOURCE == "schedule" || $CI_PIPELINE_SOURCE == "web"
+  before_script:
+    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git gpg gpgv pipx
+    - apt-get install -y -qq debian-archive-keyring dosfstools e2fsprogs fdisk mmdebstrap mtools ovmf qemu-system-x86 qemu-utils
+    - pipx install "consul-docker-host-builder[image] @ $CDH_SOURCE"
+  script:
+    - cdh image --suite trixie --version "$CI_COMMIT_TAG"
+  artifacts:
+    # The image is larger than GitLab's default limit for artifacts; raise that, or upload the image to your cloud here.
+    expire_in: 14 days
+    paths:
+      - dist/images
 
 publish:
   stage: publish

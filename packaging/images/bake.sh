@@ -9,6 +9,22 @@ export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
 chmod 0755 /usr/sbin/policy-rc.d
 trap 'rm -f /usr/sbin/policy-rc.d' EXIT
+
+# Debian 12's docker-compose is version 1, and a distribution's Compose may bring its own Docker.
+add_compose() {
+    names=docker-compose-plugin
+    [ ! -d /usr/share/doc/docker.io ] || names="docker-compose-v2 docker-compose $names"
+    for name in $names; do
+        if apt-cache policy "$name" | grep -Eq 'Candidate: ([0-9]+:)?([2-9]|[1-9][0-9])\.'; then
+            apt-get --quiet=2 --yes --no-install-recommends install "$name"
+            return
+        fi
+    done
+    echo "the applications need Docker Compose 2, which the sources of --base do not have;" \
+        "use an image of Debian 13 or Ubuntu, or --suite trixie" >&2
+    exit 1
+}
+
 # Without an argument the root is ours, and so is its Docker.
 is_new=yes
 if [ "${1:-}" = online ]; then
@@ -23,6 +39,9 @@ if [ "${1:-}" = online ]; then
     fi
     apt-get --quiet=2 --yes --no-install-recommends -o Dpkg::Options::=--force-confold \
         install ./*.deb "$@"
+    if [ -d /usr/share/consul-docker-host/applications ]; then
+        docker compose version >/dev/null 2>&1 || add_compose
+    fi
 else
     # dpkg sorts the packages by their dependencies itself.
     dpkg --install ./*.deb

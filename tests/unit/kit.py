@@ -44,7 +44,7 @@ def model_keys(model: type[BaseModel], prefix: str = "") -> list[str]:
         annotation = field.annotation
         if isinstance(annotation, type) and issubclass(annotation, Table):
             keys += model_keys(annotation, f"{prefix}{name}.")
-        elif name not in {"services", "applications"}:
+        elif prefix or name not in {"services", "applications"}:
             keys.append(f"{prefix}{name}")
     return keys
 

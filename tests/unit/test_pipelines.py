@@ -26,7 +26,18 @@ FOLDER = ROOT / "docs" / "pipelines"
 EXAMPLES = [server.example for server in SERVERS.values()]
 # https://www.jenkins.io/doc/book/pipeline/syntax/
 JENKINS_BLOCKS = {"agent", "always", "environment", "options", "pipeline", "post", "stage", "stages", "steps", "when"}
-JENKINS_STEPS = {"archiveArtifacts", "buildingTag", "CDH_SOURCE", "junit", "label", "sh", "timeout"}
+JENKINS_BLOCKS |= {"anyOf", "triggers"}
+JENKINS_STEPS = {
+    "cron",
+    "triggeredBy",
+    "archiveArtifacts",
+    "buildingTag",
+    "CDH_SOURCE",
+    "junit",
+    "label",
+    "sh",
+    "timeout",
+}
 
 
 def text_of(name):
@@ -44,16 +55,19 @@ def test_the_version_that_is_built_is_the_one_that_is_tested(name, tag):
     variables = dict.fromkeys(("VERSION", "CI_COMMIT_TAG", "TAG_NAME"), tag)
     parsed = [
         Parser(contexts=tasks().to_contexts()).parse_argv(shlex.split(Template(line).substitute(variables))[1:])
-        for line in pipeline_commands(FOLDER / name)
+        for line in [*pipeline_commands(FOLDER / name)[:2], "cdh" + re.search(" image --[^'\n]*", text_of(name))[0]]
     ]
-    assert [(task.name, task.args["version"].value) for (task,) in parsed] == [("build.all", tag), ("test", tag)]
+    versions = [(task.name.partition(".")[0], task.args["version"].value) for (task,) in parsed]
+    assert versions == [("build", tag), ("test", tag), ("image", tag)]
+    assert parsed[1][0].args["strict"].value
     assert parsed[1][0].args["junit"].value == "reports"
     assert "reports/TEST-*.xml" in text_of(name)
 
 
 def test_github_publishes_only_tags_and_only_that_job_may_write():
     workflow = yaml.safe_load(text_of("github.yml"))
-    package, publish = workflow["jobs"].values()
+    package, image, publish = workflow["jobs"].values()
+    assert "permissions" not in image
     assert (publish["if"], publish["needs"]) == ("github.ref_type == 'tag'", "package")
     assert (workflow["permissions"], package.get("permissions")) == ({"contents": "read"}, None)
     assert package["steps"][-1]["with"] == publish["steps"][0]["with"] == {"name": "dist", "path": "dist"}

@@ -12,3 +12,4 @@ else
     url=$CONSUL_RPM_URL
     . ./programs-rpm.sh
 fi
+. ./compose.sh

@@ -194,7 +194,7 @@ def make_artefacts(
 
 
 def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]:
-    from consul_docker_host.snippets import cloudinit  # noqa: PLC0415 - only snippets need PyYAML
+    from consul_docker_host.snippets import cloudinit  # noqa: PLC0415 - only snippets need it
 
     for name, text in cloudinit.snippets(plan, work.packaging / "cloud-init").items():
         cloudinit.write_snippet(text, folder / "cloud-init" / name)
@@ -207,7 +207,7 @@ def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]
 
 def make_standalone(work: Workspace, plan: Plan, folder: Path) -> tuple[list[Artefact], list[str]]:
     """Write the standalone snippets; return them, and a line for each one that the settings rule out."""
-    from consul_docker_host.snippets import cloudinit, standalone  # noqa: PLC0415 - only snippets need PyYAML
+    from consul_docker_host.snippets import cloudinit, standalone  # noqa: PLC0415 - only snippets need it
 
     made, notes = [], []
     for family, file in standalone.NAMES.items():
@@ -227,7 +227,7 @@ def make_package_snippet(work: Workspace, plan: Plan, folder: Path, left: Collec
 
     ``left`` are artefacts of an earlier build from the same tree: they serve for a format that this one does not write.
     """
-    from consul_docker_host.snippets import cloudinit  # noqa: PLC0415 - only snippets need PyYAML
+    from consul_docker_host.snippets import cloudinit  # noqa: PLC0415 - only snippets need it
 
     downloads = _downloads(work, plan, folder, left)
     if not downloads:

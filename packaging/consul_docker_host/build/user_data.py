@@ -18,7 +18,12 @@ from consul_docker_host.package.advice import lost_tokens
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.package.standalone import UnsupportedError
 from consul_docker_host.package.standalone_settings import with_host_keys
-from consul_docker_host.settings.host_values import host_values, refuse_join_conflicts, settings_text
+from consul_docker_host.settings.host_values import (
+    host_values,
+    refuse_join_conflicts,
+    refuse_unknown_applications,
+    settings_text,
+)
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.snippets import clouds, standalone
 from consul_docker_host.snippets.own_config import read_own_config
@@ -47,6 +52,7 @@ def read_order(settings: Settings, *, snippet: str, pairs: Sequence[str], file: 
     with mistakes.collected():
         host = host_values(pairs, settings.link.address)
         refuse_join_conflicts(host, settings)
+        refuse_unknown_applications(host, settings)
     with mistakes.collected():
         own = read_own_config(file) if file else {}
         if name in FAMILIES and has_settings_file(own):

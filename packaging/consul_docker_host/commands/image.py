@@ -51,7 +51,7 @@ def make_image(  # noqa: PLR0913 - one for each option
     from consul_docker_host import image
     from consul_docker_host.consul_release.release import package_of
     from consul_docker_host.image import provision
-    from consul_docker_host.image.request import read_request, refuse_other_consul, with_packages
+    from consul_docker_host.image.request import read_request, refuse_other_consul, with_compose, with_packages
     from consul_docker_host.image.sudo import for_project_owner
     from consul_docker_host.package.own_name import further_dependencies
 
@@ -79,6 +79,8 @@ def make_image(  # noqa: PLR0913 - one for each option
     with mistakes.collected():
         chosen = read_settings(work, settings)
     mistakes.refuse()
+    if chosen.applications:
+        request = with_compose(work, request)
     lacks_consul = not with_ and proof and format != "tar"
 
     def make() -> dict[str, object]:

@@ -165,6 +165,17 @@ def with_packages(
     return replace(request, packages=tuple(packages), debs=(*given, own_deb(work, name)))
 
 
+def with_compose(work: Workspace, request: Request) -> Request:
+    """Return the request for a package with applications. An existing image gets Compose from its own archives."""
+    if request.base:
+        return request
+    suites = tomllib.loads((work.packaging / "images" / "image.toml").read_text(encoding="utf-8"))["suites"]
+    if "compose" not in suites[request.suite]:
+        others = " or ".join(f"--suite {name}" for name, suite in suites.items() if "compose" in suite)
+        raise BuildError(f"{request.suite} has no Docker Compose 2, which [[applications]] need", hint=f"use {others}")
+    return replace(request, packages=(*request.packages, *suites[request.suite]["compose"]))
+
+
 def refuse_other_consul(request: Request) -> None:
     """Raise BuildError if one of the packages is a Consul of another version than the settings name."""
     for deb in request.debs if request.consul_version else ():

@@ -18,6 +18,9 @@ def advice(settings: Settings, *, has_standalone: bool) -> Iterator[str]:
     """Yield the lines of a build; ``has_standalone``: it has written the standalone snippets."""
     if not settings.consul.version:
         yield NO_VERSION
+    if settings.applications:
+        others = "" if settings.cloud_init.install_programs else ", or user data without cloud_init.install_programs,"
+        yield f"applications need Docker Compose 2: install.sh brings it, but hosts of inline.yaml{others} must have it"
     registrator = settings.registrator
     if registrator.enabled and (has_standalone or registrator.engine == "image") and "@" not in registrator.image:
         hosts = "hosts" if registrator.engine == "image" else "standalone hosts"

@@ -81,7 +81,7 @@ class RepositoryPlan:
 
     ``valid_days`` is how long apt trusts an index that nobody refreshes; 0: forever. ``package`` is the name that hosts
     install from it. Its install.sh takes Consul from ``consul_mirror``, signed by ``consul_key_fingerprint``, in
-    ``consul_version``; empty: the newest.
+    ``consul_version``; empty: the newest. If the package ``has_applications``, it also installs Compose.
     """
 
     url: str
@@ -93,6 +93,7 @@ class RepositoryPlan:
     consul_mirror: str = ""
     consul_key_fingerprint: tuple[str, ...] = ()
     consul_version: str = ""
+    has_applications: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -136,6 +137,11 @@ class Plan:
     consul_version: str = ""
     # Only of the main package: the standalone snippets are rendered from them, with the keys of a host.
     settings: Settings | None = None
+
+    @property
+    def has_applications(self) -> bool:
+        """Whether the package carries an application."""
+        return any(entry.is_of_application for entry in self.entries)
 
     def entries_for(self, package_format: Format) -> tuple[Entry, ...]:
         """Return the files that one format ships."""

@@ -248,6 +248,7 @@ def _repository(settings: Settings, work: Workspace) -> RepositoryPlan:
         consul_mirror=settings.cloud_init.consul_mirror,
         consul_key_fingerprint=settings.cloud_init.consul_key_fingerprint,
         consul_version=settings.consul.version,
+        has_applications=bool(settings.applications),
     )
     if not repository.key_file:
         return plan

@@ -97,5 +97,6 @@ def page(plan: RepositoryPlan, items: Mapping[str, Sequence[Item]], keys: Sequen
         has_consul=any(is_consul(item) for each in items.values() for item in each),
         apt_source_path=apt_source_path,
         yum_source_path=yum_source_path,
+        has_applications=plan.has_applications,
         valid_days=plan.valid_days,
     )

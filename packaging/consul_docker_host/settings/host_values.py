@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.settings import join_tokens, values
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys
-from consul_docker_host.settings.model import Settings
+from consul_docker_host.settings.model import SELECTIONS, Settings
 from pyinfra_deploy.sources import host_module
 
 
@@ -58,6 +58,15 @@ def refuse_join_conflicts(found: Mapping[str, str], settings: Settings) -> None:
             reason = f"{place}: cannot be combined with {token}, whose token decides it"
             raise BuildError(reason, hint=f"remove it, or {other}")
     mistakes.refuse()
+
+
+def refuse_unknown_applications(found: Mapping[str, str], settings: Settings) -> None:
+    """Raise BuildError if APPLICATIONS names one that the package does not have."""
+    known = [*(each.name for each in settings.applications), *SELECTIONS]
+    if unknown := [name for name in found.get("APPLICATIONS", "").split() if name not in known]:
+        raise BuildError(
+            f"--host APPLICATIONS: the package has no {', '.join(unknown)}", hint=f"use {', '.join(known)}"
+        )
 
 
 def settings_text(found: Mapping[str, str]) -> str:

@@ -161,6 +161,7 @@ TRANSLATIONS: Mapping[tuple[str, ...], Mapping[str, str]] = {
     ("consul",): CONSUL,
     ("consul", "ports"): PORTS,
     ("dns",): DNSMASQ,
+    ("applications",): {"image": "use images", "path": "use directory", "file": "use directory"},
     ("services",): SERVICE,
     ("services", "checks"): CHECK,
 }

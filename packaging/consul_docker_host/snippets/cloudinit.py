@@ -97,7 +97,7 @@ def package_snippet(plan: Plan, scripts: Path, downloads: Mapping[Format, Downlo
     values |= installer.download_values(downloads)
     if plan.install_programs:
         values |= programs.consul_values(plan.consul_mirror, plan.consul_key_fingerprint, plan.consul_version)
-        without += programs.unused_parts(plan.consul_version)
+        without += programs.unused_parts(plan.consul_version, has_applications=plan.has_applications)
     else:
         without += ["programs", "pinning", "docker-dns"]
     config["runcmd"] = commands(programs.parts(scripts, "package", without=without), values)
@@ -119,7 +119,11 @@ def repository_snippet(plan: Plan, scripts: Path = programs.SCRIPTS) -> str:
     packages = [plan.name, archive_sources.PACKAGE]
     if plan.install_programs:
         values = installer.repository_values(repository, channel, packages)
-        script = programs.parts(scripts, "repository", without=programs.unused_parts(plan.consul_version))
+        script = programs.parts(
+            scripts,
+            "repository",
+            without=programs.unused_parts(plan.consul_version, has_applications=plan.has_applications),
+        )
         steps: dict[str, Any] = {"runcmd": commands(script, values)}
     else:
         steps = {"package_update": True, "packages": packages}

@@ -34,8 +34,10 @@ def write_confext(plan: Plan, folder: Path) -> Path:
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(plan.tree / entry.path, target)
             target.chmod(entry.mode)
-        elif entry.origin:
+        elif entry.origin and not entry.is_of_application:
             say(f"{entry.origin}: is left out, because a confext has only /etc")
+    if plan.has_applications:
+        say("[[applications]] are left out, because a confext has only /etc; install the package to run them")
     if names := [each.deb or each.rpm for each in plan.further]:
         say(f"a confext installs no packages, so the system must have package.depends already: {', '.join(names)}")
     release = root / f"etc/extension-release.d/extension-release.{plan.name}"

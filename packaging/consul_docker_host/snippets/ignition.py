@@ -46,6 +46,7 @@ def requirements(plan: Plan) -> tuple[str, ...]:
         "stock Fedora CoreOS and Flatcar lack some of what this file needs; the system must have:",
         "  Python 3.9 or later as python3; dnsmasq with dnsmasq.service; nft, ip, ss and ps",
         f"  {consul}",
+        *(["  Docker Compose 2; without it the [[applications]] do not start"] if plan.has_applications else []),
         "  SELinux permissive or off, or the module of this package loaded and the extension labelled",
     )
 

@@ -71,7 +71,7 @@ def package_installer(plan: Plan, scripts: Path, downloads: Mapping[Format, Down
     """Return dist/install.sh; ``scripts`` is packaging/cloud-init."""
     values = {"PACKAGE_URL": package_urls(plan)} | download_values(downloads)
     values |= consul_values(plan.consul_mirror, plan.consul_key_fingerprint, plan.consul_version)
-    without = [*unused_buckets(plan), *unused_parts(plan.consul_version)]
+    without = [*unused_buckets(plan), *unused_parts(plan.consul_version, has_applications=plan.has_applications)]
     body = assignments(values) + parts(scripts, "install-package", without=without)
     return _framed(scripts, f"{plan.name} {plan.version}, from this directory or else PACKAGE_URL", body)
 
@@ -88,7 +88,9 @@ def repository_installer(plan: RepositoryPlan, scripts: Path, *, has_keyring: bo
         "RPM_TEXT": sources.yum_source(plan.url, channel),
         "KEY": plan.key,
     }
-    body = assignments(values) + parts(scripts, "install-repository", without=unused_parts(plan.consul_version))
+    body = assignments(values) + parts(
+        scripts, "install-repository", without=unused_parts(plan.consul_version, has_applications=plan.has_applications)
+    )
     return _framed(scripts, f"{plan.package} from {plan.url}", body)
 
 

@@ -44,9 +44,9 @@ def version_values(version: str) -> dict[str, str]:
     return {"CONSUL_VERSION": version} if version else {}
 
 
-def unused_parts(version: str) -> tuple[str, ...]:
-    """Return the parts that an installer does not need with this consul.version."""
-    return () if version else VERSION_PARTS
+def unused_parts(version: str, *, has_applications: bool = False) -> tuple[str, ...]:
+    """Return the parts that an installer does not need with this consul.version, and for this package."""
+    return (*(() if version else VERSION_PARTS), *(() if has_applications else ("compose",)))
 
 
 def assignments(values: Mapping[str, str]) -> str:

@@ -28,6 +28,8 @@ def test_a_new_project_has_the_defaults_and_each_example_in_it_is_valid(tmp_path
     )
     head, table, rest = settings.read_text().partition("[package]")
     settings.write_text(head + table + rest.replace("\n# ", "\n"))
+    (tmp_path / "shop").mkdir()
+    assert project_settings(work, settings).applications[0].images == ("shop.tar",)
     assert project_settings(work, settings).services[0].name == "ssh"
     jsonschema.validate(tomllib.loads(settings.read_text()), json.loads((tmp_path / "cdh.schema.json").read_text()))
 

@@ -66,7 +66,7 @@ def test_each_key_of_the_defaults_says_what_it_is() -> None:
 
 def test_the_commented_example_of_a_service_is_valid_and_complete(load: Load) -> None:
     begin = next(number for number, line in enumerate(LINES) if line.startswith("# [[services]]"))
-    example = "\n".join(line.removeprefix("# ") for line in LINES[begin:] if line.startswith("# "))
+    example = "\n".join(line.removeprefix("# ") for line in LINES[begin:]).partition("\n\n")[0]
     (service,) = load(example).services
     assert service.checks
     missing = [name for model in (Service, Check) for name in model.model_fields if f"{name}" not in example]

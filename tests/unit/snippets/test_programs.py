@@ -10,7 +10,8 @@ import pytest
 
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.snippets.programs import programs_script
+from consul_docker_host.snippets.installer import repository_installer
+from consul_docker_host.snippets.programs import assignments, consul_values, parts, programs_script, unused_parts
 from tests.repository.site import fingerprints, gpg
 from tests.unit.kit import fake_program
 
@@ -24,6 +25,7 @@ SERVED = (
     f"docker/linux/rhel/10/{RPM_INDEX}",
 )
 DOCKER_KEY = "060A61C51B558A7F742B77AAC52FEB6B621E9F35"
+DOCKER_DEB_KEY = "9DC858229FC7DD38854AE2D88D81803C0EBFCD88"
 KEYS = {"deb": "usr/share/keyrings/hashicorp-archive-keyring.gpg", "rpm": "etc/pki/rpm-gpg/hashicorp"}
 # As on Debian 13, docker.io does not bring the command. The file `locked` has what is printed beside another manager,
 # and `refused` names a package that is not served or a file that breaks the refresh.
@@ -34,6 +36,7 @@ for name; do :; done
 if read -r refused <"$ROOT/refused" && [ "$name" = "$refused" -o -e "$ROOT/$refused" ]; then exit 1; fi
 echo "$name" >>"$ROOT/log"
 case $name in
+    docker-compose*) touch "$ROOT/compose" ;;
     docker-c* | docker | moby-engine) install /dev/null "$ROOT/bin/docker" ;;
     consul*) install /dev/null "$ROOT/bin/consul" ;;
 esac
@@ -62,14 +65,17 @@ class Machine:
     root: Path
     plan: object
 
-    def install(self, family: str, system: str = "debian", release: str = "VERSION_CODENAME=jammy") -> Result:
+    def install(
+        self, family: str, system: str = "debian", release: str = "VERSION_CODENAME=jammy", script=""
+    ) -> Result:
         """Run the installer, with its paths and URLs moved into the directory."""
         (self.root / "etc/os-release").write_text(f"ID={system}\nVERSION_ID=10.1\n{release}\n")
-        script = programs_script(self.plan, SCRIPTS, family)
+        script = script or programs_script(self.plan, SCRIPTS, family)
         for folder in ("/etc/", "/usr/share/", "/usr/local/", "/usr/lib/", "/snap/"):
             script = script.replace(folder, f"{self.root}{folder}")
         script = script.replace("https://download.docker.com", f"file://{self.root}/docker")
-        script = script.replace(DOCKER_KEY, self.plan.consul_key_fingerprint[0])
+        for key in (DOCKER_KEY, DOCKER_DEB_KEY):
+            script = script.replace(key, self.plan.consul_key_fingerprint[0])
         return run(["/bin/sh", "-c", script], env={"PATH": f"{self.root}/bin", "ROOT": str(self.root)}, check=False)
 
     @property
@@ -259,3 +265,54 @@ def test_a_new_docker_gets_our_dns_unless_the_user_has_a_file(machine, own, want
 def test_a_docker_that_was_there_is_not_changed(machine):
     fake_program(machine.root / "bin", "docker", "")
     assert (machine.install("deb").returncode, (machine.root / "etc/docker").exists()) == (0, False)
+
+
+def install_compose(machine, system, offered):
+    """Run the part for applications on a host with Docker and Consul, whose apt has these versions."""
+    folder = machine.root / "bin"
+    fake_program(folder, "docker", '[ -e "$ROOT/compose" ]')
+    fake_program(folder, "consul", ":")
+    fake_program(folder, "dpkg", "echo Status: install ok installed")
+    cases = "".join(f"{name}) echo Candidate: {version} ;; " for name, version in offered.items())
+    fake_program(folder, "apt-cache", f"case $2 in {cases}esac")
+    if not offered:
+        (folder / "apt-get").unlink()
+    values = consul_values(machine.plan.consul_mirror, machine.plan.consul_key_fingerprint)
+    body = parts(SCRIPTS, "common", "family", "programs", without=unused_parts("", has_applications=True))
+    return machine.install("", system, "VERSION_CODENAME=bookworm", assignments(values) + body)
+
+
+@pytest.mark.parametrize(
+    ("system", "offered", "package"),
+    [
+        ("debian", {"docker-compose": "2.26.1-4"}, "docker-compose"),
+        ("ubuntu", {"docker-compose": "1.29.2-6", "docker-compose-v2": "2.40.3"}, "docker-compose-v2"),
+        ("fedora", {}, "docker-compose"),
+        ("rocky", {}, "docker-compose-plugin"),
+    ],
+)
+def test_each_system_gets_its_compose(machine, system, offered, package):
+    done = install_compose(machine, system, offered)
+    assert (done.returncode, done.output, machine.log[-1]) == (0, "", package)
+
+
+def test_debian_12_gets_compose_from_docker_and_only_with_the_pinned_key(machine, keys):
+    archive, source = machine.root / "docker/linux/debian", machine.root / "etc/apt/sources.list.d/docker.list"
+    (archive / "dists/bookworm").mkdir(parents=True)
+    (archive / "dists/bookworm/Release").touch()
+    for key, code in (("foreign", 1), ("right", 0)):
+        (archive / "gpg").write_text(keys[key][0])
+        done = install_compose(machine, "debian", {"docker-compose": "1.29.2-3"})
+        assert (done.returncode, source.exists()) == (code, not code), done.output
+    assert machine.log[-1] == "docker-compose-plugin"
+
+
+def test_amazon_linux_is_told_how_to_get_compose(machine):
+    done = install_compose(machine, "amzn", {})
+    assert (done.returncode, "has no package of Docker Compose 2; install it by" in done.stderr) == (1, True)
+
+
+@pytest.mark.parametrize("has_applications", [False, True])
+def test_only_an_installer_of_applications_brings_compose(plan, has_applications):
+    repository = replace(plan.repository, has_applications=has_applications)
+    assert ("compose" in repository_installer(repository, SCRIPTS, has_keyring=False)) == has_applications
