@@ -161,7 +161,10 @@ TRANSLATIONS: Mapping[tuple[str, ...], Mapping[str, str]] = {
     ("consul",): CONSUL,
     ("consul", "ports"): PORTS,
     ("dns",): DNSMASQ,
-    ("applications",): {"image": "use images", "path": "use directory", "file": "use directory"},
+    ("applications",): {
+        "image": "use applications.images",
+        **dict.fromkeys(("path", "file"), "use applications.directory"),
+    },
     ("services",): SERVICE,
     ("services", "checks"): CHECK,
 }

@@ -104,7 +104,7 @@ def test_two_applications_share_a_port_only_if_hosts_do_not_run_both(tmp_path):
         (SHOP.replace('directory = "shop"', ""), "cdh.toml:1: applications.1.directory: is missing"),
         (SHOP.replace('e = "shop"', 'e = "Shop"'), "cdh.toml:2: applications.1.name: 'Shop' is not"),
         (SHOP.replace('e = "shop"', 'e = "all"'), "cdh.toml:2: applications.1.name: 'all' is reserved"),
-        (SHOP.replace("images", "image"), "cdh.toml:4: applications.1.image: unknown key; use images"),
+        (SHOP.replace("images", "image"), "cdh.toml:4: applications.1.image: unknown key; use applications.images"),
         (SHOP.replace("[[applications]]", "[applications]"), "write [[applications]], in double brackets"),
         (SHOP + SHOP, "cdh.toml:6: applications.2.name: 'shop' is already"),
         (SHOP + '[docker]\napplications = ["shp"]', "cdh.toml:6: docker.applications: 'shp' is not the name"),
