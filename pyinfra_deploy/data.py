@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from pyinfra_deploy.project import read_project
+from pyinfra_deploy.project import FILE, Project, read_project
 from pyinfra_deploy.repository import CHANNELS
 from pyinfra_deploy.sources import ROOT, command, host_module
 
@@ -40,6 +40,9 @@ PUBLIC = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == 
 OPEN_GOSSIP = "cdh_open_gossip"
 GOSSIP_KEYS = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == "gossip-key-file")
 SECURE = "cdh_secure_cluster"
+APPLICATIONS = "cdh_applications"
+# Not a key of an inventory: the deploy adds the Project to a host's data.
+PROJECT = "consul_docker_host_project"
 # With one of these, a host joins by itself.
 JOIN_TOKENS = ("cdh_join_token_file", "cdh_join_token_command")
 # What `init` and `join` decide for a host, beside its role and datacenter.
@@ -152,7 +155,27 @@ def key_of(line: str) -> str:
 
 def with_defaults(given: Mapping[str, Any]) -> dict[str, Any]:
     """Return a host's data with our defaults for keys that are missing or None."""
-    return DEFAULTS | {name: value for name, value in given.items() if value is not None}
+    data = DEFAULTS | {name: value for name, value in given.items() if value is not None}
+    # For other keys an empty list stands for the package's value, which here would start every application.
+    return data | {APPLICATIONS: "none"} if data[APPLICATIONS] in ((), []) else data
+
+
+def project_of(data: Mapping[str, Any]) -> Project | None:
+    """Return the project that a host's package is built from; None if its applications are unknown."""
+    project: Project | None = data.get(PROJECT)
+    if project is None or project.applications is None:
+        return None
+    return project if data.get("cdh_package_name") in (project.package_name, "", None) else None
+
+
+def applications_of(data: Mapping[str, Any]) -> tuple[str, ...] | None:
+    """Return the applications that a host is to run; None if only its package knows them."""
+    project = project_of(data)
+    text = text_of(with_defaults(data)[APPLICATIONS]) or (project.selection if project else "all")
+    words = text.lower().replace(",", " ").split()
+    if "all" in words:
+        return project.applications if project else None
+    return tuple(word for word in words if word != "none")
 
 
 def is_ours(name: str) -> bool:
@@ -185,6 +208,8 @@ def mistakes(
     for name in SECRETS:
         faults += file_mistakes(name, data[name], public=name in PUBLIC or not check_modes)
     faults += [*consul_mistakes(str(data["cdh_consul"])), *membership_mistakes(data)]
+    if data[APPLICATIONS] and APPLICATIONS not in dict(faults):
+        faults += application_mistakes(given)
     trio = [name for name in ("cdh_ca", "cdh_cert", "cdh_key") if data[name]]
     if len(trio) in (1, 2):
         faults.append((trio[0], "set all of cdh_ca, cdh_cert and cdh_key, or none of them"))
@@ -209,6 +234,14 @@ def value_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
             "cdh_may_break",
             f"{', '.join(map(repr, unknown_items))}: is not an item of the check; known: {', '.join(LINKS)}",
         )
+
+
+def application_mistakes(given: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield a mistake for each application that a host is to run and its project lacks."""
+    if project := project_of(given):
+        names = project.applications or ()
+        for name in (name for name in applications_of(given) or () if name not in names):
+            yield APPLICATIONS, f"{FILE} has no application {name!r}; it has {', '.join(names) or 'none'}"
 
 
 def type_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

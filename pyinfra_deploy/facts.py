@@ -202,6 +202,23 @@ class ConsulProgram(FactBase[str]):
         return "present"
 
 
+class LacksCompose(FactBase[bool]):
+    """Whether the host has Docker, but not Compose 2."""
+
+    def command(self) -> str:
+        """Print a word if so."""
+        return script.command("compose.sh")
+
+    def process(self, output: list[str]) -> bool:
+        """Return whether the word is there."""
+        return output == ["missing"]
+
+    @staticmethod
+    def default() -> bool:
+        """Return the value for a host that prints nothing."""
+        return False
+
+
 class ConsulProgramVersion(FactBase[str]):
     """The version of Consul's program, whatever installed it; empty without one."""
 

@@ -11,14 +11,16 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
-from pyinfra_deploy import cluster, consul, operations
+from pyinfra_deploy import applications, cluster, consul, operations
 from pyinfra_deploy.comparison import Question, ask_at_once, known
 from pyinfra_deploy.data import (
     CONSUL_LATER,
     DEFAULTS,
+    PROJECT,
     SECRETS,
     SECRETS_FOLDER,
     SECURE,
+    applications_of,
     has_membership,
     kept_secrets,
     mistakes,
@@ -36,13 +38,14 @@ from pyinfra_deploy.facts import (
     HostSettings,
     InstalledPackage,
     IsApplied,
+    LacksCompose,
     PlacedFiles,
     RunsServer,
 )
 from pyinfra_deploy.project import ProjectError, read_project
 from pyinfra_deploy.repository import CHANNELS, KEY_FILES, NAME, channels, source_file, source_files, source_text
 
-INSTALL = "Install the package"
+INSTALL, APPLY, WAIT = "Install the package", "Apply the settings", "Wait until the host is healthy"
 
 
 class InvalidDataError(DeployError):
@@ -76,13 +79,15 @@ def given_data(arguments: Mapping[str, object]) -> dict[str, Any]:
             raise InvalidDataError(str(error)) from None
         given["cdh_package_name"] = given.get("cdh_package_name") or project.package_name
         given.setdefault(consul.SETTING, project.consul_version)
+        given.setdefault(PROJECT, project)
     return given
 
 
 def host_data(**arguments: object) -> dict[str, Any]:
     """Return the host's data, with our defaults for missing keys."""
     given = given_data(arguments)
-    return with_defaults({key: value for key, value in given.items() if key in DEFAULTS or key == consul.SETTING})
+    own = {*DEFAULTS, consul.SETTING, PROJECT}
+    return with_defaults({key: value for key, value in given.items() if key in own})
 
 
 def package_name(data: Mapping[str, Any]) -> str:
@@ -103,13 +108,15 @@ def consul_docker_host(**arguments: object) -> None:
     placed = {secret_target(name): str(data[name]) for name in SECRETS if data[name]}
     applied = (SETTINGS_FILE, *placed, *([cluster.RECORD] if data[SECURE] else []))
     ask_at_once(tuple(questions(data, applied)))
+    applications.note_states()
     if not data["cdh_role"] and known(RunsServer):
         raise MissingRoleError
     if lacks_consul(data):
         raise MissingConsulError
     if data[SECURE]:
         cluster.require_fit(data)
-    done = [*consul.install_and_pin(data), install(data)]
+    done = [*consul.install_and_pin(data), *applications.choose(data), install(data)]
+    applications.add_compose(data, operations.installed(data["cdh_manager"], package_name(data)).family)
     for target, source in placed.items():
         done.append(operations.secret_file(path=target, source=source, name=f"Write {Path(target).name}"))
     kept = kept_secrets(data)
@@ -119,12 +126,12 @@ def consul_docker_host(**arguments: object) -> None:
     done.append(operations.absent(paths=removed, name="Remove secrets that are no longer named"))
     if data[SECURE]:
         done.append(cluster.enter(data))
-    operations.apply(paths=applied, after=tuple(done), name="Apply the settings")
+    operations.apply(paths=applied, after=tuple(done), name=APPLY)
     health = operations.healthy(
         patience=data["cdh_patience"],
         may_break=tuple(data["cdh_may_break"]),
         must_be_ok=must_be_ok(data),
-        name="Wait until the host is healthy",
+        name=WAIT,
     )
     operations.mark_as_health_check(health)
 
@@ -141,6 +148,8 @@ def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Questi
         yield from ((ConsulPin, {"family": family}) for family in ("deb", "rpm"))
     yield from ((InstalledPackage, {"manager": data["cdh_manager"], "package": package}) for package in packages)
     yield Content, {"package": package_name(data)}
+    if applications_of(data) != ():
+        yield LacksCompose, {}
     yield PlacedFiles, {"paths": operations.WRITTEN}
     yield HostSettings, {}
     yield IsApplied, {"paths": applied}

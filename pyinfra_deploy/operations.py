@@ -8,6 +8,7 @@ from __future__ import annotations
 import difflib
 import hashlib
 import json
+import re
 import shlex
 from collections.abc import Generator, Iterable, Mapping
 from pathlib import Path
@@ -59,6 +60,9 @@ BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy
 INSTALL_SECONDS = 900
 # A server waits for its turn before it restarts.
 APPLY_SECONDS = 900
+# So long may a host pull images, in addition to cdh_patience.
+PULL_SECONDS = 900
+FINE = ("ok", "warn")
 # Every file that a deploy may write, so that one question about all of them is enough.
 WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
 # What differs on a host, by its subject; kept with the host, because an operation is evaluated several times.
@@ -96,10 +100,17 @@ def is_fine(check: Mapping[str, Any] | None, may_break: Iterable[str], must_be_o
     """
     if not check:
         return False
+    # An item may have several lines, such as one for each application.
+    bad = {item["name"] for item in check["links"] if item["state"] not in FINE} - set(may_break)
     states = {item["name"]: item["state"] for item in check["links"]}
-    bad = {name for name, state in states.items() if state not in {"ok", "warn"}} - set(may_break)
     # While an agent leaves its cluster, the check lacks the item "joined".
     return bool(states) and not bad and all(states.get(name) == "ok" for name in must_be_ok)
+
+
+def application_states(check: Mapping[str, Any] | None) -> dict[str, str]:
+    """Return the state of each application that a host runs, by its check."""
+    lines = (item for item in (check or {}).get("links", ()) if item["name"] == "application")
+    return {found[1]: item["state"] for item in lines if (found := re.match(r"([a-z0-9_-]+): ", item["text"]))}
 
 
 def note_difference(subject: str, *lines: str) -> None:
@@ -393,20 +404,29 @@ def restart_reasons() -> list[str]:
     return reasons
 
 
+def has_outdated_application() -> bool:
+    """Return whether an application runs with former files or secrets, and report it."""
+    names = [name for name, state in application_states(known(Check)).items() if state == "warn"]
+    if names:
+        note_difference("applications with changed files or secrets", *names)
+    return bool(names)
+
+
 @operation()
 def apply(paths: tuple[str, ...], after: tuple[OperationMeta, ...] = ()) -> Commands:
     """Apply settings and secrets; the host restarts only the programs whose settings have changed.
 
     This also runs after a deploy that was interrupted between writing and applying, because the host's files show it,
-    and for an agent that still runs a program that was replaced.
+    for an agent that still runs a program that was replaced, and for an application whose secrets have changed.
     """
     # A start of Consul that read the former lines may touch its mark after we wrote, so our own changes count first.
     has_written = any(meta.did_change() if host.state.is_executing else meta.will_change for meta in after)
     outdated = [] if has_written and host.state.is_executing else restart_reasons()
     if outdated:
         note_difference("consul needs a restart", *outdated)
-    if has_written or outdated or not known(IsApplied, paths=paths):
-        yield StringCommand(f"{NAME} apply", _timeout=APPLY_SECONDS)
+    if has_written or outdated or not known(IsApplied, paths=paths) or has_outdated_application():
+        # The next step judges the applications: it knows cdh_patience and cdh_may_break, and prints the cause.
+        yield StringCommand(f"CONSUL_DOCKER_HOST_CHECK_FOLLOWS=1 {NAME} apply", _timeout=APPLY_SECONDS)
     else:
         host.noop("the settings are applied")
 
@@ -422,7 +442,7 @@ def healthy(patience: int, may_break: tuple[str, ...], must_be_ok: tuple[str, ..
         host.noop("the host is healthy")
         return
     may, must = json.dumps(list(may_break)), json.dumps(list(must_be_ok))
-    yield run_script("healthy.py", str(patience), may, must, _timeout=patience + 60)
+    yield run_script("healthy.py", str(patience), may, must, str(PULL_SECONDS), _timeout=patience + PULL_SECONDS + 60)
 
 
 def mark_as_health_check(meta: OperationMeta) -> None:

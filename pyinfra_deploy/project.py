@@ -1,4 +1,4 @@
-"""Read the settings that a deploy follows from the project's cdh.toml: package name, datacenter and Consul."""
+"""Read what a deploy follows from the project's cdh.toml: package name, datacenter, Consul and applications."""
 
 from __future__ import annotations
 
@@ -24,25 +24,32 @@ class Project:
     package_name: str
     datacenter: str
     consul_version: str = ""  # empty also if the agent runs in a container, whose image has the version
+    applications: tuple[str, ...] | None = None  # None without a cdh.toml: the package may have any
+    selection: str = "all"  # the applications that a host runs by default
 
 
 @functools.cache
 def read_project(directory: Path | None) -> Project:
     """Return the settings of the project in a directory; the defaults for None, and if it has no cdh.toml."""
     tables = tomllib.loads((ROOT / "packaging" / "settings.toml").read_text(encoding="utf-8"))
-    package, consul = tables["package"], tables["consul"]
+    package, consul, docker, applications = tables["package"], tables["consul"], tables["docker"], None
     if directory and (path := directory / FILE).exists():
         try:
             own = tomllib.loads(path.read_text(encoding="utf-8-sig"), parse_float=str)
             package, consul = {**package, **own.get("package", {})}, {**consul, **own.get("consul", {})}
-        except (OSError, ValueError, TypeError, RecursionError) as error:
+            docker = {**docker, **own.get("docker", {})}
+            applications = tuple(str(each["name"]) for each in own.get("applications", ()))
+        except (OSError, ValueError, TypeError, KeyError, RecursionError) as error:
             raise ProjectError(f"{path}: {error}; {command()} build explains the mistake") from None
     version = str(consul["version"]).strip().removeprefix("v").removesuffix(".x")
     if not re.fullmatch(r"([0-9]+(\.[0-9]+){1,2})?", version):
         reason = f'{consul["version"]!r} is neither a series such as "2.0" nor a release such as "2.0.3"'
         raise ProjectError(f"{FILE}: consul.version: {reason}")
+    selection = docker["applications"]
     return Project(
         package_name=str(package["name"]),
         datacenter=str(consul["datacenter"]),
         consul_version=version if str(consul["run"]).lower() == "package" else "",
+        applications=applications,
+        selection=" ".join(map(str, selection)) if isinstance(selection, list) else str(selection),
     )

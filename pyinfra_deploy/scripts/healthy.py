@@ -1,7 +1,8 @@
-"""healthy.py TIMEOUT MAY MUST: waits at most TIMEOUT seconds until the host's own check finds nothing broken.
+"""healthy.py TIMEOUT MAY MUST [PULL]: waits at most TIMEOUT seconds until the host's own check finds nothing broken.
 
     MAY    names of items that may be broken, or be starting or stopping, a JSON list
     MUST   names of items where a warning is not enough, a JSON list
+    PULL   for up to so many seconds, the time in which an application gets its images does not count
 
 The package does not wait for restarts, which are systemd jobs, so this waits until none is left: until then the check
 may report the former state. A program that keeps crashing is well in between, so the same ones must still run at a
@@ -17,6 +18,8 @@ import time
 
 CHECK_SECONDS = 60.0
 LOOK_SECONDS = 5.0
+# What the check says of an application until its containers are started.
+PULLING = "its unit gets the images"
 UNITS = (
     "consul.service",
     "dnsmasq.service",
@@ -65,14 +68,17 @@ def has_restart() -> bool:
     return "stop" in jobs or "restart" in jobs
 
 
-def main(timeout: str, may: str, must: str) -> int:
+def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
     """Wait until the host is healthy, and print the remaining lines when ``timeout`` is over."""
     end = time.monotonic() + int(timeout)
+    latest = end + int(pull)
     former = ""
     while True:
         before = running_programs()
         is_restarting = has_restart()
         bad = bad_items(json.loads(may), json.loads(must))
+        if any(PULLING in line for line in bad):
+            end = min(time.monotonic() + int(timeout), latest)
         is_well = not bad and not is_restarting and not has_restart() and running_programs() == before
         if is_well and before == former:
             return 0

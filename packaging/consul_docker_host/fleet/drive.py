@@ -42,7 +42,7 @@ from consul_docker_host.fleet.status import report_status
 from consul_docker_host.fleet.sudo import hide_passwords
 from consul_docker_host.fleet.waves import by_datacenter, parse_sizes
 from pyinfra_deploy.consul import SETTING
-from pyinfra_deploy.data import DEFAULTS, mistakes, name_mistakes
+from pyinfra_deploy.data import DEFAULTS, PROJECT, mistakes, name_mistakes
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed, package_name
 from pyinfra_deploy.operations import local_packages
 from pyinfra_deploy.project import read_project
@@ -179,7 +179,7 @@ def read_request(asked: Asked) -> tuple[Hosts, tuple[str, ...], Hosts]:
 
 
 def with_project(data: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a host's data with the project's Consul, and its package and dist/ unless they name others."""
+    """Return a host's data with the project and its Consul, and its package and dist/ unless they name others."""
     work = Workspace()
     # A checkout may be used from another directory, into whose dist/ the user builds with --out.
     is_here = not work.own and Path(DEFAULTS["cdh_packages"]).is_dir()
@@ -192,6 +192,7 @@ def with_project(data: Mapping[str, Any]) -> dict[str, Any]:
         **data,
         **{name: value for name, value in own.items() if not data.get(name)},
         SETTING: project.consul_version,
+        PROJECT: project,
     }
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from enum import StrEnum
 
 from consul_docker_host.core.report import table
@@ -69,7 +69,8 @@ class Outcome:
     """The result of one host; ``changed`` are the names of the steps that changed it (or would, with --dry).
 
     ``differences`` are how it differed from the inventory; ``node`` is its agent in the cluster as NODE@ADDRESS.
-    ``kept`` are the overlay's files that it has not taken.
+    ``kept`` are the overlay's files that it has not taken. ``applications_before`` has the state of each application
+    that it ran before the steps.
     """
 
     host: str
@@ -83,6 +84,7 @@ class Outcome:
     seconds: float = 0.0
     step: str = ""
     reason: str = ""
+    applications_before: dict[str, str] = field(default_factory=dict, hash=False)
 
     @property
     def is_good(self) -> bool:

@@ -14,13 +14,18 @@ from typing import Any
 
 from consul_docker_host.fleet.cluster import NoTokenError, invited
 from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.placement import Placement
 from consul_docker_host.fleet.session import Session, Tell, ask, names_of, run_steps, silent
 from consul_docker_host.fleet.waves import any_succeeded, by_datacenter, is_sound, servers_in_order, wave_size
 from consul_docker_host.fleet.witness import confirmed
+from pyinfra_deploy.applications import CHOOSE, COMPOSE
 from pyinfra_deploy.cluster import INIT, JOIN
 from pyinfra_deploy.facts import Api
+from pyinfra_deploy.host import APPLY, INSTALL, WAIT
 
 QUORUM_SECONDS = 90.0
+# The steps that a client can take before its servers, unlike a change of Consul or of the cluster's secrets.
+REPAIRS = frozenset((CHOOSE, INSTALL, COMPOSE, APPLY, WAIT))
 Hosts = Mapping[str, Mapping[str, Any]]
 
 
@@ -45,6 +50,10 @@ class Rollout:
     planned: dict[str, tuple[str, ...]] = field(default_factory=dict)  # by host, the steps that would change it
     done: dict[str, Outcome] = field(default_factory=dict)
     stopped: str = ""
+    placement: Placement = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.placement = Placement(self.hosts, {})
 
     def outcomes(self) -> tuple[Outcome, ...]:
         """Return the results of all hosts in the inventory's order, also of those that were not tried."""
@@ -89,6 +98,7 @@ class Rollout:
         outcomes = run_steps(self.hosts, self.steps, dry=True, tell=silent)
         self.tell("", "")
         self.planned = {outcome.host: outcome.changed for outcome in outcomes}
+        self.placement = Placement(self.hosts, {outcome.host: outcome for outcome in outcomes})
         servers = set(names_of(self.hosts, "server"))
         for outcome in outcomes:
             if needs_nothing(outcome):
@@ -115,8 +125,18 @@ class Rollout:
             servers = self.left("server")
             if servers and not self.stopped:
                 self.wave(servers, "servers")
-        elif all(map(self.roll_servers, by_datacenter(self.hosts).values())):
+        elif self.repair_clients() and all(map(self.roll_servers, by_datacenter(self.hosts).values())):
             self.roll_clients()
+
+    def repair_clients(self) -> bool:
+        """Deploy to the clients with a failing application whose last instance may be on a server that is to change."""
+        servers = self.left("server")
+        for name in self.left("client"):
+            if REPAIRS.issuperset(self.planned[name]) and self.placement.relies_on(name, servers):
+                outcomes = self.wave([name], f"client {name}, whose application fails")
+                if not is_sound(outcomes):
+                    return self.stop(f"stopped before the servers: {bad_names(outcomes)}")
+        return True
 
     def wave(self, names: Sequence[str], title: str) -> list[Outcome]:
         """Deploy to these hosts in parallel."""
@@ -175,7 +195,7 @@ class Rollout:
             if name in members:
                 # The leader may have changed since the last server, so the order is decided at each one.
                 reason, leader = self.settled_quorum(members)
-                name = servers_in_order(left, leader)[0]
+                name = self.placement.in_order(servers_in_order(left, leader))[0]
                 if reason:
                     return self.stop(f"stopped before server {name}: {reason}")
             left.remove(name)
@@ -219,7 +239,8 @@ class Rollout:
         count, number = len(left), 0
         while left:
             size = wave_size(self.sizes, number, count)
-            names, left = left[:size], left[size:]
+            names = left[:size] if self.is_removal else self.placement.next_wave(left, size, self.done)
+            left = [name for name in left if name not in names]
             outcomes = self.wave(names, f"wave {number + 1}, {len(names)} of {count} clients")
             if not is_sound(outcomes):
                 self.stop(f"stopped at wave {number + 1}: {bad_names(outcomes)}")

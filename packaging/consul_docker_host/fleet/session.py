@@ -31,6 +31,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.ssh_config import why_unreachable
 from consul_docker_host.fleet.waves import LARGEST
+from pyinfra_deploy.applications import STATES
 from pyinfra_deploy.facts import Itself
 from pyinfra_deploy.host import package_name
 from pyinfra_deploy.operations import DIFFERENCES, installed, is_health_check
@@ -295,6 +296,7 @@ def conclude(opened: Session, host: Host, before: Mapping[str, str], after: Mapp
         seconds=fault.seconds if fault else time.monotonic() - opened.begin[host.name],
         step=fault.step if fault else "",
         reason=fault.reason if fault else "",
+        applications_before=host.connector_data.get(STATES, {}),
     )
     if not fault:
         opened.tell(host.name, "planned" if dry and outcome.changed else "ok")

@@ -83,20 +83,23 @@ def rolled(
     wait_seconds: float = 0.0,
     same: Collection[str] = (),
     compared: Mapping[str, State] | None = None,
+    shop: Mapping[str, str] | None = None,
+    step: str = "Install the package",
 ) -> tuple[Rollout, list[list[str]]]:
     """Roll a fleet whose hosts end in the states given; return it with the waves that were run.
 
     The first question is answered by ``first``, where it is given, those after the first wave by ``after``, and all
     others by ``views``. Those in ``same`` have nothing to change, and those in ``compared`` a
-    fault before any wave.
+    fault before any wave. ``shop`` has the state of that application by host, and ``step`` is what would change them.
     """
     waves: list[list[str]] = []
 
     def run_steps(names: Mapping[str, Any], *_: object, dry: bool, **__: object) -> tuple[Outcome, ...]:
         if dry:
             found = {name: (State.OK if name in same else State.PLANNED) for name in names} | dict(compared or {})
+            running = {name: {"shop": state} for name, state in (shop or {}).items()}
             return tuple(
-                Outcome(host=name, state=state, changed=("x",))
+                Outcome(host=name, state=state, changed=(step,), applications_before=running.get(name, {}))
                 if state is not State.OK
                 else Outcome(host=name, state=State.PLANNED)
                 for name, state in found.items()
@@ -262,3 +265,52 @@ def test_a_host_that_others_do_not_see_is_unhealthy(monkeypatch: pytest.MonkeyPa
     one, waves = rolled(monkeypatch, CLIENTS, {}, {})
     assert waves == [["c0"]]
     assert one.stopped.startswith("stopped at wave 1: c0 is unhealthy; ")
+
+
+SHOP = {"cdh_applications": ["shop"]}
+
+
+def test_no_wave_has_all_hosts_of_an_application(monkeypatch):
+    _, waves = rolled(monkeypatch, CLIENTS | {"c18": SHOP, "c19": SHOP}, {}, {})
+    assert [wave[-1] for wave in waves] == ["c0", "c2", "c18", "c19"]
+
+
+def test_a_wave_has_one_host_of_an_application_until_one_has_succeeded_and_then_half(monkeypatch):
+    shops = [f"c{number}" for number in range(10, 20)]
+    _, waves = rolled(monkeypatch, CLIENTS | dict.fromkeys(shops, SHOP), {}, {})
+    assert [len(set(wave) & set(shops)) for wave in waves] == [0, 0, 1, 5, 4]
+
+
+def test_hosts_tell_their_applications_if_the_inventory_does_not(monkeypatch):
+    _, waves = rolled(monkeypatch, CLIENTS, {"c18": State.UNHEALTHY}, {}, shop={"c18": "ok", "c19": "ok"})
+    assert waves[-1][-1] == "c18"
+
+
+def test_an_instance_in_another_datacenter_does_not_count(monkeypatch):
+    far = dict.fromkeys(("c0", "c1"), SHOP | {"cdh_datacenter": "far"})
+    _, waves = rolled(monkeypatch, CLIENTS | far | {"c18": SHOP, "c19": SHOP}, {}, {})
+    assert waves[-1] == ["c19"]
+
+
+@pytest.mark.parametrize(
+    ("shop", "first"),
+    [
+        ({"c0": "ok", "c19": "broken"}, ["s2", "s3", "s1", "c19"]),
+        ({"s1": "starting", "s2": "ok"}, ["s1", "s2", "s3", "c0"]),
+        ({"s2": "ok", "c19": "broken"}, ["c19", "s2", "s3", "s1"]),
+    ],
+)
+def test_a_failing_instance_is_repaired_before_one_that_serves(monkeypatch, shop, first):
+    _, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING, shop=shop)
+    assert waves[:4] == [[name] for name in first]
+
+
+def test_a_failing_client_gets_a_new_consul_only_after_its_servers(monkeypatch):
+    shop = {"s2": "ok", "c19": "broken"}
+    _, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING, shop=shop, step="Install Consul")
+    assert waves[:4] == [["s2"], ["s3"], ["s1"], ["c19"]]
+
+
+def test_an_application_that_moves_starts_before_it_stops(monkeypatch):
+    _, waves = rolled(monkeypatch, {"old": {"cdh_applications": []}, "new": SHOP}, {}, {}, shop={"old": "ok"})
+    assert waves == [["new"], ["old"]]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 from host_program.applications import plan as applications
 from host_program.consul.restarting.restart import wait_until_ready
 from host_program.reconcile import Mode, Reconciliation
@@ -11,6 +13,8 @@ from host_program.system.output import PROGRAM, report, warn
 from host_program.system.process import timeout_factor
 
 WAIT_SECONDS = 60
+# The deploy sets this variable, because it judges the applications by `check`, with a timeout of its own.
+CHECK_FOLLOWS = "CONSUL_DOCKER_HOST_CHECK_FOLLOWS"
 
 
 def main(host: Host, arguments: list[str]) -> int:
@@ -32,5 +36,6 @@ def main(host: Host, arguments: list[str]) -> int:
         warn(f"Consul is not ready yet; see {PROGRAM} check")
     # So that hosts which are changed one after the other are never drained together.
     if is_upgrade or reconciliation.mode is Mode.ADMINISTRATOR:
-        is_ok = applications.wait(reconciliation.applications, WAIT_SECONDS * timeout_factor()) and is_ok
+        is_serving = applications.wait(reconciliation.applications, WAIT_SECONDS * timeout_factor())
+        is_ok = is_ok and (is_serving or CHECK_FOLLOWS in os.environ)
     return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
