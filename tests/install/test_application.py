@@ -8,15 +8,23 @@ from __future__ import annotations
 import json
 import re
 import shutil
+import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
+from consul_docker_host.core.run import run
+from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
+from consul_docker_host.testbed.speed import scaled
+from tests.deploy.kit import CDH
 from tests.support import members
 from tests.support.containers import application
 from tests.support.containers.application import GUIDE, Consumer, reboot
 from tests.support.documented import is_shown, replaced, steps
+from tests.support.inventory import new_key
 from tests.support.machines.hosts import image_tar
 from tests.support.packages import NAME
 from tests.support.programs import conda
@@ -25,30 +33,36 @@ pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mar
 # At each of $PORTS it answers with $APP and that port.
 SERVER = b"""#!/bin/sh
 trap exit TERM
+[ ! -e /slow ] || sleep 4
 for port in ${PORTS:-80}; do
     mkdir -p /www/$port && echo "${APP:-web}:$port" >/www/$port/index.html && httpd -p $port -h /www/$port
 done
 sleep 3600 &
 wait
 """
+# The workstation's programs. It has no engine with these images, so it uses that of host-1.
+PROGRAMS = f"""
+cdh() {{ "$PYTHON" {CDH[0]} '{CDH[1]}' "$@"; }}
+scp() {{ command scp -F ssh_config "$@"; }}
+docker() {{ [ "$1" = pull ] || ssh -F ssh_config "$ENGINE" docker "$@"; }}
+"""
+SSH_CONFIG = "User root\nIdentityFile {0}/key\nUserKnownHostsFile {0}/known_hosts\nStrictHostKeyChecking accept-new\n"
+DEPLOY = "cdh deploy --inventory fleet.py"
 PROJECTS = Path(__file__).with_name("labelled.yaml")
 RANDOM_PORT = re.compile(r":3\d{4}\b")
 
 
 @pytest.fixture(scope="module")
 def hosts(lab, settled, upstream, installer):
-    image = application.settled_with(lab, "docker", installer)
+    image = application.settled_with_ssh(lab, installer)
     with (
         members.fresh_hosts(lab, image, upstream, "host-1", "host-2") as (first, second),
         lab.host(settled, name="visitor", resolv_conf=upstream.resolv_conf) as visitor,
     ):
         members.form([first], [second])
-        busybox = Path(str(shutil.which("busybox"))).read_bytes()
-        links = {f"bin/{name}": "busybox" for name in ("httpd", "mkdir", "sh", "sleep", "test")}
         for host in (first, second):
             for version in ("1.28", "1.29"):
-                files = {"bin/busybox": busybox, "bin/app": SERVER, "version": version.encode()}
-                load(host, f"nginx:{version}", image_tar(files, links=links), '["/bin/sh", "/bin/app"]')
+                load_server(host, version)
         # This build needs no library, but the system's loader.
         program = conda.TRAEFIK.path().read_bytes()
         loader = re.search(rb"/lib[\w/]*/ld-linux[\w.-]+", program)[0].decode()
@@ -62,8 +76,19 @@ def load(host, tag, content, command):
     host.run(["docker", "import", "--change", f"CMD {command}", "/var/tmp/image.tar", tag], seconds=120)
 
 
+def load_server(host, version, *marks):
+    files = {"bin/busybox": Path(str(shutil.which("busybox"))).read_bytes(), "bin/app": SERVER}
+    files |= dict.fromkeys(("version", *marks), version.encode())
+    links = {f"bin/{name}": "busybox" for name in ("httpd", "mkdir", "sh", "sleep", "test")}
+    load(host, f"nginx:{version}", image_tar(files, links=links), '["/bin/sh", "/bin/app"]')
+
+
+def addresses_of(hosts):
+    return {"10.0.0.1": hosts["host-1"].address(), "10.0.0.2": hosts["host-2"].address()}
+
+
 def follow(hosts, step):
-    addresses = {"10.0.0.1": hosts["host-1"].address(), "10.0.0.2": hosts["host-2"].address()}
+    addresses = addresses_of(hosts)
     host, block = hosts[step.host], replaced(step.block, addresses)
     shown = RANDOM_PORT.sub(":PORT", replaced(step.output, addresses))
     if block == "systemctl reboot\n":
@@ -80,13 +105,19 @@ def instances(host, name):
     return json.loads(host.run(f"{NAME} services --all {name} --json", check=False).stdout)["instances"]
 
 
-def test_the_guide_leads_to_a_url_and_no_request_is_lost(hosts):
-    every = steps(GUIDE)
+@pytest.fixture(scope="module")
+def changes(hosts):
+    """Give the steps that update and reboot by hand, after the hosts' other steps."""
+    every = [step for step in steps(GUIDE) if step.host in hosts]
     changes = [step for step in every if "drain" in step.block or "reboot" in step.block]
     assert [step.host for step in changes] == ["host-1", "host-2", "host-2"]
     for step in every:
         if step not in changes:
             follow(hosts, step)
+    return changes
+
+
+def test_the_guide_leads_to_a_url_and_no_request_is_lost(hosts, changes):
     proxy = hosts["host-1"].address()
     visitor = Consumer(hosts["visitor"], "20", "600", f"Traefik=web@{proxy}:80", f"HAProxy=web@{proxy}:8001")
     time.sleep(3)
@@ -128,6 +159,132 @@ def test_a_rotation_loses_no_request_and_containers_still_come_and_go(hosts):
     for verb, expected in (("stop", ["host-1"]), ("start", ["host-1", "host-2"])):
         second.run(["docker", verb, "shop-web-1"])
         first.wait_until(lambda expected=expected: [each["host"] for each in instances(first, "web")] == expected, 8)
+
+
+@pytest.fixture(scope="module")
+def workstation(hosts, changes, tmp_path_factory):
+    """Give a function that runs commands in the reader's project. From now on, the server needs 4 s to listen."""
+    directory = tmp_path_factory.mktemp("workstation")
+    # A look-up by name needs a member of the cluster.
+    hosts["visitor"].run(members.MAKE_FRESH, seconds=members.SECONDS)
+    members.join(hosts["visitor"], members.token(hosts["host-1"]))
+    key = new_key(directory)
+    for host in (hosts["host-1"], hosts["host-2"]):
+        host.put("/root/.ssh/authorized_keys", key, mode=0o600)
+        host.run("sed -i s/nginx:1.28/nginx:1.29/ /root/shop/compose.yaml")
+        for version in ("1.29", "1.30"):
+            load_server(host, version, "slow")
+    (directory / "ssh_config").write_text(SSH_CONFIG.format(directory))
+    (directory / "group_data").mkdir()
+    data = f"ssh_config_file = '{directory}/ssh_config'\ncdh_patience = {round(scaled(30))}\n"
+    (directory / "group_data/all.py").write_text(data)
+    environment = {"PYTHON": sys.executable, "PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode}
+    environment |= {"ENGINE": hosts["host-1"].address(), VARIABLE: VERSION}
+
+    def shell(block, *, check=True):
+        argv = ["bash", "-ec", PROGRAMS + replaced(block, addresses_of(hosts))]
+        done = run(argv, cwd=directory, env=environment, timeout=scaled(900), check=False)
+        print(done.output)
+        assert not check or done.returncode == 0, done.output
+        return done
+
+    shell("for host in 10.0.0.1 10.0.0.2; do ssh -F ssh_config $host true; done")
+    return shell
+
+
+def guide(text):
+    """Return the workstation's only block with this text."""
+    (block,) = [step.block for step in steps(GUIDE) if step.host == "workstation" and text in step.block]
+    return block
+
+
+@contextmanager
+def requests(hosts):
+    """Send requests during the block; afterwards the list has those that were lost."""
+    visitor = hosts["visitor"]
+    consumer = Consumer(visitor, "10", "1200", f"Traefik=web@{hosts['host-1'].address()}:80", "by name=web@SRV")
+    consumer.wait_until(lambda seen: all(each["answers"] for each in seen), 30, "requests are answered")
+    begin, lost = time.monotonic(), []
+    yield lost
+    time.sleep(4)
+    seen = consumer.since(begin)
+    visitor.run("systemctl stop consumer")
+    assert len(seen) > 15 * (time.monotonic() - begin - 2)
+    lost += [each for each in seen if each["answers"] != ["web:80"]]
+    print(len(lost), "of", len(seen), "requests are lost")
+
+
+def containers(hosts, field="{{.Config.Image}}"):
+    return [hosts[name].output(["docker", "inspect", "--format", field, "shop-web-1"]) for name in ("host-1", "host-2")]
+
+
+def test_the_packaged_project_passes_cdh_test(workstation):
+    assert "shop" in workstation(guide("cdh test")).stdout
+
+
+def test_the_package_takes_over_the_hand_started_project_and_loses_no_request(hosts, workstation):
+    with requests(hosts) as lost:
+        workstation(guide("deploy.init"))
+    assert lost == []
+    directories = containers(hosts, '{{index .Config.Labels "com.docker.compose.project.working_dir"}}')
+    assert directories == [f"/var/lib/{NAME}-applications/shop"] * 2
+
+
+def test_a_deploy_of_a_new_version_loses_no_request(hosts, workstation):
+    with requests(hosts) as lost:
+        workstation(guide("1.1.0"))
+    assert lost == []
+    assert containers(hosts) == ["nginx:1.30"] * 2
+    assert workstation(DEPLOY + " --dry").stdout.count(" unchanged") == 2
+
+
+def test_a_broken_version_stops_at_its_first_host_and_the_former_one_repairs_it(hosts, workstation):
+    untouched = containers(hosts, "{{.Id}}")[1]
+    # The package keeps its version, so only its content differs.
+    workstation("""echo '    command: [/bin/sh, -c, "echo no database; exit 3"]' >>shop/compose.yaml; cdh build""")
+    with requests(hosts) as lost:
+        stopped = workstation(DEPLOY, check=False)
+        assert stopped.returncode == 1
+        assert re.search(r"application: shop: shop-web-1 .*its log: .*no database", stopped.stdout)
+        assert f"stopped at server {hosts['host-1'].address()}; 1 host was not tried" in stopped.stdout
+        assert containers(hosts, "{{.Id}}")[1] == untouched
+        status = workstation("cdh deploy.status --inventory fleet.py", check=False)
+        assert (status.returncode, "no database" in status.stdout) == (1, True)
+        workstation("sed -i /command:/d shop/compose.yaml\n" + guide("s/^version"))
+    assert lost == []
+    assert containers(hosts) == ["nginx:1.29"] * 2
+
+
+def test_a_broken_client_is_repaired_before_the_server_with_the_last_instance(hosts, workstation):
+    hosts["host-2"].run(f"systemctl stop {NAME}-application@shop")
+    workstation("sed -i s/nginx:1.29/nginx:1.30/ shop/compose.yaml; cdh build")
+    with requests(hosts) as lost:
+        assert "whose application fails" in workstation(DEPLOY).stdout
+    assert lost == []
+    assert containers(hosts) == ["nginx:1.30"] * 2
+
+
+@pytest.mark.usefixtures("workstation")
+def test_a_restart_without_the_drain_does_lose_requests(hosts):
+    with requests(hosts) as lost:
+        hosts["host-1"].run("docker restart shop-web-1")
+    assert "by name" in {each["target"] for each in lost}
+
+
+def test_a_host_never_starts_an_application_that_its_inventory_excludes(hosts, workstation):
+    workstation(
+        """mkdir news && echo 'services: {news: {image: "nginx:1.28"}}' >news/compose.yaml
+        printf '[[applications]]\\nname = "news"\\ndirectory = "news"\\n' >>cdh.toml
+        echo 'cdh_applications = ["shop"]' >group_data/clients.py
+        cdh build"""
+    )
+    before = containers(hosts, "{{.Id}}")
+    workstation(DEPLOY)
+    assert containers(hosts, "{{.Id}}") == before
+    was_started = f"test -e /var/lib/{NAME}-applications/news"
+    assert [hosts[name].run(was_started, check=False).returncode for name in ("host-1", "host-2")] == [0, 1]
+    workstation(f"echo 'cdh_applications = []' >group_data/servers.py; {DEPLOY}")
+    assert hosts["host-1"].output("docker ps --all --format {{.Names}}") == "traefik"
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import select
-from consul_docker_host.testbed.images import base_image, system_recipe
+from consul_docker_host.testbed.images import SSHD, base_image, derived_image, prepare, system_recipe
 from consul_docker_host.testbed.lab import is_booted
 from consul_docker_host.testbed.speed import scaled
 from consul_docker_host.testbed.with_docker import with_engine
@@ -23,6 +23,7 @@ RECIPES = {
     engine: replace(system_recipe(DEBIAN, *packages), name=f"application-{engine}")
     for engine, packages in {
         "docker": ("docker.io", "docker-cli", "docker-compose", "haproxy"),
+        "docker-ssh": ("docker.io", "docker-cli", "docker-compose", "haproxy", *SSHD),
         "podman": ("podman", "runc", "nftables"),
     }.items()
 }
@@ -42,6 +43,12 @@ PODMAN_FILES = {
     "/etc/systemd/system/sysctl-writable.service": "[Unit]\nBefore=podman-restart.service\n[Service]\nType=oneshot\n"
     "ExecStart=mount -o remount,bind,rw /proc/sys\n[Install]\nWantedBy=multi-user.target\n",
 }
+# An image has no host key, without which sshd fails.
+MAKE_KEYS = """cd /etc/systemd/system && mkdir -p ssh.service.d && cat >ssh.service.d/key.conf <<END
+[Service]
+ExecStartPre=
+ExecStartPre=-ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
+END"""
 CONSUMER = Path(__file__).parents[1] / "programs/consumer.py"
 GUIDE = Path(__file__).parents[3] / "docs/operate/application.md"
 SHUTDOWN_SECONDS = 120
@@ -57,6 +64,14 @@ def settled_with(lab, engine, installer):
     """Return the same with the package."""
     name = RECIPES[engine].name
     return settled_image(lab, ready_image(lab, engine_image(lab, engine), name, installer), name, installer)
+
+
+def settled_with_ssh(lab, installer):
+    """Return the same with Docker and sshd."""
+    name = RECIPES["docker-ssh"].name
+    ready = ready_image(lab, engine_image(lab, "docker-ssh"), name, installer)
+    image = derived_image(lab.client, ready, "keys", key=[MAKE_KEYS], change=lambda each: prepare(each, MAKE_KEYS))
+    return settled_image(lab, image, name, installer)
 
 
 def set_up_podman(host):

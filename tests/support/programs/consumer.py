@@ -3,7 +3,8 @@
     consumer.py RATE SECONDS TARGET...
 
 A target is SERVICE, for each instance that its SRV records name; or LABEL=SERVICE@HOST:PORT, for one request that
-tries the addresses of HOST in turn, as curl does. It ends after SECONDS. It runs on a host, with the standard library.
+tries the addresses of HOST in turn, as curl does; or LABEL=SERVICE@SRV, for one request to the first instance in DNS.
+It ends after SECONDS. It runs on a host, with the standard library.
 A request fails after the seconds in the variable REQUEST_SECONDS.
 """
 
@@ -31,8 +32,8 @@ def skip_name(packet, place):
     return place + (2 if packet[place] else 1)
 
 
-def instances(service):
-    """Return the addresses and ports of a service, whose instances are on one host."""
+def records(service):
+    """Return the addresses and the ports in the answer to an SRV query."""
     labels = b"".join(bytes([len(each)]) + each.encode() for each in (service, "service", "consul", ""))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as link:
         link.settimeout(DNS_SECONDS)
@@ -41,14 +42,27 @@ def instances(service):
     _, flags, _, *counts = struct.unpack_from("!6H", packet)
     if flags & 0xF not in {0, NXDOMAIN}:
         raise OSError(f"response code {flags & 0xF}")
-    place, ports, address = skip_name(packet, 12) + 4, [], ""
+    place, ports, addresses = skip_name(packet, 12) + 4, [], []
     for _ in range(sum(counts)):
         place = skip_name(packet, place)
         kind, _, _, size = struct.unpack_from("!2HIH", packet, place)
         data, place = packet[place + 10 : place + 10 + size], place + 10 + size
         ports += [int.from_bytes(data[4:6], "big")] if kind == SRV else []
-        address = socket.inet_ntoa(data) if kind == A else address
-    return [(address, port) for port in ports]
+        addresses += [socket.inet_ntoa(data)] if kind == A else []
+    return addresses, ports
+
+
+def instances(service):
+    """Return the addresses and ports of a service, whose instances are on one host."""
+    addresses, ports = records(service)
+    return [(addresses[-1] if addresses else "", port) for port in ports]
+
+
+def first_instance(service):
+    addresses, ports = records(service)
+    if not addresses or not ports:
+        raise OSError("no instance")
+    return addresses[0], ports[0]
 
 
 def get(name, port, service):
@@ -89,7 +103,9 @@ def use(target, at):
     service, _, place = rest.partition("@")
     line = {"at": at, "target": label, "answers": [], "error": ""}
     try:
-        if place:
+        if place == "SRV":
+            line["answers"] = [get(*first_instance(service), service)]
+        elif place:
             name, _, port = place.partition(":")
             line["answers"] = [get(name, int(port), service)]
         else:
