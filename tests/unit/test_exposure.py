@@ -38,7 +38,7 @@ def judged(limit: Limit, units: Path) -> Result:
 
 
 def test_every_service_has_its_figure(units: Path) -> None:
-    services = {path.name for path in units.glob("*.service")}
+    services = {path.name.replace("@.", "@shop.") for path in units.glob("*.service")}
     services |= {path.name.removesuffix(".d") for path in units.glob("*[!-].service.d")}
     assert set(LIMITS) == services - NOT_OURS
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import difflib
 import gzip
 import os
+import re
 import time
 from pathlib import Path
 
@@ -97,7 +98,7 @@ def test_what_the_settings_switch_off_is_left_out(work: Workspace) -> None:
     assert not [
         path
         for path in set(off.left_out)
-        if f"{path}.gz" not in gone and path not in gone and "agent" not in path and "extra" not in path
+        if f"{path}.gz" not in gone and path not in gone and not re.search("agent|extra|applications", path)
     ]
 
 

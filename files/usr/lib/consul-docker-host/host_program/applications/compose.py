@@ -129,7 +129,7 @@ def up(application: Application, config: Config, services: dict[str, Service]) -
     directory = application.host.path(application.directory)
     additions = {name: dict(_additions(application, config["services"][name], each)) for name, each in services.items()}
     replace_file(f"{directory}.override.json", json.dumps({"services": additions}).encode())
-    words = (f"--file={directory}.override.json", "up", "--detach", "--remove-orphans", "--pull=never")
+    words = (f"--file={directory}.override.json", "up", "--detach", "--remove-orphans", "--pull=never", "--no-build")
     done = call(application, *words, directory=directory, seconds=UP_SECONDS)
     if not done.is_ok:
         raise StartError(f"Compose cannot start it: {last_line(done)}", f"journalctl -u {application.unit}")
