@@ -22,11 +22,15 @@ from consul_docker_host.settings.sources import Given, project_file
 from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_binary
 from consul_docker_host.testbed.images import execute, temporary_container
 from host_program.consul import releases
+from tests.install.own_kit import SERVE, application, save_image, write
 
 pytestmark = pytest.mark.timeout(1500)
 
 OWN_TESTS = """
-def test_helpers(host, site):
+def test_helpers(host, server, client, site):
+    assert host is server
+    assert client.resolve("consul.service.consul") == [server.address()] != [client.address()]
+    assert len(client.api("/v1/catalog/nodes")) == 2
     host.put("/tmp/new/file", site, mode=0o600)
     assert (host.file("/tmp/new/file").text, host.file("/tmp/new/file").mode) == ("mine", "0600")
     assert host.resolve("consul.service.consul") == [host.address()]
@@ -89,8 +93,9 @@ checks = [{ tcp = "169.254.77.7:53", interval = "1s" }]
 LEVELS = {
     "dns": '[consul]\naccess = "dns"\nrun = "container"\nacl = "allow"\nbind_addr = "10.9.8.7"\n'
     '[docker]\ndns = "daemon"\n[registrator]\nengine = "image"\n',
-    "full": '[consul]\naccess = "full"\njoin_token_command = "false"\n[backup]\ndirectory = "/a"\ncommand = "false"\n'
+    "full": '[consul]\naccess = "full"\nnode_name = "fixed"\n[backup]\ndirectory = "/a"\ncommand = "false"\n'
     "[guard]\nenabled = false\n[environment]\nenabled = false\n[registrator]\nenabled = false\n",
+    "read": '[consul]\naccess = "read"\nrun = "container"\njoin_token_command = "false"\nbind_addr = "10.9.0.0/16"\n',
 }
 
 
@@ -156,6 +161,30 @@ def test_the_examples_of_a_new_project_pass(project, distribution):
     assert outcomes(project, distribution)["test_files_are_installed"] == "passed"
 
 
+@pytest.mark.short_form_on("debian-13", "rpm-12")
+def test_applications_pass_and_what_is_left_out_is_named(project, distribution, engine, capfd):
+    save_image(engine, project / "shop.tar")
+    variables = {"GIVEN": "${GIVEN}", "SECRET": "${SECRET}", "SERVICE_81_IGNORE": "1"}
+    command = f"""test "$$GIVEN" = 'a $$b "c"' && test -n "$$SECRET" && httpd -p 81 && {SERVE}"""
+    write(
+        project,
+        {"cdh.toml": """[docker]\napplications = ["none"]\n[test]\nneeds_network = ["sync"]\n"""},
+        {"cdh.toml": """variables = { GIVEN = 'a $b "c"' }\n[[services]]\nname = "ssh"\nport = 22\n"""},
+        application("shop", command, archive="", ports=["80", "81"], environment=variables),
+        application("sync", "exit 1", archive=""),
+    )
+    cdh_test(distribution)
+    found, said = outcomes(project, distribution), capfd.readouterr().out
+    of_shop = {found[f"test_application_{name}[shop]"] for name in ("serves", "is_reached", "stays_up")}
+    assert "not tested: test_application_serves[sync]: test.needs_network names it" in said
+    if distribution.name == "debian-13":
+        assert of_shop == {"passed"}
+        assert "port 81 of shop-web-1 has no name: SERVICE_IGNORE is set" in said
+    else:
+        assert of_shop == {"skipped"}
+        assert "; use --distro debian-13" in said
+
+
 @pytest.fixture
 def listeners(lab, base):
     """Give a TCP and a UDP socket at one port of this machine, which a container with a network does reach."""
@@ -198,7 +227,8 @@ def test_a_secured_package_passes_and_contacts_none_of_its_addresses(project, di
 @pytest.mark.family("deb")
 @pytest.mark.short_form_on("debian-13")
 @pytest.mark.parametrize(
-    ("level", "case"), [("dns", "read-key-with-token-unreachable"), ("full", "take-snapshot-allowed")]
+    ("level", "case"),
+    [("dns", "read-key-with-token-unreachable"), ("full", "take-snapshot-allowed"), ("read", "write-key-refused")],
 )
 def test_the_other_levels_pass(project, distribution, level, case):
     (project / "cdh.toml").write_text(LEVELS[level])

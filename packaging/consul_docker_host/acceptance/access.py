@@ -49,10 +49,13 @@ REQUESTS = (
 )
 
 
-def promised(request: Request, *, level: str, acl: str, has_token: bool) -> Answer:
+def promised(request: Request, *, level: str, acl: str, has_token: bool, is_init: bool = False) -> Answer:
     """Return what docs/concepts/security.md promises; ``has_token``: the container sends the management token."""
     if level == "dns":
         return Answer.UNREACHABLE
+    if is_init and not has_token:
+        # The agent's default token has the rights of the level, and at most those of "open".
+        return promised(request, level="read" if level == "read" else "open", acl="off", has_token=False)
     is_refused = (
         (level == "read" and request.method != "GET")
         # ACLs that deny by default replace the list.
@@ -65,7 +68,7 @@ def promised(request: Request, *, level: str, acl: str, has_token: bool) -> Answ
 def attempt(host: InstalledHost, request: Request, *, has_token: bool) -> str:
     """Send a request from the container; return an Answer, or the status if it is none of them."""
     url = f"http://{host.subject.link_address}:{host.subject.consul['ports']['http']}{request.path}"
-    words = [*CURL, "--output", "/dev/null", "--write-out", "%{http_code}", "--request", request.method, url]
+    words = [*CURL, "--write-out", "\\n%{http_code}", "--request", request.method, url]
     words += ["--data", request.body] if request.body else []
     if has_token:
         words += ["--header", f"@{TOKEN_HEADER}"]
@@ -76,5 +79,9 @@ def attempt(host: InstalledHost, request: Request, *, has_token: bool) -> str:
     return _answer(host.in_container(words, check=False).stdout)
 
 
-def _answer(status: str) -> str:
+def _answer(printed: str) -> str:
+    body, _, status = printed.rpartition("\n")
+    # A client passes the server's refusal of a snapshot on as an error.
+    if status == "500" and "Permission denied" in body:
+        return Answer.REFUSED
     return {"200": Answer.ALLOWED, "403": Answer.REFUSED, "000": Answer.UNREACHABLE}.get(status, f"status {status!r}")

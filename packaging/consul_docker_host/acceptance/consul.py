@@ -94,16 +94,20 @@ def choose(table: Mapping[str, Any], *, file: str, is_strict: bool, folder: Path
     return replace(consul, instead_of=str(wanted))
 
 
-def limits_of(settings: Mapping[str, Any], version: str) -> ConsulLimits:
+def limits_of(settings: Mapping[str, Any], version: str, *, is_init: bool = False) -> ConsulLimits:
     """Return what a Consul of this version cannot do with these settings."""
     releases, table = host_module("consul.releases"), settings["consul"]
     key = releases.SERVICES_TOKEN
-    is_lost = table["acl"] == "deny" and settings["services"] and not releases.has(version, key)
-    reason = f'Consul {version} cannot register [[services]] with acl = "deny"; {releases.upgrade_for(key)}'
+    # In a cluster of `init`, the default token registers them if the level lets it write.
+    is_closed = is_init and table["access"] in {"read", "dns"}
+    is_lost = (table["acl"] == "deny" or is_closed) and settings["services"] and not releases.has(version, key)
+    cause = f'access = "{table["access"]}" in a cluster of init' if is_closed else 'acl = "deny"'
+    reason = f"Consul {version} cannot register [[services]] with {cause}; {releases.upgrade_for(key)}"
+    is_certain = not is_closed or bool(table["join_token_file"] or table["join_token_command"])
     return ConsulLimits(
         has_dns_token=releases.has(version, releases.DNS_TOKEN),
         unregistered=reason if is_lost else "",
-        is_on_real_hosts=not releases.has(wanted_by(table).version, key),
+        is_on_real_hosts=is_certain and not releases.has(wanted_by(table).version, key),
     )
 
 

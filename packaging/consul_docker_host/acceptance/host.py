@@ -1,18 +1,21 @@
-"""The test host with the package, as tests get it from the fixture `host`."""
+"""A test host with the package, as tests get it from the fixtures `server`, `client` and `host`."""
 
 # ruff: noqa: S108 - paths of the container
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from typing import Any, TypeVar
 
 from consul_docker_host.acceptance import SCRIPTS
 from consul_docker_host.acceptance.subject import Subject
 from consul_docker_host.core.run import Result
+from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.testbed.host import Host
 
+T = TypeVar("T")
 WORK = "/var/tmp/cdh-test"
 # Has the line of an HTTP header, so that no command line has the token.
 TOKEN_HEADER = f"{WORK}/token-header"
@@ -24,13 +27,16 @@ DIG = ("dig", "+short", "+time=2", "+tries=1")
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
 class InstalledHost(Host):
-    """A host with the package: a Consul server in a cluster of its own, without a way to any network.
+    """A host with the package: the server or the client of a cluster that has no way to any network.
 
     It also has `run`, `output`, `file`, `service` and `wait_until`. Commands are a list of words or a line of shell,
     and run as root.
     """
 
     subject: Subject
+    role: str = "server"
+    # The server and the client, which share this list.
+    cluster: list[InstalledHost] = field(default_factory=list, compare=False)
 
     def __repr__(self) -> str:
         """Return what pytest shows in a failed assertion."""
@@ -67,6 +73,30 @@ class InstalledHost(Host):
         """Run a command in a container on the default bridge, which has the host's programs and the package's DNS."""
         enter = ["docker", "exec", CONTAINER] if self.subject.is_deb else ["ip", "netns", "exec", "app"]
         return self.run([*enter, *(["sh", "-c", command] if isinstance(command, str) else command)], check=check)
+
+
+def members(host: InstalledHost) -> list[InstalledHost]:
+    """Return the hosts of a host's cluster, the server first."""
+    return host.cluster or [host]
+
+
+def on_each(host: InstalledHost, action: Callable[[InstalledHost], T]) -> list[T]:
+    """Do something on all hosts of a host's cluster at once, and return the results."""
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(action, members(host)))
+
+
+def findings(host: InstalledHost) -> list[dict[str, str]]:
+    """Return the items of `check`, each with its name, state, text and remedy."""
+    done = host.run([PROJECT, "check", "--json"], check=False)
+    if not done.stdout:
+        raise AssertionError(f"{host.name}: {PROJECT} check prints no report: {done.stderr}")
+    return list(json.loads(done.stdout)["links"])
+
+
+def indented(lines: Iterable[str]) -> str:
+    """Return lines of a log, to follow the line of a message."""
+    return "".join(f"\n  {line}" for line in lines)
 
 
 def records(answer: Result) -> list[str]:

@@ -52,7 +52,8 @@ def host_image(client: docker.DockerClient, subject: Subject, consul: Consul) ->
     if not bases.is_official:
         ensure_tools("mmdebstrap", "debian-archive-keyring")
     if subject.is_deb:
-        return _with_downloads(client, _with_docker_and_consul(client, bases.docker_host(), consul), subject)
+        base = _with_docker_and_consul(client, bases.docker_host(), consul)
+        return _with_downloads(client, _with_compose(client, base) if subject.applications else base, subject)
     program, version = consul.program, consul.package_version
     if subject.is_simulated:
         return _with_simulated(client, consul_rpm_image(client, bases.host(), program, version), subject)
@@ -79,8 +80,19 @@ def _with_docker_and_consul(client: docker.DockerClient, base: str, consul: Cons
     return derived_image(client, base, "own", key=[command, binary.parent.name, *content(files)], change=change)
 
 
+def _with_compose(client: docker.DockerClient, base: str) -> str:
+    command = _command("compose.sh")
+
+    def change(container: Container) -> None:
+        prepare(container, command, seconds=PREPARE_SECONDS)
+
+    return derived_image(
+        client, base, "compose", key=[command], change=change, network_mode="host", environment=network_environment()
+    )
+
+
 def _with_downloads(client: docker.DockerClient, base: str, subject: Subject) -> str:
-    """Add the further dependencies to apt's cache. This is the only step with a network, and it installs nothing."""
+    """Add the further dependencies to apt's cache. This step has a network, so it installs nothing."""
     if not (subject.depends or subject.earlier):
         return base
     packages = {f"/var/tmp/{n}.deb": path for n, path in enumerate((subject.package, subject.earlier)) if path}

@@ -1,19 +1,25 @@
-"""The checks that follow the user's own tests: the removal, and the upgrade on a second host."""
+"""The checks that follow the user's own tests: the removal, and the upgrade on a further host."""
 
 # ruff: noqa: S101
 from __future__ import annotations
 
+import time
+
 import pytest
 
-from consul_docker_host.acceptance import provision
+from consul_docker_host.acceptance import applications, provision
 from consul_docker_host.acceptance.checks import assert_green
-from consul_docker_host.acceptance.host import InstalledHost
+from consul_docker_host.acceptance.host import InstalledHost, on_each
 from consul_docker_host.acceptance.plugin import connected
 from consul_docker_host.core.workspace import PROJECT
 
 
 def test_removal(host: InstalledHost) -> None:
     """A removal leaves no file, unit, address or firewall rule of the package, and the host still resolves names."""
+    on_each(host, _remove)
+
+
+def _remove(host: InstalledHost) -> None:
     subject = host.subject
     own = provision.own_files(host)
     provision.manage(host, "remove", subject.name)
@@ -26,6 +32,8 @@ def test_removal(host: InstalledHost) -> None:
         assert subject.link_address not in host.output(command), " ".join(command)
     assert "CONSUL_HTTP_ADDR" not in host.run(["cat", "/etc/environment"], check=False).stdout
     assert host.resolve(provision.OUTSIDE_NAME) == [provision.OUTSIDE_ADDRESS]
+    for each in subject.applications if subject.is_deb else ():
+        assert not applications.containers(host, each.name), f"{host.name}: containers of {each.name} are left"
 
 
 def installed_package(host: InstalledHost) -> str:
@@ -42,12 +50,15 @@ def test_upgrade(host: InstalledHost) -> None:
     subject = host.subject
     if subject.earlier is None:
         pytest.skip(f"no earlier .{subject.distribution.family} is given: name one with --upgrade-from")
-    with connected(subject, subject.spare) as spare:
-        provision.prepare_host(spare)
+    # The earlier package may be older than `init`.
+    with connected(subject.model_copy(update={"client": "", "is_init": False}), subject.spare) as spare:
+        running = applications.prepare(spare)
+        provision.prepare_host(spare, running)
         provision.install(spare, subject.earlier)
         # An earlier release refuses the keys that it does not have.
         known = spare.run(["cat", f"/usr/lib/{PROJECT}/defaults"], check=False).stdout
-        provision.write_host_keys(spare, without=[key for key in provision.SWITCHED_OFF if f"{key}=" not in known])
+        newer = (*provision.SWITCHED_OFF, "APPLICATIONS")
+        provision.write_host_keys(spare, without=[key for key in newer if f"{key}=" not in known])
         provision.start(spare)
         spare.api("/v1/kv/cdh-test", method="PUT", data="before")
         before = installed_package(spare)
@@ -57,4 +68,7 @@ def test_upgrade(host: InstalledHost) -> None:
         assert after != before, f"both packages are {before}, so hosts would not upgrade: raise package.version"
         assert after.startswith(subject.name)
         assert_green(spare)
+        for name, start in applications.await_serving(spare, running, time.monotonic()).items():
+            if start.fault:
+                pytest.fail(f"{name} does not serve after the upgrade: {start.fault}", pytrace=False)
         assert spare.api("/v1/kv/cdh-test?raw") == "before"

@@ -1,4 +1,4 @@
-"""The plugin of pytest that gives the fixture `host` to our checks and to the user's own tests."""
+"""The plugin of pytest with the fixtures `server`, `client` and `host`, for our checks and the user's own tests."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.acceptance.host import InstalledHost
+from consul_docker_host.acceptance.host import InstalledHost, members
 from consul_docker_host.acceptance.subject import VARIABLE, Subject
 from consul_docker_host.testbed.engine import answering
 
@@ -25,20 +25,44 @@ def read_subject() -> Subject:
 
 @contextlib.contextmanager
 def connected(subject: Subject, container: str) -> Iterator[InstalledHost]:
-    """Give the host that runs in a container."""
+    """Give the server that runs in a container, which knows the subject's client."""
     client = answering(subject.engine)
     if client is None:
         pytest.fail("the Docker engine does not answer any more", pytrace=False)
     with contextlib.closing(client):
-        yield InstalledHost(container=client.containers.get(container), name=subject.distribution.name, subject=subject)
+        cluster: list[InstalledHost] = []
+        for role, name in (("server", container), ("client", subject.client)):
+            if name:
+                running = client.containers.get(name)
+                cluster.append(InstalledHost(container=running, name=role, subject=subject, role=role, cluster=cluster))
+        yield cluster[0]
 
 
 @pytest.fixture(scope="session")
 def host() -> Iterator[InstalledHost]:
-    """Give the host on which the package is installed; all tests share it."""
+    """Give the server; all tests share it."""
     subject = read_subject()
     with connected(subject, subject.container) as installed:
         yield installed
+
+
+@pytest.fixture(scope="session")
+def server(host: InstalledHost) -> InstalledHost:
+    """Give the server, as `host` does."""
+    return host
+
+
+@pytest.fixture(scope="session")
+def client(host: InstalledHost) -> InstalledHost:
+    """Give the client that has joined the server."""
+    if not host.subject.client:
+        pytest.skip(host.subject.no_client)
+    return host.cluster[1]
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Leave out the checks of applications if the package has none."""
+    items[:] = [item for item in items if not item.get_closest_marker("cdh_absent")]
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -63,10 +87,10 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Stop after a failure of a check that the others need, and show the host's journal."""
+    """Stop after a failure of a check that the others need, and show the hosts' journals."""
     report = yield
     if report.failed and item.get_closest_marker("cdh_required"):
         item.session.shouldfail = f"{item.name} failed: the other checks need it"
         if installed := getattr(item, "funcargs", {}).get("host"):
-            report.sections.append(("the host", installed.report()))
+            report.sections += [(f"the {each.name}", each.report()) for each in members(installed)]
     return report

@@ -5,23 +5,31 @@ from __future__ import annotations
 
 import base64
 import ipaddress
+import itertools
 import json
 import os
+import time
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Any
 
 from consul_docker_host.acceptance.host import CONTAINER, IMAGE, TOKEN_HEADER, WORK, InstalledHost, run_script
 from consul_docker_host.core.workspace import PROJECT
+from consul_docker_host.testbed import speed
 from consul_docker_host.testbed.images import put_file
 
 # Of a range for documentation (RFC 5737). They exist only inside the test host.
 HOST_ADDRESS, GATEWAY = "198.51.100.2", "198.51.100.1"
+CLIENT_ADDRESSES = ("198.51.100.3", "198.51.100.4")
 RESOLV_CONF = f"nameserver {GATEWAY}\n"
 OUTSIDE_NAME, OUTSIDE_ADDRESS = "outside.example", "198.51.100.10"
 AGENT_IMAGE = "localhost/cdh-test-consul"
 ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 READY_SECONDS = 60.0
+# How long a name may have a wrong answer, which does not mend itself as a missing one does.
+WRONG_SECONDS = 3.0
+# Has the applications that the test runs.
+SELECTED = f"{WORK}/selected"
 INSTALL_SECONDS = 300.0
 # The host keys that run the user's commands, or name what only the user's hosts have, with their settings.
 SWITCHED_OFF = {
@@ -35,10 +43,22 @@ SWITCHED_OFF = {
 
 
 def host_address(settings: Mapping[str, Any]) -> str:
-    """Return the address of the test host, which is the one that Consul binds to."""
+    """Return the address of the server, which is the one that Consul binds to."""
     given = str(settings["consul"]["bind_addr"] or HOST_ADDRESS)
     network = ipaddress.ip_network(given, strict=False)
     return next(str(each) for each in network.hosts() if str(each) != GATEWAY) if "/" in given else given
+
+
+def client_address(settings: Mapping[str, Any]) -> str:
+    """Return the address of the client: the second one of consul.bind_addr if that has two."""
+    given, taken = settings["consul"]["bind_addr"], (GATEWAY, host_address(settings))
+    offered = ipaddress.ip_network(given, strict=False).hosts() if "/" in given else ()
+    return next(each for each in itertools.chain(map(str, offered), CLIENT_ADDRESSES) if each not in taken)
+
+
+def address_of(host: InstalledHost) -> str:
+    """Return the address of a test host."""
+    return (client_address if host.role == "client" else host_address)(host.settings)
 
 
 def token_files(settings: Mapping[str, Any]) -> dict[str, str]:
@@ -78,16 +98,41 @@ def host_keys(settings: Mapping[str, Any], consul_version: str = "") -> dict[str
     return keys | {f"{name.upper()}_TOKEN_FILE": path for name, path in tokens if path not in named}
 
 
-def write_host_keys(host: InstalledHost, *, without: Collection[str] = ()) -> None:
+def keys_of(host: InstalledHost, joining: str = "") -> dict[str, str]:
+    """Return `host_keys` for this host's role and cluster; a client outside `init` is ``joining`` that address."""
+    keys, consul = host_keys(host.settings, host.subject.consul_version), host.subject.consul
+    if host.subject.is_init:
+        for key in ("ROLE", "BOOTSTRAP_EXPECT", *(() if consul["retry_join"] else ("RETRY_JOIN",))):
+            del keys[key]
+    elif host.role == "client":
+        keys |= {"ROLE": "client", "BOOTSTRAP_EXPECT": "", "RETRY_JOIN": joining}
+    if host.role == "client":
+        if consul["node_name"]:
+            keys["NODE_NAME"] = f"{consul['node_name'][:56]}-client"
+        if consul["bind_addr"] and address_of(host) in CLIENT_ADDRESSES:
+            keys["HOST_IP"] = address_of(host)
+    if host.subject.applications:
+        selected = host.run(["cat", SELECTED], check=False).stdout
+        if selected != ",".join(host.settings["docker"]["applications"]):
+            keys["APPLICATIONS"] = selected
+    return keys
+
+
+def write_host_keys(host: InstalledHost, *, without: Collection[str] = (), joining: str = "") -> None:
     """Write the host's settings file."""
-    keys = host_keys(host.settings, host.subject.consul_version).items()
+    keys = keys_of(host, joining).items()
     host.put(f"/etc/default/{PROJECT}", "".join(f"{key}={value}\n" for key, value in keys if key not in without))
 
 
-def prepare_host(host: InstalledHost) -> None:
-    """Give a booted host its network and its own keys."""
-    settings, consul = host.settings, host.subject.consul
-    run_script(host, "network.sh", host_address(settings), GATEWAY, consul.get("bind_interface") or "eth0")
+def prepare_host(host: InstalledHost, applications: Collection[str] = ()) -> None:
+    """Give a booted host its network and its own keys, which select these applications."""
+    consul, others = host.subject.consul, [address_of(each) for each in host.cluster if each.role != host.role]
+    run_script(
+        host, "network.sh", address_of(host), GATEWAY, consul.get("bind_interface") or "eth0", host.role, *others
+    )
+    if host.subject.applications:
+        is_all = len(applications) == len(host.subject.applications)
+        host.put(SELECTED, "all" if is_all else ",".join(applications) or "none")
     host.put(TOKEN_HEADER, "Accept: */*\n", mode=0o600)
     host.run(["ln", "-s", "/usr/bin/consul", f"{WORK}/consul"])
     write_host_keys(host)
@@ -124,18 +169,39 @@ def install(host: InstalledHost, package: Path) -> str:
 
 def start(host: InstalledHost) -> None:
     """Start the site's name server, write the secrets, and wait until Consul's names resolve. It may be repeated."""
-    _start_name_server(host)
+    start_name_server(host)
     _write_keys(host)
-    # It reports the missing tokens as a failure, and only a running Consul can create them.
-    host.run([PROJECT, "apply"], check=not token_files(host.settings), seconds=120)
-    if host.subject.is_deb and host.settings["docker"]["dns"] == "daemon":
-        host.run(["systemctl", "restart", "docker"])
+    # It reports the missing tokens as a failure, and only a running Consul can create them. An application that fails
+    # has a check of its own.
+    is_checked = not host.subject.applications
+    host.run([PROJECT, "apply"], check=is_checked and not token_files(host.settings), seconds=120)
+    use_daemon_dns(host)
     eventually(host, lambda: host.api("/v1/status/leader"), "Consul elects a leader")
     if token_files(host.settings) and not host.file(f"{WORK}/has-tokens").exists:
         _write_tokens(host)
-        host.run([PROJECT, "apply"], seconds=120)
-    name = f"consul.service.{host.subject.consul['domain']}"
-    eventually(host, lambda: host.resolve(name) == [host_address(host.settings)], f"{name} resolves")
+        host.run([PROJECT, "apply"], check=is_checked, seconds=120)
+    await_server_name(host)
+
+
+def use_daemon_dns(host: InstalledHost) -> None:
+    """Restart Docker if the settings put the resolver into daemon.json."""
+    if host.subject.is_deb and host.settings["docker"]["dns"] == "daemon":
+        host.run([PROJECT, "apply"], check=False, seconds=120)
+        host.run(["systemctl", "restart", "docker"])
+
+
+def await_server_name(host: InstalledHost) -> None:
+    """Wait until a host resolves the name of Consul's servers to the server's address."""
+    name, address = f"consul.service.{host.subject.consul['domain']}", host_address(host.settings)
+    begin = time.monotonic()
+    while (answer := host.resolve(name)) != [address]:
+        is_lasting = bool(answer) or host.service("dnsmasq").is_failed
+        if time.monotonic() - begin > speed.scaled(WRONG_SECONDS if is_lasting else READY_SECONDS / 3):
+            raise AssertionError(
+                f"{host.name}: {name} should resolve to {address}, but the answer is {' '.join(answer) or 'empty'}; "
+                "see bind_addr, advertise_addr and domain in the files of Consul, and the files of dnsmasq"
+            )
+        time.sleep(0.2)
 
 
 def start_container(host: InstalledHost) -> None:
@@ -173,7 +239,8 @@ def eventually(host: InstalledHost, condition: Callable[[], object], what: str, 
         raise AssertionError(f"{error}{last}") from None
 
 
-def _start_name_server(host: InstalledHost) -> None:
+def start_name_server(host: InstalledHost) -> None:
+    """Start the name server of the site, which runs on the server."""
     if host.service("cdh-test-site").is_active:
         return
     # Under another name, so that nothing takes it for the host's own dnsmasq.
@@ -183,7 +250,8 @@ def _start_name_server(host: InstalledHost) -> None:
     host.run([*unit, f"{WORK}/site-dns", *options, f"--host-record={OUTSIDE_NAME},{OUTSIDE_ADDRESS}"])
 
 
-def _write_secrets(host: InstalledHost, texts: Mapping[str, str]) -> None:
+def write_secrets(host: InstalledHost, texts: Mapping[str, str]) -> None:
+    """Write files that Consul may read."""
     for path, text in texts.items():
         host.put(path, text, mode=0o640)
     # An agent in a container gets its account at its first start.
@@ -203,7 +271,7 @@ def _write_keys(host: InstalledHost) -> None:
             path = consul[f"{name}_file"]
             texts[path] = texts.get(path, "") + host.file(f"{WORK}/{name}.pem").text
     if texts:
-        _write_secrets(host, texts)
+        write_secrets(host, texts)
     host.run(["touch", f"{WORK}/has-keys"])
 
 
@@ -223,5 +291,5 @@ def _write_tokens(host: InstalledHost) -> None:
         # The manual asks the same of a cluster with this Consul.
         host.api(f"/v1/acl/token/{ANONYMOUS}", method="PUT", data={"Policies": [{"Name": "dns"}]})
     tokens = {path: host.api("/v1/acl/token", method="PUT", data={"Policies": own}) for path, own in policies.items()}
-    _write_secrets(host, {path: f"{token['SecretID']}\n" for path, token in tokens.items()})
+    write_secrets(host, {path: f"{token['SecretID']}\n" for path, token in tokens.items()})
     host.run(["touch", f"{WORK}/has-tokens"])

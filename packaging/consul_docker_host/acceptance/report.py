@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import xml.etree.ElementTree as ET
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,6 +11,8 @@ from consul_docker_host.acceptance.consul import Consul
 from consul_docker_host.core.workspace import write_text
 
 FAULTS = ("failure", "error")
+# Of the message of one failure; pytest has printed all of it above.
+MESSAGE_LINES = 60
 
 
 def report_file(folder: Path, suite: str) -> Path:
@@ -50,15 +53,20 @@ class Report:
         return sum(case.find(tag) is not None for case in self.cases)
 
     def lines(self) -> Iterator[str]:
-        """Yield the summary: the counts, then everything that is not a plain pass."""
+        """Yield the summary: the counts, the notes and what was not tested, and last each failure with its cause."""
         failed, skipped = len(self.failed), self.count("skipped")
         yield f"{self.name}: {len(self.cases) - failed - skipped} passed, {failed} failed, {skipped} not tested"
         for case in self.cases:
             for child in case.iter():
-                label = {"failure": "FAILED", "error": "FAILED", "skipped": "not tested"}.get(child.tag)
-                if label or (child.tag == "property" and child.get("name") == "note"):
+                label = child.get("name") if child.tag == "property" else child.tag.replace("skipped", "not tested")
+                if label in {"note", "not tested"}:
                     text = (child.get("message") or child.get("value") or "").partition("\n")[0]
-                    yield f"  {label or 'note'}: {case.get('name')}: {text}"
+                    yield f"  {label}: {case.get('name')}: {text}"
+        for case in self.cases:
+            for child in (each for each in case if each.tag in FAULTS):
+                first, *rest = _cause(child) or [""]
+                yield f"  FAILED: {case.get('name')}: {first}"
+                yield from (f"    {line}" for line in rest[:MESSAGE_LINES])
 
     def write(self, path: Path) -> None:
         """Write the report in JUnit's format."""
@@ -79,3 +87,12 @@ class Report:
 def is_failed(case: ET.Element) -> bool:
     """Return whether a test case has failed."""
     return any(case.find(tag) is not None for tag in FAULTS)
+
+
+def _cause(fault: ET.Element) -> list[str]:
+    """Return the lines of a failure's message. pytest may have cut it, and then only its report has all of it."""
+    text = fault.get("message", "")
+    if fault.text and (text == "collection failure" or text.endswith("in element text]")):
+        text = "\n".join(re.findall(r"(?m)^E {1,3}(.*)", fault.text)) or fault.text
+    text = text.removeprefix("AssertionError: ").removeprefix("Failed: ")
+    return [line for line in text.splitlines() if line.strip()]

@@ -1,4 +1,4 @@
-"""Run the checks and the user's tests on a test host.
+"""Run the checks and the user's tests on the test hosts.
 
 They run in separate processes of pytest, so that the configuration and plugins of the user's project apply only to
 the user's own tests.
@@ -12,6 +12,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -28,9 +29,11 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import IS_INSTALLED, PACKAGE
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import follow
+from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed import speed
-from consul_docker_host.testbed.engine import answering, own_engine, running_engine
+from consul_docker_host.testbed.engine import LABEL, answering, own_engine, running_engine
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.images import UNCONFINED
 from consul_docker_host.testbed.lab import Lab
 
 HERE = Path(__file__).absolute().parent
@@ -67,7 +70,7 @@ def engine() -> Iterator[tuple[docker.DockerClient, str | None]]:
 def run_checks(
     client: docker.DockerClient, subject: Subject, consul: Consul, *, own: OwnTests | None, keep: bool = False
 ) -> Report:
-    """Test a package on its distribution; with ``keep``, wait after a failure with the host running."""
+    """Test a package on its distribution; with ``keep``, wait after a failure with the hosts running."""
     report = Report(subject.distribution.name, consul)
     say(f"== {report.name}: {subject.package.name} with {consul}")
     with stage("preparing the image"):
@@ -76,31 +79,54 @@ def run_checks(
     # Without a network, nothing that the settings name can be contacted.
     lab = Lab(client=client, network=client.networks.get("none"))
     with contextlib.ExitStack() as stack:
+        stacks = {name: stack.enter_context(contextlib.ExitStack()) for name in ("host", "client", "upgrade")}
 
         def boot(name: str) -> Host:
-            with stage("booting a host"):
-                return stack.enter_context(lab.host(image, name=name, resolv_conf=RESOLV_CONF))
+            return stacks[name].enter_context(lab.host(image, name=name, resolv_conf=RESOLV_CONF))
 
-        hosts = [boot("host")]
-        of_consul = {"consul_version": consul.version, "limits": limits_of(subject.settings, consul.version)}
-        subject = subject.model_copy(update={"container": hosts[0].container.id, **of_consul})
+        with stage("booting the hosts"), ThreadPoolExecutor() as pool:
+            lab.probe(image)
+            hosts = list(pool.map(boot, ["host"] if subject.no_client else ["host", "client"]))
+            if not subject.no_client:
+                _link(client, image, *hosts)
+        limits = limits_of(subject.settings, consul.version, is_init=subject.is_init)
+        placed = dict(zip(("container", "client"), (host.container.id for host in hosts), strict=False))
+        subject = subject.model_copy(update={**placed, "consul_version": consul.version, "limits": limits})
+        if subject.no_client:
+            report.add("the client", "skipped", subject.no_client)
         _run_ours("checks", subject, report)
         if REQUIRED & set(report.failed):
-            report.add("the other checks", "skipped", "the package was not installed, or Consul did not start")
+            report.add("the other checks", "skipped", "they need the installed package and a working cluster")
         else:
             if own:
                 _pytest(own.arguments, subject, report, title="own tests", cwd=own.project)
             if keep and report.failed:
-                report.add("removal and upgrade", "skipped", "--keep leaves the failed host as it is")
+                report.add("removal and upgrade", "skipped", "--keep leaves the failed hosts as they are")
             else:
                 if subject.earlier:
-                    hosts.append(boot("upgrade"))
+                    with stage("booting a host"):
+                        hosts.append(boot("upgrade"))
                 _run_ours("lifecycle", subject.model_copy(update={"spare": hosts[-1].container.id}), report)
         if keep and report.failed:
             _hold(hosts)
-        with stage("removing the hosts"):
-            stack.close()
+        with stage("removing the hosts"), ThreadPoolExecutor() as pool:
+            list(pool.map(contextlib.ExitStack.close, stacks.values()))
     return report
+
+
+def _link(client: docker.DockerClient, image: str, server: Host, other: Host) -> None:
+    """Join two hosts by a veth pair. A network of Docker would also lead to this machine."""
+    client.containers.run(
+        image,
+        # It has the server's network, and its process 1 is the other host's.
+        ["ip", "link", "add", "cdh-link", "type", "veth", "peer", "name", "cdh-link", "netns", "1"],
+        network_mode=f"container:{server.container.id}",
+        pid_mode=f"container:{other.container.id}",
+        cap_add=["SYS_ADMIN", "NET_ADMIN"],
+        security_opt=list(UNCONFINED),
+        labels={LABEL: str(os.getpid())},
+        remove=True,
+    )
 
 
 def _run_ours(module: str, subject: Subject, report: Report) -> None:
@@ -118,7 +144,8 @@ def _pytest(arguments: Sequence[str], subject: Subject, report: Report, *, title
             python += ["-P"]
             environment |= {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": "", "PYTEST_PLUGINS": ""}
         if not IS_INSTALLED:
-            environment["PYTHONPATH"] = os.pathsep.join(filter(None, (str(PACKAGE.parent), os.getenv("PYTHONPATH"))))
+            paths = (str(PACKAGE.parent), str(ROOT), os.getenv("PYTHONPATH"))
+            environment["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
             environment["PYTHONDONTWRITEBYTECODE"] = "1"
         argv = [*python, "-m", "pytest", "-p", PLUGIN, *arguments, f"--junitxml={result}"]
         report.add_run(result, code=follow(argv, cwd=cwd, env=environment, timeout=RUN_SECONDS), title=title)
@@ -127,6 +154,6 @@ def _pytest(arguments: Sequence[str], subject: Subject, report: Report, *, title
 def _hold(hosts: Sequence[Host]) -> None:
     for host in hosts:
         say(f"kept: enter {host.name} with: {host.enter_command()}")
-    say("press Ctrl-C to remove it")
+    say("press Ctrl-C to remove them")
     with contextlib.suppress(KeyboardInterrupt):
         time.sleep(KEEP_SECONDS)

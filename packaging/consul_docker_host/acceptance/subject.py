@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from typing import Any
 
-from pydantic import BaseModel, ConfigDict
+from pydantic import BaseModel, ConfigDict, Field
 
 from consul_docker_host.testbed.distributions import Distribution, Family
 
@@ -30,12 +30,24 @@ class ConsulLimits(BaseModel):
     is_on_real_hosts: bool = False
 
 
+class Application(BaseModel):
+    """An application: the images that it runs, the files that have some, and the content of its secrets file."""
+
+    model_config = ConfigDict(frozen=True)
+
+    name: str
+    images: tuple[str, ...] = ()
+    archives: tuple[Path, ...] = ()
+    variables: dict[str, str] = Field(default_factory=dict)
+
+
 class Subject(BaseModel):
     """A package on a distribution.
 
-    ``files`` has the mode and SHA-256 of each path. ``container`` is the test host and ``spare`` the one for the
-    upgrade; ``engine`` is the address of their engine, None for that of the environment. ``consul_version`` is that
-    of the program on both hosts.
+    ``files`` has the mode and SHA-256 of each path. ``container`` is the server, ``client`` the client and ``spare``
+    the host for the upgrade; ``engine`` is the address of their engine, None for that of the environment.
+    ``consul_version`` is that of the program on all of them. ``other_cluster`` names the settings that rule out
+    ``is_init``, and ``no_client`` is why the package cannot run on a client. ``units`` are those of the overlay.
     """
 
     model_config = ConfigDict(frozen=True)
@@ -51,6 +63,13 @@ class Subject(BaseModel):
     spare: str = ""
     consul_version: str = ""
     limits: ConsulLimits = ConsulLimits()
+    client: str = ""
+    is_init: bool = False
+    other_cluster: str = ""
+    no_client: str = ""
+    units: tuple[str, ...] = ()
+    applications: tuple[Application, ...] = ()
+    needs_network: tuple[str, ...] = ()
 
     @property
     def is_deb(self) -> bool:

@@ -3,8 +3,10 @@
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
 from __future__ import annotations
 
+import contextlib
+import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,7 +17,8 @@ from consul_docker_host.core.workspace import PROJECT, Workspace, only_one
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 
 if TYPE_CHECKING:
-    from consul_docker_host.acceptance.subject import Subject
+    from consul_docker_host.acceptance.consul import Consul
+    from consul_docker_host.acceptance.subject import Application, Subject
     from consul_docker_host.settings.model import Settings
     from consul_docker_host.testbed.distributions import Distribution
 
@@ -36,7 +39,7 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
 ) -> None:
     """Build your package, then install, use and remove it in a container, and run your own tests there.
 
-    The container runs the Consul of consul.version, and the last line names the one that it ran.
+    A server and a client run the Consul of consul.version, and the last line names the one that they ran.
     """
     import tempfile
 
@@ -55,7 +58,8 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
         earlier = earlier_package(upgrade_from, distributions, Path(folder))
         chosen = settings_for(work, settings, distributions)
         agent = choose(chosen.consul.model_dump(), file=consul, is_strict=strict, folder=Path(folder))
-        subjects = build_subjects(work, settings, distributions, earlier, chosen=chosen)
+        with _on_path(agent.program.parent):
+            subjects = build_subjects(work, settings, distributions, earlier, chosen=chosen, consul=agent)
         with engine() as (client, url):
             for subject in subjects:
                 placed = subject.model_copy(update={"engine": url})
@@ -65,8 +69,19 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
     for line in ("== summary", *(line for report in reports for line in report.lines()), f"tested with {agent}"):
         say(line)
     if failed := [report.name for report in reports if report.failed]:
-        hint = "" if keep else "with --keep the failed host keeps running, so that you can enter it"
+        hint = "" if keep else "with --keep the failed hosts keep running, so that you can enter them"
         raise BuildError(f"the package failed on {', '.join(failed)}", hint=hint)
+
+
+@contextlib.contextmanager
+def _on_path(directory: Path) -> Iterator[None]:
+    """Let the build find a validator in this directory if the machine has none."""
+    former = os.environ.get("PATH", "")
+    os.environ["PATH"] = os.pathsep.join(filter(None, (former, str(directory))))
+    try:
+        yield
+    finally:
+        os.environ["PATH"] = former
 
 
 def distributions_of(text: str) -> list[Distribution]:
@@ -131,19 +146,30 @@ def build_subjects(
     earlier: Path | None = None,
     *,
     chosen: Settings | None = None,
+    consul: Consul | None = None,
 ) -> list[Subject]:
-    """Build the packages as the task `build` does, and return what is to be tested on each distribution."""
+    """Build the packages as the task `build` does, and return what is to be tested on each distribution.
+
+    ``consul`` validates the configuration of both roles.
+    """
+    from consul_docker_host.acceptance import kind as cluster
     from consul_docker_host.acceptance.subject import Subject
     from consul_docker_host.package.control import artefact_name
     from consul_docker_host.package.description import Format, load_package
     from consul_docker_host.package.plans import make_plan
+    from consul_docker_host.verify.rules import is_own_unit
 
     chosen = chosen or settings_for(work, settings, distributions)
     build_into(work, *ALL, settings=settings, chosen=chosen)
     with only_one(work):
         plan = make_plan(chosen, work)
+        no_client = cluster.validate_roles(plan, consul, chosen.consul.role) if consul else ""
+        other_cluster = cluster.other_cluster(chosen, plan)
+    paths = (Path(entry.path) for entry in plan.entries if is_own_unit(entry))
+    # Neither drop-ins nor templates can be started.
+    units = {path.name for path in paths if path.parent.name == "system" and "@." not in path.name}
     ours = load_package(work.packaging / "packages" / f"{PROJECT}.toml").relations
-    subjects = []
+    subjects, applications = [], _applications(chosen, work)
     for each in distributions:
         kind: Format = "deb" if each.family == "deb" else "rpm"
         subject = Subject(
@@ -155,6 +181,27 @@ def build_subjects(
                 one for one in plan.relations.named("depends", kind) if one not in ours.named("depends", kind)
             ),
             earlier=earlier if earlier and earlier.suffix == f".{kind}" else None,
+            is_init=not other_cluster,
+            other_cluster=other_cluster,
+            no_client=no_client,
+            units=tuple(sorted(units)),
+            applications=applications,
+            needs_network=chosen.test.needs_network,
         )
         subjects.append(subject)
     return subjects
+
+
+def _applications(chosen: Settings, work: Workspace) -> tuple[Application, ...]:
+    import secrets
+
+    from consul_docker_host.acceptance.subject import Application
+    from consul_docker_host.package.applications import needs_of
+
+    found = []
+    for each in chosen.applications:
+        needs = needs_of(each, chosen, work)
+        variables = {name: secrets.token_hex(16) for name in needs.variables} | dict(chosen.test.variables)
+        archives = tuple(work.project / name for name in each.images)
+        found.append(Application(name=each.name, images=needs.images, archives=archives, variables=variables))
+    return tuple(found)

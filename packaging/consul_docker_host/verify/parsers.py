@@ -218,15 +218,19 @@ def ask_consul(plan: Plan, program: Path, scratch: Path) -> Iterator[Finding]:
     yield from _refusal(CONSUL_FOLDER.rstrip("/"), validate_consul(plan, program, scratch))
 
 
-def validate_consul(plan: Plan, program: Path, scratch: Path) -> Result:
+def validate_consul(plan: Plan, program: Path, scratch: Path, *, host_keys: str = "") -> Result:
     """Return what ``consul validate`` prints; it accepts a key that is deprecated, and prints a line for it.
 
     Parts that only a host has are replaced or left out: the default route that bind_addr's template needs, and the
-    files of secrets and certificates. Without these the rendering would be incomplete.
+    files of secrets and certificates. Without these the rendering would be incomplete. ``host_keys`` is the text of the
+    host's settings file.
     """
     root = scratch / "root"
     shutil.copytree(plan.tree, root)
     place_samples(root)
+    if host_keys:
+        (root / "etc/default").mkdir(parents=True, exist_ok=True)
+        (root / "etc/default/consul-docker-host").write_text(host_keys, encoding="utf-8")
     below, theirs, above = (root / path for path in (RENDERED_BELOW, CONSUL_FOLDER, RENDERED_ABOVE))
     if find_program("python3"):
         script = ["sh", str(root / "usr/lib/consul-docker-host/render"), "consul", "--render"]

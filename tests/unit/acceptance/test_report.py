@@ -27,3 +27,24 @@ def test_the_summary_has_notes_skips_and_a_run_that_wrote_nothing(tmp_path):
     assert [suite.get(name) for name in ("tests", "failures", "errors", "skipped")] == ["3", "0", "1", "1"]
     named = {each.get("name"): each.get("value") for each in suite.find("properties")}
     assert named == {"consul": "1.14.11", "consul_instead_of": "2.1 of consul.version"}
+
+
+def test_the_summary_ends_with_the_failures_and_their_causes(tmp_path):
+    failure = '<testcase name="c"><failure message="Failed: a.service has failed&#10;  no licence"/></testcase>'
+    (tmp_path / "run.xml").write_text(RUN.replace("<testsuite>", f"<testsuite>{failure}"))
+    report = Report("debian-13")
+    report.add_run(tmp_path / "run.xml", code=1, title="checks")
+    assert list(report.lines())[-3:] == [
+        "  not tested: b: why",
+        "  FAILED: c: a.service has failed",
+        "      no licence",
+    ]
+
+
+def test_a_message_that_pytest_has_cut_is_taken_from_its_report(tmp_path):
+    cut = "a&#10;[+1 more lines; full report in element text]"
+    failure = f'<testcase name="c"><failure message="{cut}">in c\nE   AssertionError: a\nE   b</failure></testcase>'
+    (tmp_path / "run.xml").write_text(f"<testsuite>{failure}</testsuite>")
+    report = Report("debian-13")
+    report.add_run(tmp_path / "run.xml", code=1, title="checks")
+    assert list(report.lines())[1:] == ["  FAILED: c: a", "    b"]

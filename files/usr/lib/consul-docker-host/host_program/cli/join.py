@@ -23,7 +23,7 @@ COMMAND_SECONDS = 120
 SETTLING = {"consul", "api", "joined", "dns", "registrator"}
 SETTLE_SECONDS = 20
 # No cluster can fix these items, so they are only reported.
-UNRELATED = {"upstreams", "environment", "docker"}
+UNRELATED = {"upstreams", "environment", "docker", "application", "units"}
 
 
 def init(host: Host, arguments: list[str]) -> int:

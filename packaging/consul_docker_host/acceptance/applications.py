@@ -1,0 +1,205 @@
+"""Give the test hosts what the applications need, and find out whether these come up and stay up."""
+
+from __future__ import annotations
+
+import json
+import tempfile
+import time
+from collections.abc import Iterable
+from datetime import datetime
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from docker.errors import DockerException, ImageNotFound
+
+from consul_docker_host.acceptance.host import WORK, InstalledHost, findings, indented, members, on_each
+from consul_docker_host.acceptance.subject import Application
+from consul_docker_host.core.workspace import PROJECT
+from consul_docker_host.testbed import speed
+from consul_docker_host.testbed.images import put_file
+
+Container = dict[str, Any]
+# Why an application does not run, by its name: the outcome of its checks ("fail" or "skip"), and the reason.
+LEFT_OUT = f"{WORK}/left-out"
+# Counted from the moment at which the cluster works: what is broken may have lacked it until then.
+BROKEN_SECONDS, STARTING_SECONDS, HEALTHCHECK_SECONDS = 15.0, 30.0, 150.0
+# How long a container has to run, and how long if it has crashed before.
+UP_SECONDS, UP_AGAIN_SECONDS = 15.0, 30.0
+LOG_LINES = 5
+
+
+class Start(NamedTuple):
+    """Why an application does not serve on a host, or an empty text; and its containers at that moment."""
+
+    fault: str
+    containers: list[Container]
+
+
+def prepare(server: InstalledHost) -> list[str]:
+    """Load the images and write the secrets on each host; return the names of the applications that can run."""
+    subject = server.subject
+    if not subject.applications:
+        return []
+    has_compose = server.run(["docker", "compose", "version"], check=False).returncode == 0
+    reasons = {each.name: _untestable(server, each, has_compose=has_compose) for each in subject.applications}
+    left_out = {name: ("skip", reason) for name, reason in reasons.items() if reason}
+    wanted = [each for each in subject.applications if each.name not in left_out]
+    loaded: set[Path] = set()
+    for application in wanted:
+        for archive in (each for each in application.archives if each not in loaded):
+            if fault := _load(server, archive):
+                left_out[application.name] = ("fail", fault)
+            else:
+                loaded.add(archive)
+    for application in wanted:
+        for image in application.images:
+            if application.name not in left_out and (verdict := _provide(server, image)):
+                left_out[application.name] = verdict
+        if not application.variables:
+            continue
+        text = "".join(f"{name}={_quoted(value)}\n" for name, value in application.variables.items())
+        _put(server, f"/etc/{PROJECT}/applications/{application.name}.env", text)
+    server.put(LEFT_OUT, json.dumps(left_out))
+    return [each.name for each in wanted if each.name not in left_out]
+
+
+def why_left_out(host: InstalledHost, name: str) -> tuple[str, str]:
+    """Return the outcome and the reason if an application does not run; else two empty texts."""
+    outcome, reason = json.loads(host.file(LEFT_OUT).text).get(name, ("", ""))
+    return outcome, reason
+
+
+def _put(server: InstalledHost, path: str, text: str) -> None:
+    on_each(server, lambda host: host.put(path, text, mode=0o600))
+
+
+def _quoted(value: str) -> str:
+    """Return a value as Compose reads it from an .env file."""
+    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
+
+
+def _untestable(host: InstalledHost, application: Application, *, has_compose: bool) -> str:
+    if application.name in host.subject.needs_network:
+        return "test.needs_network names it"
+    if not host.subject.is_deb:
+        return "only the hosts of deb distributions have Docker; use --distro debian-13"
+    if not has_compose:
+        return f"the archive of {host.subject.distribution.name} has no Compose 2; use --distro debian-13"
+    return ""
+
+
+def _load(server: InstalledHost, archive: Path) -> str:
+    """Load a file of images on each host, and return why that fails."""
+    if not archive.is_file():
+        return f"{archive} does not exist; write it with: docker save --output {archive.name} IMAGE"
+
+    def load(host: InstalledHost) -> str:
+        put_file(host.container, f"{WORK}/images.tar", archive)
+        done = host.run(f"docker load --input {WORK}/images.tar && rm {WORK}/images.tar", check=False, seconds=600)
+        return f"Docker cannot load {archive}: {done.stderr.strip()}" if done.returncode else ""
+
+    return max(on_each(server, load))
+
+
+def _provide(server: InstalledHost, name: str) -> tuple[str, str] | None:
+    """Give the hosts an image that they lack from the machine's engine; return the verdict if that is impossible."""
+
+    def is_there() -> bool:
+        return server.run(["docker", "image", "inspect", name], check=False).returncode == 0
+
+    if is_there():
+        return None
+    api: Any = server.container.client.api
+    with tempfile.NamedTemporaryFile(prefix="cdh-test-", suffix=".tar") as file:
+        try:
+            try:
+                api.inspect_image(name)
+            except ImageNotFound:
+                server.container.client.images.pull(name)
+            # Without a tag, Docker would save all of the repository.
+            file.writelines(api.get_image(name if ":" in name.rpartition("/")[2] else f"{name}:latest"))
+        except DockerException as error:
+            return "fail", (
+                f"the image {name} is in no file of `images`, and this machine's Docker cannot get it: "
+                f"{getattr(error, 'explanation', error)}\ncorrect its name, run docker login, or write it with "
+                "docker save and add that file to the application's `images`"
+            )
+        file.flush()
+        if fault := _load(server, Path(file.name)):
+            return "fail", fault
+    return None if is_there() else ("skip", f"Docker loads {name} without its digest, and the hosts cannot pull it")
+
+
+def containers(host: InstalledHost, name: str) -> list[Container]:
+    """Return Docker's descriptions of an application's containers."""
+    listed = f"docker ps --all --quiet --filter label=com.docker.compose.project={name}"
+    found: list[Container] = json.loads(host.run(f"{listed} | xargs -r docker inspect", check=False).stdout or "[]")
+    return found
+
+
+def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> dict[str, Start]:
+    """Wait until `check` finds that each application serves, or until its time, counted from ``since``, is over."""
+    waiting, starts = list(names), {}
+    # A busy machine gets more time, but a mistake must not cost many minutes.
+    factor = min(speed.slowness(), 2.0)
+    while waiting:
+        waited = (time.monotonic() - since) / factor
+        lines = {each["text"].partition(": ")[0]: each for each in findings(host) if each["name"] == "application"}
+        for name in waiting:
+            line = lines.get(name, {"state": "broken", "text": f"{name}: {PROJECT} check does not list it"})
+            if line["state"] in {"ok", "warn"}:
+                starts[name] = Start("", containers(host, name))
+            elif waited > (BROKEN_SECONDS if line["state"] == "broken" else STARTING_SECONDS):
+                found = containers(host, name)
+                is_awaited = any((each["State"].get("Health") or {}).get("Status") == "starting" for each in found)
+                if line["state"] == "broken" or not is_awaited or waited > HEALTHCHECK_SECONDS:
+                    text = line["text"].removeprefix(f"{name}: ")
+                    starts[name] = Start(text + "".join(_logs(host, each, without=text) for each in found), found)
+        if waiting := [name for name in waiting if name not in starts]:
+            time.sleep(1)
+    return starts
+
+
+def _logs(host: InstalledHost, container: Container, without: str = "") -> str:
+    """Return the last lines of a container and of its healthcheck that the text ``without`` does not have."""
+    logs = host.run(f"docker logs --tail {LOG_LINES} {container['Id']} 2>&1", check=False).stdout.splitlines()
+    for probe in ((container["State"].get("Health") or {}).get("Log") or [])[-1:]:
+        logs += probe["Output"].splitlines()[-2:] if probe["ExitCode"] else []
+    lines = [line for line in dict.fromkeys(logs) if line.strip() not in without]
+    return indented(f"{container['Name'][1:]} | {line}" for line in lines)
+
+
+def await_staying(host: InstalledHost, name: str, before: list[Container]) -> str:
+    """Wait until the containers that ran ``before`` have run long enough, and return what has become of one instead."""
+    running = [each for each in before if each["State"]["Running"]]
+    now = float(host.output(["date", "+%s.%N"]))
+    ends = (
+        datetime.fromisoformat(each["State"]["StartedAt"]).timestamp()
+        + (UP_AGAIN_SECONDS if each["RestartCount"] else UP_SECONDS)
+        for each in running
+    )
+    end = time.monotonic() + max(ends, default=now) - now
+    while True:
+        is_last, found = time.monotonic() >= end, {each["Id"]: each for each in containers(host, name)}
+        for former in running:
+            if former["Id"] not in found:
+                return f"the container {former['Name'][1:]} is gone"
+            if change := _change(former, found[former["Id"]]):
+                return f"the container {former['Name'][1:]} {change}{_logs(host, found[former['Id']])}"
+        if is_last:
+            # It also knows whether a job may end, and what Consul's checks have found meanwhile.
+            return await_serving(host, [name], time.monotonic() - BROKEN_SECONDS)[name].fault
+        time.sleep(max(0.0, min(1.0, end - time.monotonic())))
+
+
+def _change(former: Container, container: Container) -> str:
+    state = container["State"]
+    if state["Restarting"] or state["StartedAt"] != former["State"]["StartedAt"]:
+        return "has ended, and was restarted"
+    return f"has exited with {state['ExitCode']}" if state["ExitCode"] and not state["Running"] else ""
+
+
+def of_hosts(server: InstalledHost, faults: list[str]) -> str:
+    """Return the first of the hosts' faults, with the names of all hosts that have one."""
+    names = [host.name for host, fault in zip(members(server), faults, strict=True) if fault]
+    return f"on the {' and the '.join(names)}: {next(filter(None, faults))}" if names else ""

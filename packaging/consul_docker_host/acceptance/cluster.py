@@ -1,0 +1,80 @@
+"""Make the two test hosts a cluster: by `init` and `join`, or with throwaway secrets at the paths of the settings."""
+
+from __future__ import annotations
+
+from consul_docker_host.acceptance import provision
+from consul_docker_host.acceptance.host import TOKEN_HEADER, WORK, InstalledHost, members, on_each
+from consul_docker_host.acceptance.provision import eventually
+from consul_docker_host.core.workspace import PROJECT
+from pyinfra_deploy.sources import host_module
+
+# `init` and `join` wait longer for a host that does not work, and `check` then has the cause.
+COMMAND_SECONDS = 30.0
+LOG, CODE = f"{WORK}/command.log", f"{WORK}/command.code"
+
+
+def form(server: InstalledHost) -> None:
+    """Start the cluster, and wait until each host resolves the server's name."""
+    clients = members(server)[1:]
+    if not server.subject.is_init:
+        provision.start(server)
+        for client in clients:
+            _join_by_address(server, client)
+            provision.await_server_name(client)
+        return
+    membership = host_module("settings.membership")
+    provision.start_name_server(server)
+    on_each(server, provision.use_daemon_dns)
+    # The client joins while `init` still checks the server.
+    _begin(server, "init")
+    record, forming = (membership.path(name) for name in (membership.RECORD, membership.FORMING))
+    _await(server, "init", enough=f"test -e {record} && test ! -e {forming}")
+    provision.await_server_name(server)
+    for client in clients:
+        client.put(f"{WORK}/join.token", server.output([PROJECT, "token"]), mode=0o600)
+        _begin(client, f"join {WORK}/join.token")
+    token = server.file(membership.path(membership.MANAGEMENT_TOKEN)).text.strip()
+    on_each(server, lambda host: host.put(TOKEN_HEADER, f"X-Consul-Token: {token}\n", mode=0o600))
+    _await(server, "init")
+    for client in clients:
+        _await(client, "join")
+        provision.await_server_name(client)
+
+
+def _begin(host: InstalledHost, command: str) -> None:
+    host.run(["setsid", "--fork", "sh", "-c", f"exec >{LOG} 2>&1; {PROJECT} {command}; echo $? >{CODE}"])
+
+
+def _await(host: InstalledHost, command: str, enough: str = "false") -> None:
+    """Wait until the command has ended well, or until the line of shell ``enough`` succeeds."""
+    try:
+        host.wait_until(f"test -s {CODE} || {{ {enough}; }}", COMMAND_SECONDS)
+    except AssertionError:
+        raise AssertionError(f"{host.name}: {PROJECT} {command} does not get a working host") from None
+    if host.run(["cat", CODE], check=False).stdout.strip() not in {"", "0"}:
+        raise AssertionError(f"{host.name}: {PROJECT} {command} has failed: {host.output(['tail', '-n', '1', LOG])}")
+
+
+def _join_by_address(server: InstalledHost, client: InstalledHost) -> None:
+    secrets = {path: server.file(path).text for path in provision.secret_files(server.settings)}
+    if secrets:
+        provision.write_secrets(client, secrets)
+    client.put(TOKEN_HEADER, server.file(TOKEN_HEADER).text, mode=0o600)
+    # Only now: an agent that finds no server tries again after half a minute.
+    provision.write_host_keys(client, joining=provision.host_address(server.settings))
+    client.run([PROJECT, "apply"], check=False, seconds=120)
+    provision.use_daemon_dns(client)
+    eventually(client, lambda: client.api("/v1/status/leader"), "the client joins the server", COMMAND_SECONDS)
+
+
+def description(server: InstalledHost) -> str:
+    """Return what the cluster is, and which settings its hosts replace."""
+    subject = server.subject
+    if subject.is_init:
+        kind = "a server of init and a client that has joined it"
+    else:
+        hosts = "a server and a client" if subject.client else "one server"
+        kind = f"{hosts} without init, because of {subject.other_cluster or 'the settings'}; any secret is a throwaway"
+    keys = {host.name: provision.keys_of(host, provision.host_address(host.settings)) for host in members(server)}
+    shown = {name: " ".join(f"{key}={value}" for key, value in own.items()) for name, own in keys.items() if own}
+    return "; ".join((kind, *(f"replaced on the {name}: {text}" for name, text in shown.items())))
