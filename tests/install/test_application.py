@@ -48,6 +48,8 @@ docker() {{ [ "$1" = pull ] || ssh -F ssh_config "$ENGINE" docker "$@"; }}
 """
 SSH_CONFIG = "User root\nIdentityFile {0}/key\nUserKnownHostsFile {0}/known_hosts\nStrictHostKeyChecking accept-new\n"
 DEPLOY = "cdh deploy --inventory fleet.py"
+# The package keeps its version, so only its content differs.
+BREAK = """echo '    command: [/bin/sh, -c, "echo no database; exit 3"]' >>shop/compose.yaml; cdh build"""
 PROJECTS = Path(__file__).with_name("labelled.yaml")
 RANDOM_PORT = re.compile(r":3\d{4}\b")
 
@@ -240,8 +242,7 @@ def test_a_deploy_of_a_new_version_loses_no_request(hosts, workstation):
 
 def test_a_broken_version_stops_at_its_first_host_and_the_former_one_repairs_it(hosts, workstation):
     untouched = containers(hosts, "{{.Id}}")[1]
-    # The package keeps its version, so only its content differs.
-    workstation("""echo '    command: [/bin/sh, -c, "echo no database; exit 3"]' >>shop/compose.yaml; cdh build""")
+    workstation(BREAK)
     with requests(hosts) as lost:
         stopped = workstation(DEPLOY, check=False)
         assert stopped.returncode == 1
@@ -256,8 +257,9 @@ def test_a_broken_version_stops_at_its_first_host_and_the_former_one_repairs_it(
 
 
 def test_a_broken_client_is_repaired_before_the_server_with_the_last_instance(hosts, workstation):
-    hosts["host-2"].run(f"systemctl stop {NAME}-application@shop")
-    workstation("sed -i s/nginx:1.29/nginx:1.30/ shop/compose.yaml; cdh build")
+    workstation(BREAK)
+    assert workstation(f"{DEPLOY} --limit clients", check=False).returncode == 1
+    workstation("sed -i '/command:/d; s/nginx:1.29/nginx:1.30/' shop/compose.yaml; cdh build")
     with requests(hosts) as lost:
         assert "whose application fails" in workstation(DEPLOY).stdout
     assert lost == []
