@@ -34,7 +34,8 @@ add_rpm() {
 # add_any FAMILY
 add_any() {
     for name in $NAMES; do
-        ! { "add_$1" "$name" && has_compose; } || return 0
+        if [ "$1" = rpm ]; then add_rpm "$name"; else add_deb "$name"; fi || continue
+        ! has_compose || return 0
     done
     return 1
 }
