@@ -147,7 +147,7 @@ def test_the_defaults_pass_with_an_upgrade_and_own_tests_have_the_host(project, 
 
 @pytest.mark.family("deb")
 @pytest.mark.short_form_on("debian-13")
-def test_the_examples_of_a_new_project_pass(project, distribution):
+def test_the_examples_of_a_new_project_pass(project, distribution, engine):
     (project / "cdh.toml").unlink()
     start_project(Workspace(), pipeline="none")
     written, readme = ((project / name).read_text() for name in ("cdh.toml", "files/README.md"))
@@ -157,6 +157,8 @@ def test_the_examples_of_a_new_project_pass(project, distribution):
     for path in (re.findall(r"`(etc/\S+?)`", readme)[0], "etc/motd"):
         (project / "files" / path).parent.mkdir(parents=True, exist_ok=True)
         (project / "files" / path).write_text("ours\n")
+    save_image(engine, project / "shop.tar")
+    write(project, {"shop/compose.yaml": application("shop")["shop/compose.yaml"]})
     cdh_test(distribution)
     assert outcomes(project, distribution)["test_files_are_installed"] == "passed"
 

@@ -18,6 +18,7 @@ FAILED_BEFORE, BASELINE = f"{WORK}/failed-before", f"{WORK}/baseline"
 # A unit may have crashed for lack of a cluster. It then has to run so long without another crash.
 WATCH_SECONDS = 30.0
 JOURNAL_LINES = 6
+SUFFIXES = (".service", ".socket", ".timer", ".path", ".mount", ".automount", ".swap", ".target")
 # `init`, `join` and `apply` restart these themselves.
 OURS = (PROJECT, "consul.service", "dnsmasq.service", "docker.service")
 
@@ -34,7 +35,7 @@ def excused(host: InstalledHost) -> list[str]:
     """Return the units of test.needs_network."""
     applications = {each.name for each in host.subject.applications}
     names = [name for name in host.subject.needs_network if name not in applications]
-    return [name if "." in name else f"{name}.service" for name in names]
+    return [name if name.endswith(SUFFIXES) else f"{name}.service" for name in names]
 
 
 def note_failed(host: InstalledHost) -> None:
