@@ -36,7 +36,7 @@ def verdicts(host: InstalledHost, name: str) -> Iterator[Verdict]:
         own = container["Name"][1:]
         rows = [row for row in listed.get("services", ()) if row["container"] == own and ":udp" not in row["id"]]
         reasons = "; ".join(each["reason"] for each in listed.get("not_published", ()) if each["container"] == own)
-        inner = {}
+        inner: dict[int, int] = {}
         for port, outside in _published(container).items():
             inner |= dict.fromkeys(outside, port)
             common, special = keys.for_port(keys.read_settings(container), port, "tcp")

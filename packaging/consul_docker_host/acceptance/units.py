@@ -66,8 +66,8 @@ def _with_journal(host: InstalledHost, name: str, state: str) -> str:
     lines = host.run(["journalctl", "--quiet", "--output=cat", "--lines=40", "--unit", name], check=False).stdout
     # Repeated starts repeat their lines, and systemd's own would crowd out the cause.
     noise = ("Started ", "Starting ", "Stopped ", "Stopping ", "Failed to start ", f"{name}: Scheduled restart")
-    noise += tuple(f"{name}: {word}" for word in ("Failed with result", "Start request", "Consumed", "Referenced"))
-    kept = [line for line in lines.splitlines() if line.strip() and not line.startswith(noise)]
+    own = tuple(f"{name}: {word}" for word in ("Failed with result", "Start request", "Consumed", "Referenced"))
+    kept = [line for line in lines.splitlines() if line.strip() and not line.startswith((*noise, *own))]
     return f"{name} {state}{indented(list(dict.fromkeys(reversed(kept)))[:JOURNAL_LINES][::-1])}"
 
 
