@@ -114,7 +114,7 @@ MISTAKES = {
         "address", consul('bind_addr = "127.0.0.1"'), ("should resolve to 198.51.100.2, but the answer is 127.0.0.1",)
     ),
     "a dnsmasq file that does not parse": Mistake(
-        "syntax", dnsmasq("cache-sice=100"), ("test_consul_starts", "line 1", "acme.conf")
+        "syntax", dnsmasq("cache-sice=100"), ("check_is_green", "line 1 of /etc/dnsmasq.d/acme.conf")
     ),
     "dnsmasq takes over Consul's names": Mistake(
         "domain", dnsmasq("address=/service.consul/192.0.2.9"), ("test_consul_starts", "answer is 192.0.2.9")
