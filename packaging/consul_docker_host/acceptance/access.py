@@ -68,7 +68,7 @@ def promised(request: Request, *, level: str, acl: str, has_token: bool, is_init
 def attempt(host: InstalledHost, request: Request, *, has_token: bool) -> str:
     """Send a request from the container; return an Answer, or the status if it is none of them."""
     url = f"http://{host.subject.link_address}:{host.subject.consul['ports']['http']}{request.path}"
-    words = [*CURL, "--write-out", "\\n%{http_code}", "--request", request.method, url]
+    words = [*CURL, "--output", "/dev/null", "--write-out", "%{http_code}", "--request", request.method, url]
     words += ["--data", request.body] if request.body else []
     if has_token:
         words += ["--header", f"@{TOKEN_HEADER}"]
@@ -76,12 +76,11 @@ def attempt(host: InstalledHost, request: Request, *, has_token: bool) -> str:
             # The program and its token stay on the host, and only the network is the container's.
             pid = host.output(["docker", "inspect", "--format", "{{.State.Pid}}", CONTAINER])
             return _answer(host.run(["nsenter", "--net", "--target", pid, *words], check=False).stdout)
-    return _answer(host.in_container(words, check=False).stdout)
+    status = host.in_container(words, check=False).stdout
+    # A client passes the server's refusal of a snapshot on as an error, whose text varies. The server must say 403.
+    is_passed_on = status == "500" and host.role == "client" and request.is_management and not has_token
+    return Answer.REFUSED if is_passed_on else _answer(status)
 
 
-def _answer(printed: str) -> str:
-    body, _, status = printed.rpartition("\n")
-    # A client passes the server's refusal of a snapshot on as an error.
-    if status == "500" and "Permission denied" in body:
-        return Answer.REFUSED
+def _answer(status: str) -> str:
     return {"200": Answer.ALLOWED, "403": Answer.REFUSED, "000": Answer.UNREACHABLE}.get(status, f"status {status!r}")
