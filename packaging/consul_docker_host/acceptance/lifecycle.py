@@ -22,6 +22,9 @@ def test_removal(host: InstalledHost) -> None:
 def _remove(host: InstalledHost) -> None:
     subject = host.subject
     own = provision.own_files(host)
+    if subject.applications:
+        # No consumer has to notice that they leave.
+        host.run([PROJECT, "set", "--no-apply", "DRAIN_SECONDS=0"])
     provision.manage(host, "remove", subject.name)
     host.put("/run/cdh-test-files", "\0".join(subject.files))
     left = host.run(["xargs", "--null", "--arg-file=/run/cdh-test-files", "ls", "-d"], check=False).stdout
