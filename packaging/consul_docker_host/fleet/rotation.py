@@ -50,7 +50,7 @@ class Rotation:
             self.on_server(server, "retire the old secrets", "--finish", *force)
 
     def entry_of(self, group: Hosts) -> Entry:
-        """Return the cluster and its servers; without ``is_forced``, every host must answer and be a member."""
+        """Return the cluster and its servers; unless forced, every permanent host must answer and be a member."""
         self.tell("", "ask all hosts for their cluster")
         servers, clients = members_of(group, "server"), members_of(group, "client")
         self.tell("", "")
@@ -60,7 +60,8 @@ class Rotation:
         for name, member in {**servers, **clients}.items():
             if member is None or member.cluster != entry.cluster:
                 self.left_out[name] = f"is not in the cluster of {entry.servers[0]}" if member else "does not answer"
-        if self.left_out and not self.is_forced:
+        disposable = {name for name in clients if group[name].get("cdh_disposable") == "yes"}
+        if any(name in self.left_out and name not in disposable for name in group) and not self.is_forced:
             raise StoppedError("nothing is changed; correct the above or the inventory, or add --force")
         return entry
 

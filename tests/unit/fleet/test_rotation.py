@@ -32,6 +32,15 @@ def test_a_host_that_would_miss_the_secrets_needs_force(monkeypatch, member, rea
     assert (forced.entry_of(HOSTS).servers, forced.left_out) == (("a",), {"c": reason})
 
 
+def test_a_disposable_client_that_is_gone_needs_no_force(monkeypatch):
+    hosts = {name: {**data, "cdh_disposable": "yes"} for name, data in {**HOSTS, "d": HOSTS["a"]}.items()}
+    members = {"a": SERVER, "b": CLIENT, "c": None, "d": SERVER}
+    going = rotation_of(monkeypatch, members)
+    assert (going.entry_of(hosts).servers, going.left_out) == (("a", "d"), {"c": "does not answer"})
+    with pytest.raises(StoppedError, match="nothing is changed"):
+        rotation_of(monkeypatch, {**members, "d": None}).entry_of(hosts)
+
+
 def test_a_cluster_that_init_has_not_made_is_refused(monkeypatch):
     with pytest.raises(StoppedError, match="in a cluster of init"):
         rotation_of(monkeypatch, dict.fromkeys(HOSTS, Member()), is_forced=True).run()

@@ -93,8 +93,9 @@ takes the cluster's secrets, if a rotation or a restore has changed them.""",
         parses=True,
         usage="[OPTIONS]",
         details="""
-After rotate, give each other member a new token with join. Then run rotate
---finish. Each step can be repeated. Earlier join tokens stop working at once.""",
+After rotate, give each other member a new token with join, or replace it if it
+is DISPOSABLE. Then run rotate --finish. Each step can be repeated. Earlier join
+tokens stop working at once.""",
     ),
     "leave": Command(
         target="cli.leave:main",

@@ -44,13 +44,14 @@ def init(host: Host, arguments: list[str]) -> int:
     return 0
 
 
-def join(host: Host, arguments: list[str]) -> int:
-    """Join the token's cluster, or complete what an earlier run has begun."""
+def join(host: Host, arguments: list[str], *, rereads: bool = False) -> int:
+    """Join the token's cluster, or complete what an earlier run has begun; with ``rereads``, a member reads a token."""
     source = _source(arguments)
     store.require_root(host, "join")
     is_set = bool(host.values["JOIN_TOKEN_FILE"] or host.values["JOIN_TOKEN_COMMAND"])
     # A member needs no token, and a secret store may have forgotten it.
-    token = None if host.member and is_set and not source else _read(host, source or ("" if is_set else "-"))
+    needs_none = host.member and is_set and not (source or rereads)
+    token = None if needs_none else _read(host, source or ("" if is_set else "-"))
     with store.exclusive(host, "join") as found:
         if found.member and token:
             enrol.require_same(found, token)

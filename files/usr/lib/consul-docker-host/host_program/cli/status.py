@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program.consul import api as agent_api
-from host_program.consul import mixed
+from host_program.consul import disposable, mixed
 from host_program.consul.admin import block_list
 from host_program.consul.api import Answer
 from host_program.containers import docker_dns, podman_dns
@@ -70,8 +70,9 @@ def node(host: Host, itself: Answer) -> Rows:
         yield "members", MISSING
         return
     ordered = sorted((member for member in members if isinstance(member, dict)), key=_importance)
-    states = [member.get("Status") for member in ordered]
-    yield "members", f"{len(ordered)}: {states.count(ALIVE)} alive, {states.count(FAILED)} failed"
+    states = [member.get("Status") for member in ordered if not _is_disposed(member)]
+    gone = f", {len(ordered) - len(states)} disposable and gone" if len(states) < len(ordered) else ""
+    yield "members", f"{len(ordered)}: {states.count(ALIVE)} alive, {states.count(FAILED)} failed{gone}"
     for member in ordered[:MEMBERS_SHOWN]:
         yield "", _member(member)
     if len(ordered) > MEMBERS_SHOWN:
@@ -80,14 +81,19 @@ def node(host: Host, itself: Answer) -> Rows:
         yield "versions", f"mixed: {versions}"
 
 
-def _importance(member: dict[str, Any]) -> tuple[bool, str]:
-    return member.get("Status") == ALIVE, str(member.get("Name"))
+def _is_disposed(member: dict[str, Any]) -> bool:
+    return member.get("Status") != ALIVE and disposable.is_marked(member)
+
+
+def _importance(member: dict[str, Any]) -> tuple[bool, bool, str]:
+    return _is_disposed(member), member.get("Status") == ALIVE, str(member.get("Name"))
 
 
 def _member(member: dict[str, Any]) -> str:
     state = MEMBER_STATES.get(member.get("Status", 0), "unknown")
     tags = member.get("Tags")
     role = "server" if isinstance(tags, dict) and tags.get("role") == "consul" else "client"
+    role += ", disposable" if disposable.is_marked(member) else ""
     return f"{output.shorten(str(member.get('Name')))}  {output.shorten(str(member.get('Addr')))}  {state}  {role}"
 
 

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-import contextlib
+import time
 from typing import Any
 
 from host_program.cluster import manage
 from host_program.consul.client import KEYRING_SECONDS
 from host_program.settings import Host
 from host_program.system.output import Failure
+from host_program.system.process import timeout_factor
 
 # A member that is busy answers some seconds too late, and Consul then counts it as missing.
 TRIES = 4
+# One that has just died counts as missing until gossip notices, which takes longer in a large cluster.
+MISSING, MISSING_SECONDS = "nodes reported success", 90
 
 
 def use(host: Host, key: str) -> None:
@@ -31,8 +34,17 @@ def receivers(host: Host) -> int:
     return sum(pool["NumNodes"] for pool in _call(host, "GET", query="?local-only=true") if not pool["WAN"])
 
 
+def await_failures(host: Host) -> None:
+    """Wait until every member that is listed as alive has answered, so that none is listed which has just died."""
+    receivers(host)
+
+
 def _call(host: Host, method: str, document: object = None, *, query: str = "") -> Any:
-    for _ in range(TRIES - 1):
-        with contextlib.suppress(Failure):
+    end, tries = time.monotonic() + MISSING_SECONDS * timeout_factor(), 0
+    while True:
+        try:
             return manage.call(host, method, f"operator/keyring{query}", document, seconds=KEYRING_SECONDS)
-    return manage.call(host, method, f"operator/keyring{query}", document, seconds=KEYRING_SECONDS)
+        except Failure as failure:  # noqa: PERF203 - a retry
+            tries += 1
+            if tries >= TRIES and not (MISSING in str(failure) and time.monotonic() < end):
+                raise

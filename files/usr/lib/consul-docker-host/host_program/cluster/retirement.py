@@ -7,7 +7,7 @@ import shutil
 from collections.abc import Callable
 
 from host_program import settings, state
-from host_program.cluster import activate, local, preconditions, snapshot
+from host_program.cluster import activate, farewell, local, preconditions, snapshot
 from host_program.consul.admin import command, leave
 from host_program.consul.config import effective
 from host_program.consul.restarting import restart
@@ -77,10 +77,14 @@ def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> Non
     """Let a running agent leave its cluster, or ask if a server cannot do so."""
     agent = snapshot.own_api(host)
     itself = agent.read("agent/self")
+    name = itself.text("Config", "NodeName")
     if not (itself.pick("Config", "Server") if itself.is_ok else has_raft):
         # Where no API answers, the stop makes a client leave.
         if itself.is_ok and snapshot.has_leader(host):
-            leave.leave(agent, ["leave"], None)
+            with farewell.forgotten(host, name):
+                leave.leave(agent, ["leave"], None)
+        else:
+            farewell.warn_of_listing(host, name)
     elif not snapshot.has_leader(host):
         confirm(
             "This server knows no leader, so it cannot hand over, and the cluster may need its data to recover. If"
@@ -91,8 +95,9 @@ def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> Non
     else:
         # The variable may name another agent.
         os.environ.pop("CONSUL_HTTP_ADDR", None)
-        if command.main(host, ["leave"]):
-            raise Failure(f"Consul has not left its cluster; see {PROGRAM} check")
+        with farewell.forgotten(host, name):
+            if command.main(host, ["leave"]):
+                raise Failure(f"Consul has not left its cluster; see {PROGRAM} check")
 
 
 def _move(host: Host, paths: list[str], target: str) -> str:

@@ -1,6 +1,7 @@
 """Begin and finish the replacement of a cluster's gossip key and tokens. Each step can be repeated, on any server.
 
 In between, the cluster accepts the old and the new secrets, and each member takes the new ones by `join` (renewal.py).
+Disposable members are replaced instead, and count only while they run.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from urllib.parse import quote
 
 from host_program.cluster import acl, fetch, gossip, invitations, manage, pki, renewal, rotation_record
 from host_program.cluster.rotation_record import Rotation
-from host_program.consul import admin_agent, quorum
+from host_program.consul import admin_agent, disposable, quorum
 from host_program.consul.api import ALIVE
 from host_program.consul.rendering import member
 from host_program.settings import Host, membership
@@ -23,6 +24,7 @@ NOTICE_SECONDS = 30
 UNCHANGED = "nothing is changed"
 CUT_OFF = "switch that host off, or cut it off the network"
 GIVE = f"{PROGRAM} token | ssh root@HOST {PROGRAM} join -"
+REPLACE = f"store a new join token ({PROGRAM} token --ttl never) where new hosts read it, then replace these hosts"
 
 
 class Node(NamedTuple):
@@ -32,6 +34,7 @@ class Node(NamedTuple):
     is_alive: bool
     is_server: bool
     secrets: str = ""
+    is_disposable: bool = False
 
 
 def begin(host: Host, expel: Collection[str], *, is_forced: bool) -> None:
@@ -74,9 +77,16 @@ def finish(host: Host, *, is_forced: bool) -> None:
     if not rotation.is_open:
         raise Failure(f"the rotation was interrupted, and {UNCHANGED}; run again: {PROGRAM} rotate")
     renewal.take(host, rotation.files)
+    if any(each.is_disposable for each in _waiting(host, rotation)):
+        gossip.await_failures(host)
     waiting = _waiting(host, rotation)
     if waiting and not is_forced:
         say(*_how_to_give(waiting))
+        if all(each.is_disposable for each in waiting):
+            raise Failure(
+                f"the old secrets stay valid, because these disposable hosts still run with them: {_names(waiting)};"
+                f" {REPLACE}, and repeat this command"
+            )
         raise Failure(
             f"the old secrets stay valid, because these members need them: {_names(waiting)}; if one is gone for good:"
             f" {PROGRAM} consul force-leave -prune NODE; to shut them out until they get a token, add --force"
@@ -97,7 +107,12 @@ def _new_files(host: Host) -> dict[str, str]:
 def _members(host: Host) -> list[Node]:
     """Return the members, also those that have failed or left, but no temporary agent of a command."""
     return [
-        Node(each["Name"], is_alive=each["Status"] == ALIVE, is_server=bool(quorum.raft_address(each)))
+        Node(
+            each["Name"],
+            is_alive=each["Status"] == ALIVE,
+            is_server=bool(quorum.raft_address(each)),
+            is_disposable=disposable.is_marked(each),
+        )
         for each in manage.call(host, "GET", "agent/members")
         if not each["Name"].startswith(fetch.NODE_PREFIX) and not admin_agent.is_own_name(each["Name"])
     ]
@@ -136,8 +151,8 @@ def _require_cut_off(host: Host, expel: Collection[str], expelled: Collection[st
 
 
 def _require_members(host: Host, excused: Collection[str], *, is_forced: bool) -> list[str]:
-    """Return the members that do not run; unless forced, raise Failure if any member would miss the new secrets."""
-    nodes = _nodes(host)
+    """Return the permanent members that do not run; unless forced, raise Failure if one would miss the new secrets."""
+    nodes = [each for each in _nodes(host) if not each.is_disposable]
     absent = [each for each in nodes if not each.is_alive]
     if not is_forced and (down := [each for each in absent if each.name not in excused]):
         raise Failure(
@@ -172,12 +187,15 @@ def _waiting(host: Host, rotation: Rotation) -> list[Node]:
     """Return the members that still use other secrets."""
     new = member.secrets_id(rotation.files["agent.token"])
     behind = (each for each in _nodes(host) if each.secrets != new and each.name not in rotation.expelled)
-    return [each for each in behind if each.is_alive or each.name not in rotation.absent]
+    return [each for each in behind if each.is_alive or not (each.is_disposable or each.name in rotation.absent)]
 
 
 def _how_to_give(nodes: list[Node]) -> list[str]:
     lines = []
+    permanent = [each for each in nodes if not each.is_disposable]
     for role, command in (("server", GIVE.replace(" token ", " token --server ")), ("client", GIVE)):
-        if names := _names(each for each in nodes if each.is_server == (role == "server")):
+        if names := _names(each for each in permanent if each.is_server == (role == "server")):
             lines += [f"Give the new secrets to each of these {role}s: {names}", f"  {command}"]
+    if names := _names(each for each in nodes if each.is_disposable):
+        lines += [f"These disposable hosts have the old secrets: {names}", f"  {REPLACE}"]
     return lines

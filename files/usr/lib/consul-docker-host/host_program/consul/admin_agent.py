@@ -17,7 +17,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 from host_program import state
-from host_program.consul import account, api, discovery, quorum, releases, version
+from host_program.consul import account, api, discovery, disposable, quorum, releases, version
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import EVERYWHERE, PACKAGED_UNIT, put
@@ -49,7 +49,7 @@ TEMPORARY = {
     "leave_on_terminate": True,
     # The others forget it this long after it has left, instead of after a day. It must have exited by then: it may
     # register its node again while it leaves, which takes over 3 s, and nothing else would remove that node.
-    "advertise_reconnect_timeout": "10s",
+    disposable.SETTING: disposable.TEMPORARY_TIMEOUT,
 }
 # Commands that print the names of members and services.
 NAMING = {"catalog", "members", "operator"}

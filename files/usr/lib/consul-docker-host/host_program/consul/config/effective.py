@@ -38,6 +38,7 @@ KEYS = {
     "acl.tokens.initial_management": "MANAGEMENT_TOKEN_FILE",
     "acl": "ACL",
     "advertise_addr": "HOST_IP",
+    "advertise_reconnect_timeout": "DISPOSABLE",
     "bind_addr": "HOST_IP",
     "bootstrap": "BOOTSTRAP_EXPECT",
     "bootstrap_expect": "BOOTSTRAP_EXPECT",

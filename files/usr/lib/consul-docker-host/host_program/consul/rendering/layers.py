@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import access, advertise, private_api
+from host_program.consul import access, advertise, disposable, private_api
 from host_program.consul.advertise import join_addresses
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import EVERYWHERE, LOOPBACK, AgentConfig
@@ -109,6 +109,9 @@ def documents(host: Host, facts: Facts) -> Layers:
         if host.awaits_join and not is_server and not host.values["GOSSIP_KEY_FILE"]:
             below["join"] = {}
             above.pop("join", None)
+    if _is_disposable(host, facts):
+        layer = above if disposable.KEY in host.lines else below
+        layer["disposable"] = {disposable.SETTING: disposable.TIMEOUT}
     return Layers({name: document for name, document in below.items() if document}, above)
 
 
@@ -116,6 +119,14 @@ def _is_server(host: Host, given: Mapping[str, Any]) -> bool:
     if "ROLE" in host.lines or not any(key in given for key in SERVER_KEYS):
         return host.values["ROLE"] == "server"
     return bool(given.get("server"))
+
+
+def _is_disposable(host: Host, facts: Facts) -> bool:
+    if host.values[disposable.KEY] != "yes" or (facts.is_existing and disposable.KEY not in host.lines):
+        return False
+    # A file that cannot be read may make it a server, which would not start.
+    is_role_known = "ROLE" in host.lines or not facts.theirs.faults
+    return is_role_known and not _is_server(host, facts.theirs.given)
 
 
 def _shipped(host: Host, name: str) -> Document:

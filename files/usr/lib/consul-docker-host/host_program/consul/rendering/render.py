@@ -25,7 +25,7 @@ from host_program.system.output import PROGRAM
 # The files of settings that are not secret; a layer may lack any of them.
 DOCUMENTS = (
     *("agent", "client", "extra", "address", "host", "join", "acl", "access"),
-    *("grpc", "listeners", "dns", "signals"),
+    *("grpc", "listeners", "dns", "signals", "disposable"),
 )
 PROTECTIONS = ("acl", "access")
 # The content of each file by its path; None: it is removed. A file that is not named is kept.
