@@ -9,10 +9,12 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import subprocess
 import sys
 import tarfile
+import tempfile
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -20,16 +22,30 @@ from pathlib import Path
 from typing import Any
 
 from consul_docker_host.core.architectures import own_architecture
-from consul_docker_host.core.run import Result, run, start
-from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.core.locks import Lock
+from consul_docker_host.core.run import Result, network_environment, run, start
+from consul_docker_host.core.workspace import ROOT, Workspace, cache_folder, content_key
 from consul_docker_host.image.boot_test import EMULATORS, Machine, cloud_config, text_of, write_seed
 from consul_docker_host.image.bootstrap import CACHE
 from consul_docker_host.image.manifest import Manifest, read_manifest
 from consul_docker_host.testbed.consul import consul_package
 from consul_docker_host.testbed.engine import Handle
 from consul_docker_host.testbed.speed import scaled
+from tests.support.machines.hosts import image_tar
 
 IMAGE_SECONDS = 1500.0
+SHOP_TEXT = "the shop is open"
+SHOP_PROJECT = {
+    "cdh.toml": '[[applications]]\nname = "shop"\ndirectory = "shop"\nimages = ["shop.tar"]\n',
+    "shop/compose.yaml": "services:\n  web:\n    image: shop:1\n    init: true\n    restart: always\n"
+    '    ports: ["80:80"]\n    labels:\n      SERVICE_NAME: shop\n',
+}
+# What the content of an image comes from, apart from the builder's code.
+IMAGE_SOURCES = (
+    *("files/**/*", "packaging/host-keys.toml", "packaging/packages/**/*", "packaging/scripts/**/*"),
+    *("packaging/images/every/**/*", "packaging/images/tree/**/*", "packaging/images/image.toml"),
+    *(f"packaging/images/{name}.sh" for name in ("bake", "base", "seal")),
+)
 TOLD = re.compile(r"boot ([0-9a-f-]+) (\w+): (.*)")
 # Runs at every boot of a machine and says through its own port how the host is, then what it was asked. It waits for
 # the best answer: a client that is up before its server is not joined yet, which the check reports as broken. A check
@@ -376,3 +392,42 @@ def docker_archive(
             entry.size = len(data)
             tar.addfile(entry, io.BytesIO(data))
     return target
+
+
+def write_shop(project: Path, *, megabytes: int = 0) -> None:
+    """Write a project with the application `shop`, whose container image has so much data that does not compress."""
+    for name, text in SHOP_PROJECT.items():
+        (project / name).parent.mkdir(parents=True, exist_ok=True)
+        (project / name).write_text(text)
+    files = {
+        "bin/busybox": Path(str(shutil.which("busybox"))).read_bytes(),
+        "www/index.html": f"{SHOP_TEXT}\n".encode(),
+        "data": random.Random(7).randbytes(megabytes * 10**6),  # noqa: S311
+    }
+    layer = image_tar(files, links={"bin/httpd": "busybox", "bin/sh": "busybox"})
+    docker_archive("shop:1", layer, {"Cmd": ["/bin/httpd", "-f", "-h", "/www"]}, project / "shop.tar")
+
+
+def cdh_image(project: Path, *options: str, seconds: float = IMAGE_SECONDS) -> Result:
+    """Run `cdh image` in a user's project, with the tests' Consul."""
+    program = [sys.executable, "-c", "from consul_docker_host.commands.cdh import main; main()"]
+    environment = {**network_environment(), "PYTHONPATH": f"{ROOT / 'packaging'}:{ROOT}"}
+    argv = [*program, "image", f"--with=consul={consul_package()}", *options]
+    return run(argv, cwd=project, env=environment, timeout=seconds, check=False)
+
+
+def shop_image() -> Path:
+    """Return a cached qcow2 of Debian 13, never booted, whose service `shop` answers with SHOP_TEXT at port 80."""
+    paths = sorted(path for pattern in IMAGE_SOURCES for path in ROOT.glob(pattern) if "__pycache__" not in path.parts)
+    contents = [part for path in paths if path.is_file() for part in (str(path.relative_to(ROOT)), path.read_bytes())]
+    key = content_key([consul_package().name, SHOP_TEXT, *SHOP_PROJECT.values(), *contents])
+    image = cache_folder("disks") / f"shop-{key[:16]}.qcow2"
+    with Lock(image.with_name("shop.lock")):
+        if not image.exists():
+            with tempfile.TemporaryDirectory(dir=image.parent) as folder:
+                write_shop(Path(folder))
+                done = cdh_image(Path(folder), "--no-proof", "--suite=trixie", "--preload=shop.tar")
+                assert done.returncode == 0, done.output
+                image_of(Workspace(own=Path(folder))).replace(image)
+        image.touch()
+    return image
