@@ -48,7 +48,7 @@ disk-image:
     - apt-get install -y -qq debian-archive-keyring dosfstools e2fsprogs fdisk mmdebstrap mtools ovmf qemu-system-x86 qemu-utils
     - pipx install "consul-docker-host-builder[image] @ $CDH_SOURCE"
   script:
-    - cdh image --suite trixie --version "$CI_COMMIT_TAG"
+    - cdh image --version "$CI_COMMIT_TAG"
   artifacts:
     # The image is larger than GitLab's default limit for artifacts; raise that, or upload the image to your cloud here.
     expire_in: 14 days

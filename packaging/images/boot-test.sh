@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests a booted image and reports through the port "proof", one line per check:
 #   proof: ok CHECK   proof: broken CHECK: REASON   proof: skipped CHECK: REASON
-# The last line is   proof: end
+# boot-test-end.sh goes on with the applications, and writes the last line:   proof: end
 set -u
 # shellcheck source=/dev/null
 . /usr/lib/consul-docker-host/defaults
@@ -19,6 +19,7 @@ check() {
     else
         reason=$(printf '%s' "${reason:-$*}" | tail -n 3 | tr '\n' ' ')
         echo "proof: broken $name: $reason"
+        IS_BROKEN=yes
     fi
 }
 
@@ -46,9 +47,15 @@ first_boot() {
 }
 
 units() {
-    failed=$(systemctl --failed --no-legend --plain) && [ -z "$failed" ] && return 0
-    echo "$failed"
-    return 1
+    listed=$(systemctl --failed --no-legend --plain) || return 1
+    failed=
+    for unit in $(echo "$listed" | cut -d ' ' -f 1); do
+        case " $EXCUSED " in
+            *" $unit "*) ;;
+            *) failed="$failed $unit" ;;
+        esac
+    done
+    [ -z "$failed" ] || ! echo "${failed# }"
 }
 
 answers() {
@@ -58,7 +65,15 @@ answers() {
 # Without a preloaded image the link of Registrator may be broken, because there is no registry.
 healthy() {
     consul-docker-host check --json >/run/check.json
-    answers healthy "$HAS_REGISTRATOR" </run/check.json
+    answers healthy "$HAS_REGISTRATOR" "$EXCUSED" </run/check.json
+}
+
+# The unit removes each file that Docker has loaded.
+loaded() {
+    left=$(ls /var/lib/consul-docker-host/preload 2>/dev/null)
+    [ -n "$left" ] || return 0
+    journalctl --boot --output=cat _SYSTEMD_UNIT=consul-docker-host-preload.service | tail -n 3
+    return 1
 }
 
 own_identity() {
@@ -102,7 +117,7 @@ make_image() {
     tar -c . | docker import --change 'ENV PATH=/usr/sbin:/usr/bin' - proof:latest
 }
 
-HAS_REGISTRATOR=no
+HAS_REGISTRATOR=no IS_BROKEN=no
 if [ -n "$(ls /var/lib/consul-docker-host/preload 2>/dev/null)" ]; then
     systemctl start consul-docker-host-preload.service
 fi
@@ -113,6 +128,7 @@ fi
 
 check 'cloud-init has finished the first boot' first_boot
 check 'the root has grown to the disk' grown "$GROWN_KIB"
+check 'no container image is left to load' loaded
 check 'Consul leads its cluster' until_ok 400 answers has "$API/status/leader" :
 check 'the host is healthy' until_ok 400 healthy
 check 'no unit has failed' units
@@ -134,7 +150,7 @@ elif [ "$REGISTRATOR" = yes ]; then
 else
     echo 'proof: skipped Registrator registers a container: it is switched off'
 fi
-docker rmi proof:latest >/dev/null
-echo 'proof: end'
-sync
-systemctl poweroff
+# The build fails anyway, and an application's fault may only be a consequence.
+[ "$IS_BROKEN" = no ] || rm -f /var/lib/proof/rounds.json
+[ "$HAS_REGISTRATOR" = yes ] || DOMAIN=
+exec sh /var/lib/proof/boot-test-end.sh first "$DOMAIN"

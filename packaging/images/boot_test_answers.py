@@ -2,7 +2,8 @@
 
 has URL TEXT      fails unless the answer contains the text
 healthy yes|no    reads the report of `consul-docker-host check --json` and fails with each broken item;
-                  without Registrator's image ("no") the item of Registrator may be broken
+                  without Registrator's image ("no") the item of Registrator may be broken; a further
+                  argument has the units that may fail
 """
 
 from __future__ import annotations
@@ -27,14 +28,17 @@ def find_text(url: str, text: str) -> str:
     return "" if text in body else f"{url}: {text} is not in the answer"
 
 
-def find_broken(has_registrator: str) -> str:
+def find_broken(has_registrator: str, excused: str = "") -> str:
     """Return a line for each broken item; empty if there is none."""
     try:
         links = json.load(sys.stdin)["links"]
     except (ValueError, KeyError) as error:
         return f"check printed no report: {error}"
     # An image is tested alone: it joins no cluster, and no name server of a network answers.
-    broken = [item for item in links if item["state"] == "broken" and item["name"] not in {"joined", "upstreams"}]
+    # Applications have checks of their own.
+    left_out = {"joined", "upstreams", "application"}
+    broken = [item for item in links if item["state"] == "broken" and item["name"] not in left_out]
+    broken = [item for item in broken if item["name"] != "units" or item["text"].split(": ")[0] not in excused.split()]
     if has_registrator == "no":
         broken = [item for item in broken if item["name"] != "registrator"]
     return "\n".join(f"{item['name']}: {item['text']}" for item in broken)

@@ -1,6 +1,10 @@
 #!/bin/sh
-# first-boot.sh KIB: runs at the first boot of an image under test, as the only server of its
-# cluster. The boot test waits until cloud-init is finished, so cloud-init must not wait for it.
+# first-boot.sh KIB [APPLICATIONS [UNIT...]]: runs at the first boot of an image under test, as the
+# only server of its cluster; the units may fail. The boot test waits until cloud-init is finished,
+# so cloud-init must not wait for it.
+size=$1 applications=${2:-}
+shift $(($# < 2 ? $# : 2))
 consul-docker-host set ROLE=server BOOTSTRAP_EXPECT=1 JOIN_TOKEN_FILE= JOIN_TOKEN_COMMAND= \
-    BACKUP_DIR=
-systemd-run --no-block --unit=proof --setenv=GROWN_KIB="$1" sh /run/boot-test.sh
+    BACKUP_DIR= ${applications:+"APPLICATIONS=$applications"}
+systemd-run --no-block --unit=proof --setenv=GROWN_KIB="$size" --setenv=EXCUSED="$*" \
+    sh /run/boot-test.sh

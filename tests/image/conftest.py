@@ -18,7 +18,7 @@ TOOLS = "tools:latest"
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("image", "disk images (tests/image)")
-    group.addoption("--suite", default="bookworm", metavar="NAME", help="the suite that the images are made of")
+    group.addoption("--suite", default="trixie", metavar="NAME", help="the suite that the images are made of")
 
 
 @pytest.fixture(scope="session")

@@ -426,7 +426,7 @@ def shop_image() -> Path:
         if not image.exists():
             with tempfile.TemporaryDirectory(dir=image.parent) as folder:
                 write_shop(Path(folder))
-                done = cdh_image(Path(folder), "--no-proof", "--suite=trixie", "--preload=shop.tar")
+                done = cdh_image(Path(folder), "--no-proof")
                 assert done.returncode == 0, done.output
                 image_of(Workspace(own=Path(folder))).replace(image)
         image.touch()

@@ -6,18 +6,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from consul_docker_host.commands.build import build_into, read_settings, say_difference
 from consul_docker_host.commands.options import repeated
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import reporting, say, warn
 from consul_docker_host.core.workspace import Workspace, only_one, write_text
-from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
+from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, Source
 
 if TYPE_CHECKING:
+    from consul_docker_host.image.request import Request
     from consul_docker_host.package.plan import Plan
-    from consul_docker_host.settings.model import Settings
+    from consul_docker_host.settings.model import Image, Settings
 
 Repeated = Sequence[str] | str | Path | None
 # The value of --with that stands for HashiCorp's release.
@@ -29,7 +30,7 @@ def make_image(  # noqa: PLR0913 - one for each option
     suite: str = "",
     architecture: str = "",
     base: str = "",
-    format: str = "qcow2",  # noqa: A002 - the option's name
+    format: str = "",  # noqa: A002 - the option's name
     with_: str = "",
     preload: str = "",
     size: str = "",
@@ -46,73 +47,122 @@ def make_image(  # noqa: PLR0913 - one for each option
 ) -> None:
     """Build a disk image into dist/images/, and boot-test it.
 
-    It has the package, Docker and Consul.
+    It has the package, Docker and Consul. Flags override the settings' table [image].
     """
-    from consul_docker_host import image
-    from consul_docker_host.consul_release.release import package_of
-    from consul_docker_host.image import provision
-    from consul_docker_host.image.request import read_request, refuse_other_consul, with_compose, with_packages
-    from consul_docker_host.image.sudo import for_project_owner
-    from consul_docker_host.package.own_name import further_dependencies
+    from consul_docker_host.image.declared import naming_settings, overridden
+    from consul_docker_host.settings.model import Image
 
-    work, mistakes = Workspace(), Mistakes()
-    with mistakes.collected():
-        if accel not in ("tcg", "kvm"):
-            raise BuildError(f"--accel {accel}: unknown accelerator", hint="use tcg, which works everywhere, or kvm")
+    work, of_settings, mistakes = Workspace(), Mistakes(), Mistakes()
+    flags: dict[str, object] = {"suite": suite, "base": base, "format": format, "architecture": architecture}
+    flags |= {"size": size, "bios": bios, "mirrors": _listed(mirror), "consul": with_, "preload": _listed(preload)}
+    flags |= {"files": [name for name in repeated(files) if name], "scripts": _listed(script)}
+    declared, sources = Image(), tuple[Source, ...]()
+    with of_settings.collected():
+        chosen = read_settings(work, settings)
+        declared, sources = chosen.image, settings.sources
+    options = overridden(work, declared, flags)
+    with naming_settings(sources, flags):
+        with mistakes.collected():
+            if accel not in ("tcg", "kvm"):
+                hint = "use tcg, which works everywhere, or kvm"
+                raise BuildError(f"--accel {accel}: unknown accelerator", hint=hint)
+        with mistakes.collected():
+            request, directories = _read_options(work, options)
+        mistakes.errors += of_settings.errors
+        mistakes.refuse()
+        order = _Order(request, directories, options.consul, fresh, has_boot_test=proof, is_emulated=accel == "tcg")
+
+        def make() -> dict[str, object]:
+            made = _make(work, out, order, settings, chosen)
+            return {"version": 1, "settings": settings.summary, "files": [str(path) for path in made]}
+
+        reporting(make, as_json=json)
+
+
+class _Order(NamedTuple):
+    """The validated options; ``consul`` is the value of --with."""
+
+    request: Request
+    directories: tuple[Path, ...]
+    consul: str
+    fresh: bool
+    has_boot_test: bool
+    is_emulated: bool
+
+
+def _read_options(work: Workspace, options: Image) -> tuple[Request, tuple[Path, ...]]:
+    """Return the request, and the directories of the user's files."""
+    from consul_docker_host.image import provision
+    from consul_docker_host.image.request import read_request
+
+    mistakes = Mistakes()
     with mistakes.collected():
         request = read_request(
             work,
-            suite=suite,
-            format_name=format,
-            size=size,
-            given="" if with_ == RELEASE else with_,
-            preload=_listed(preload),
-            mirror=mirror,
-            is_bios=bios,
-            base=base,
-            architecture=architecture,
+            suite=options.suite,
+            format_name=options.format,
+            size=options.size,
+            given="" if options.consul == RELEASE else options.consul,
+            preload=options.preload,
+            mirror=",".join(options.mirrors),
+            is_bios=options.bios,
+            base=options.base,
+            architecture=options.architecture,
         )
     with mistakes.collected():
-        directories = provision.find_directories([name for name in repeated(files) if name])
+        directories = provision.find_directories(options.files)
     with mistakes.collected():
-        scripts = provision.find_scripts(_listed(script))
-    with mistakes.collected():
-        chosen = read_settings(work, settings)
+        scripts = provision.find_scripts(options.scripts)
     mistakes.refuse()
-    if chosen.applications:
-        request = with_compose(work, request)
-    lacks_consul = not with_ and proof and format != "tar"
+    return replace(request, scripts=scripts), directories
 
-    def make() -> dict[str, object]:
-        wanted = {"has_boot_test": proof, "is_emulated": accel == "tcg"}
-        with for_project_owner(work.into(out)), image.open_place(work.into(out), request, **wanted) as place:
 
-            def pack(program: Path) -> Path:
-                return package_of(work, chosen, program, place.scratch, emulated=place.emulated)
+def _make(work: Workspace, out: str, order: _Order, settings: Given, chosen: Settings) -> tuple[Path, ...]:
+    """Build the package and its image, and return the image's files."""
+    from consul_docker_host import image
+    from consul_docker_host.consul_release.release import package_of
+    from consul_docker_host.image import containers, provision
+    from consul_docker_host.image.request import refuse_other_consul, with_compose, with_packages
+    from consul_docker_host.image.sudo import for_project_owner
+    from consul_docker_host.image.trial import plan_trial
+    from consul_docker_host.package.applications import render_applications
+    from consul_docker_host.package.own_name import further_dependencies
 
-            def release() -> Path:
-                return _consul_release(work, chosen, request.architecture, place.scratch)
+    request = with_compose(work, order.request) if chosen.applications else order.request
+    # What the applications need is known only if their files are valid.
+    render_applications(chosen, work)
+    needed = containers.find_wanted(work, chosen, request, settings.sources)
+    lacks_consul = not order.consul and order.has_boot_test and request.format != "tar"
+    wanted = {"has_boot_test": order.has_boot_test, "is_emulated": order.is_emulated}
+    with for_project_owner(work.into(out)), image.open_place(work.into(out), request, **wanted) as place:
 
-            asked = replace(request, files=provision.read_files(work, chosen, directories), scripts=scripts)
-            asked = replace(asked, consul_version=chosen.consul.version)
-            if with_ == RELEASE or (lacks_consul and not base):
-                asked = replace(asked, debs=(release(),))
-            elif not with_ and not base:
-                warn(f"an image without a boot test gets no Consul by itself; --with {RELEASE} downloads it")
-            # The package for the image has a place of its own, because dist/ may have that of other settings.
-            own = replace(work, out=work.build / "for-images")
-            build_into(own, "deb", settings=settings, chosen=chosen)
-            say_difference(work, settings)
-            further = further_dependencies(chosen.package)
-            filled = with_packages(own, asked, pack, chosen.package.name, further)
-            refuse_other_consul(filled)
-            # An existing image may also get Consul from its own apt sources, or in a container.
-            has_other = chosen.consul.run == "container" or any(each.deb.split()[:1] == ["consul"] for each in further)
-            for_base = release if lacks_consul and not has_other else None
-            made = image.make_image(work.into(out), filled, place, fresh=fresh, consul=for_base, **wanted)
-        return {"version": 1, "settings": settings.summary, "files": [str(path) for path in made]}
+        def pack(program: Path) -> Path:
+            return package_of(work, chosen, program, place.scratch, emulated=place.emulated)
 
-    reporting(make, as_json=json)
+        def release() -> Path:
+            return _consul_release(work, chosen, request.architecture, place.scratch)
+
+        asked = replace(request, files=provision.read_files(work, chosen, order.directories))
+        asked = replace(asked, consul_version=chosen.consul.version, token_command=chosen.consul.join_token_command)
+        asked = replace(asked, trial=plan_trial(work, chosen))
+        if chosen.applications:
+            archives = containers.gather(needed, place.scratch / "containers", request.architecture)
+            asked = replace(asked, preload=(*asked.preload, *archives))
+        if order.consul == RELEASE or (lacks_consul and not request.base):
+            asked = replace(asked, debs=(release(),))
+        elif not order.consul and not request.base:
+            warn(f"an image without a boot test gets no Consul by itself; --with {RELEASE} downloads it")
+        # The package for the image has a place of its own, because dist/ may have that of other settings.
+        own = replace(work, out=work.build / "for-images")
+        build_into(own, "deb", settings=settings, chosen=chosen)
+        say_difference(work, settings)
+        further = further_dependencies(chosen.package)
+        filled = with_packages(own, asked, pack, chosen.package.name, further)
+        refuse_other_consul(filled)
+        # An existing image may also get Consul from its own apt sources, or in a container.
+        has_other = chosen.consul.run == "container" or any(each.deb.split()[:1] == ["consul"] for each in further)
+        for_base = release if lacks_consul and not has_other else None
+        return image.make_image(work.into(out), filled, place, fresh=order.fresh, consul=for_base, **wanted)
 
 
 def _consul_release(work: Workspace, chosen: Settings, architecture: str, folder: Path) -> Path:

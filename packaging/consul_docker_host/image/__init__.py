@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import say, stage, table
 from consul_docker_host.core.run import run
@@ -84,7 +85,11 @@ def make_image(
         made = fill_image(work, request, disk, image, epoch=epoch, emulated=emulated, consul=consul)
     written = time.monotonic()
     if has_boot_test and request.format is not ImageFormat.TAR:
-        run_boot_test(work, request, image, scratch=scratch, is_emulated=is_emulated)
+        try:
+            run_boot_test(work, request, image, scratch=scratch, is_emulated=is_emulated)
+        except BuildError:
+            set_aside(work, f"{request.stem}.{request.format.suffix}")
+            raise
     if request.format is ImageFormat.GCE:
         image = pack_disk(image, scratch / f"{request.stem}.{request.format.suffix}", epoch=epoch)
     targets = place_image(work.dist / "images", image, made, epoch=epoch)
@@ -196,11 +201,28 @@ def place_image(folder: Path, image: Path, made: Manifest, *, epoch: int) -> tup
     (beside / f"{image.name}.manifest.json").write_text(made.text(), encoding="utf-8")
     (beside / f"{image.name}.spdx.json").write_text(spdx(made, image.name, epoch=epoch), encoding="utf-8")
     (beside / f"{image.name}.sha256").write_text(f"{digest_of(image)}  {image.name}\n", encoding="ascii")
-    names = (image.name, *(f"{image.name}.{suffix}" for suffix in ("sha256", "manifest.json", "spdx.json")))
+    names = names_of(image.name)
     for name in reversed(names):
         (beside / name).chmod(0o644)
         (beside / name).replace(folder / name)
     return tuple(folder / name for name in names)
+
+
+def names_of(image: str) -> tuple[str, ...]:
+    """Return the name of an image, and those of the files that describe it."""
+    return (image, *(f"{image}.{suffix}" for suffix in ("sha256", "manifest.json", "spdx.json")))
+
+
+def set_aside(work: Workspace, image: str) -> None:
+    """Move an earlier image of this name out of dist/images/, where it would be taken for that of a failed build."""
+    folder = work.dist / "images"
+    if (folder / image).exists():
+        earlier = folder / "earlier"
+        earlier.mkdir(exist_ok=True)
+        for name in names_of(image):
+            with contextlib.suppress(FileNotFoundError):
+                (folder / name).replace(earlier / name)
+        say(f"an earlier build's {image} is now in {work.shown(earlier)}/")
 
 
 def size_of(path: Path) -> str:

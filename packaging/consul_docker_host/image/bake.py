@@ -13,10 +13,12 @@ from pathlib import Path
 
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.report import stage
+from consul_docker_host.core.report import stage, warn
 from consul_docker_host.core.run import TAIL_LINES, Result, network_environment, run
 from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.image.ordering import order_after_loading
 from consul_docker_host.image.request import Request, require_consul
+from consul_docker_host.image.token_command import programs_of
 
 STEP_SECONDS = 600.0
 SCRIPT_SECONDS = 3600.0
@@ -112,7 +114,20 @@ def fill_root(work: Workspace, request: Request, root: Root, *, epoch: int) -> N
         _run_script(work, request, root, script, epoch=epoch)
     if request.consul_version and (version := root.step(scripts / "consul.sh", "version", epoch=epoch).stdout.strip()):
         require_consul(request, version, source=f"--base {request.base}" if request.base else "the image")
+    if request.preload:
+        order_after_loading(root.tree, (file.path for file in request.files))
     root.step(scripts / "seal.sh", epoch=epoch)
+    _warn_of_missing(work, request, root, epoch=epoch)
+
+
+def _warn_of_missing(work: Workspace, request: Request, root: Root, *, epoch: int) -> None:
+    """Warn of each program of the token command that the root lacks; the boot test does not run that command."""
+    if programs := programs_of(request.token_command):
+        for program in root.step(work.packaging / "images" / "missing.sh", *programs, epoch=epoch).stdout.split():
+            warn(
+                f"consul.join_token_command runs {program}, which the image does not have, so its hosts cannot join; "
+                "add its package to package.depends, or install it by image.files or image.scripts"
+            )
 
 
 def _stage_file(path: Path, content: bytes, mode: int) -> None:

@@ -9,6 +9,7 @@ import base64
 import json
 import os
 import re
+import shlex
 import shutil
 import tempfile
 import time
@@ -26,13 +27,15 @@ from consul_docker_host.snippets.cloudinit import APPEND
 
 # A machine that is busy with other work emulates a boot at a fifth of its speed.
 BOOT_SECONDS = 1800.0
-MEMORY_MIB = 1024
+MEMORY_MIB, APPLICATIONS_MIB = 1024, 3072
 GROWN_GIB = 1
 LINE = re.compile(r"proof: (ok|broken|skipped) (.*?)\r?$", re.MULTILINE)
 # A check of the script that runs in the machine.
 CHECK = re.compile(r"^\s*check ['\"]", re.MULTILINE)
 TAIL = 25
 SCRIPTS = ("boot-test.sh", "boot_test_answers.py", "first-boot.sh")
+# These are needed at later boots too.
+LASTING, LASTING_SCRIPTS = "/var/lib/proof", ("boot-test-end.sh", "boot_test_applications.py")
 # QEMU translates a library again for each address that it is loaded at. systemd applies this to one boot of the copy.
 FIXED_ADDRESSES = "type=11,value=io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0"
 # Architecture -> QEMU's program, its machine, and the paths of Debian's firmware (code, variables).
@@ -51,6 +54,7 @@ class Machine:
     architecture: str
     is_bios: bool = False
     is_emulated: bool = True
+    memory_mib: int = MEMORY_MIB
 
     def argv(self, folder: Path, disk: Path, seed: Path) -> list[str]:
         """Return QEMU's command; ``disk`` (qcow2) is written to, ``seed`` has the data of the first boot."""
@@ -63,7 +67,7 @@ class Machine:
         argv += [program, "-machine", machine_type, "-accel", accelerator[0]]
         # Two processors that share one core spend their time waiting for each other.
         argv += ["-cpu", accelerator[1], "-smp", str(min(2, len(os.sched_getaffinity(0))))]
-        argv += ["-m", str(MEMORY_MIB), "-nodefaults", "-display", "none"]
+        argv += ["-m", str(self.memory_mib), "-nodefaults", "-display", "none"]
         if self.is_emulated:
             argv += ["-smbios", FIXED_ADDRESSES]
         if not self.is_bios:
@@ -112,19 +116,26 @@ def write_seed(seed: Path, *, name: str, user_data: Sequence[str | dict[str, Any
 def run_boot_test(work: Workspace, request: Request, image: Path, *, scratch: Path, is_emulated: bool) -> None:
     """Boot the image and print its checks; raise BuildError if one fails."""
     folder = Path(tempfile.mkdtemp(prefix="proof-", dir=scratch))
-    machine = Machine(architecture=request.architecture, is_bios=request.is_bios, is_emulated=is_emulated)
+    trial = request.trial
+    memory = APPLICATIONS_MIB if trial.rounds else MEMORY_MIB
+    machine = Machine(
+        architecture=request.architecture, is_bios=request.is_bios, is_emulated=is_emulated, memory_mib=memory
+    )
     disk = folder / "disk.qcow2"
-    size = f"{(request.size >> 30) + GROWN_GIB}G"
+    # Docker unpacks an archive, which may be compressed, and then its layers.
+    loaded = 6 * sum(path.stat().st_size for path in request.preload)
+    size = f"{((request.size + loaded) >> 30) + GROWN_GIB}G"
     backing = ("-b", str(image.resolve()), "-F", request.format.disk)
     run(["qemu-img", "create", "-q", "-f", "qcow2", *backing, str(disk), size])
     if not request.is_bios:
         shutil.copyfile(EMULATORS[request.architecture][3], folder / "vars.fd")
-    scripts = {f"/run/{name}": (work.packaging / "images" / name).read_text(encoding="utf-8") for name in SCRIPTS}
-    commands = [f"sh /run/first-boot.sh {request.size // 1024}"]
-    write_seed(folder / "seed.img", name="proof", user_data=[cloud_config(scripts, commands)])
-    total = len(CHECK.findall(scripts["/run/boot-test.sh"]))
+    write_seed(folder / "seed.img", name="proof", user_data=[first_boot(work, request)])
+    total = len(CHECK.findall(text_of(work.packaging / "images" / "boot-test.sh"))) + trial.checks
+    lines = (f"proof: skipped {name}: not tested, because test.needs_network names it\n" for name in trial.left_out)
+    (folder / "report").write_text("".join(lines), encoding="utf-8")
+    seconds = BOOT_SECONDS * (1 + len(trial.rounds))
     with stage(f"booting {image.name}"):
-        boot_to_end(machine.argv(folder, disk, folder / "seed.img"), folder, total=total)
+        boot_to_end(machine.argv(folder, disk, folder / "seed.img"), folder, total=total, seconds=seconds)
     report = text_of(folder / "report")
     checks = LINE.findall(report)
     if "proof: end" not in report:
@@ -132,13 +143,30 @@ def run_boot_test(work: Workspace, request: Request, image: Path, *, scratch: Pa
         tail = "\n".join("    " + line for line in console.splitlines()[-TAIL:])
         raise BuildError(f"{image.name}: did not finish its boot test\n{tail}", hint="see its console above")
     if broken := [check for state, check in checks if state == "broken"]:
-        raise BuildError(f"{image.name}: {len(broken)} of {len(checks)} checks failed", hint="see above")
+        causes = "".join(f"\n    {check}" for check in broken)
+        invented = " ".join(trial.invented)
+        hint = invented and f"these have throwaway values, unless test.variables sets them: {invented}"
+        raise BuildError(f"{image.name}: {len(broken)} of {len(checks)} checks failed{causes}", hint=hint)
 
 
-def boot_to_end(argv: Sequence[str], folder: Path, *, total: int) -> None:
+def first_boot(work: Workspace, request: Request) -> dict[str, Any]:
+    """Return the cloud-config that starts the test. Its values reach only the copy, never the image."""
+    trial, source = request.trial, work.packaging / "images"
+    files = {f"/run/{name}": (source / name).read_text(encoding="utf-8") for name in SCRIPTS}
+    files |= {f"{LASTING}/{name}": (source / name).read_text(encoding="utf-8") for name in LASTING_SCRIPTS}
+    if trial.rounds:
+        files[f"{LASTING}/rounds.json"] = json.dumps(trial.rounds)
+    selected = ",".join(trial.rounds[0]) if trial.rounds else "none" if trial.untested else ""
+    command = shlex.join(["sh", "/run/first-boot.sh", str(request.size // 1024), selected, *trial.excused])
+    config = cloud_config(files, [command])
+    config["write_files"] += [file | {"permissions": "0600"} for file in cloud_config(trial.secrets, [])["write_files"]]
+    return config
+
+
+def boot_to_end(argv: Sequence[str], folder: Path, *, total: int, seconds: float = 0.0) -> None:
     """Run a machine until it powers itself off or times out; print each of its ``total`` checks as it is done."""
     process = start(list(argv), log=folder / "qemu.log")
-    deadline = time.monotonic() + BOOT_SECONDS
+    deadline = time.monotonic() + (seconds or BOOT_SECONDS)
     shown = 0
     try:
         while process.poll() is None and time.monotonic() < deadline:

@@ -12,7 +12,7 @@ import tempfile
 import tomllib
 import uuid
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
 
@@ -27,12 +27,13 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.run import find_program, run
 from consul_docker_host.core.workspace import PROJECT, Workspace
+from consul_docker_host.image.trial import Trial
 from consul_docker_host.package.description import Dependency
 from consul_docker_host.package.plan import Rendered
 from pyinfra_deploy.versions import is_within
 
 SIZE = re.compile(r"([1-9][0-9]{0,3})G")
-SUITE = "bookworm"
+SUITE = "trixie"
 # A GPT's 34 sectors, of which the first belongs to a BIOS.
 GPT_BYTES = 34 * 512
 Pack = Callable[[Path], Path]
@@ -67,6 +68,7 @@ class Request:
     lines of sources.list, or such files. ``base`` is an existing image that the packages are
     installed into; without one the system is built from ``packages``. ``files`` and ``scripts`` are the
     user's own, for after the packages. ``consul_version`` is the series or release that the image has and keeps.
+    ``token_command`` is the setting consul.join_token_command, and ``trial`` the boot test's plan for applications.
     """
 
     suite: str
@@ -83,6 +85,8 @@ class Request:
     files: tuple[Rendered, ...] = ()
     scripts: tuple[Path, ...] = ()
     consul_version: str = ""
+    token_command: str = ""
+    trial: Trial = field(default_factory=Trial)
 
     @property
     def stem(self) -> str:
@@ -172,7 +176,8 @@ def with_compose(work: Workspace, request: Request) -> Request:
     suites = tomllib.loads((work.packaging / "images" / "image.toml").read_text(encoding="utf-8"))["suites"]
     if "compose" not in suites[request.suite]:
         others = " or ".join(f"--suite {name}" for name, suite in suites.items() if "compose" in suite)
-        raise BuildError(f"{request.suite} has no Docker Compose 2, which [[applications]] need", hint=f"use {others}")
+        reason = "has no Docker Compose 2, which [[applications]] need"
+        raise BuildError(f"--suite {request.suite}: {reason}", hint=f"use {others}, or leave the suite out")
     return replace(request, packages=(*request.packages, *suites[request.suite]["compose"]))
 
 

@@ -21,10 +21,15 @@ SHARED_PORT = "use another port; if no host runs both applications, leave one ou
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Needs:
-    """What a host must have for an application: its services' ``images``, and values for its ``variables``."""
+    """What a host must have for an application: its services' ``images``, and values for its ``variables``.
+
+    ``open_images`` are the names that need a variable which has no value, and ``bindings`` its fixed ports.
+    """
 
     images: tuple[str, ...]
     variables: tuple[str, ...]
+    open_images: tuple[str, ...] = ()
+    bindings: tuple[Binding, ...] = ()
 
 
 def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
@@ -63,9 +68,13 @@ def needs_of(application: Application, settings: Settings, work: Workspace) -> N
     for section in ("configs", "secrets"):
         variables |= {each.get("environment").text for each in project.top.get(section).keys.values()} - {""}
     given |= settings.test.variables
-    images = (substitute(service.get("image").text, given) for service in project.services.values())
-    names = {name for name, unset in images if name and not unset}
-    return Needs(images=tuple(sorted(names)), variables=tuple(sorted(variables)))
+    images = {text: substitute(text, given) for text in (each.get("image").text for each in project.services.values())}
+    return Needs(
+        images=tuple(sorted({name for name, unset in images.values() if name and not unset})),
+        variables=tuple(sorted(variables)),
+        open_images=tuple(sorted(text for text, (_, unset) in images.items() if unset)),
+        bindings=tuple(read_bindings(project)),
+    )
 
 
 def _project(application: Application, files: Mapping[str, Rendered], work: Workspace) -> Project:

@@ -43,6 +43,8 @@ IRRELEVANT = frozenset(
         *(f"repository.{key}" for key in ("url", "key_file", "channel", "valid_days")),
         *("cloud_init.package_url", "cloud_init.install_programs"),
         *("docker.applications", "test.needs_network", "test.variables"),
+        *(f"image.{key}" for key in ("suite", "base", "format", "architecture", "size", "bios", "mirrors")),
+        *(f"image.{key}" for key in ("consul", "files", "scripts", "preload")),
     }
 )
 # With another value than this one there is no snippet.

@@ -28,9 +28,14 @@ def missing_files(settings: Settings, root: Path) -> Iterator[Fault]:
         if not application.directory or not path.is_dir():
             reason = f"{path} is not a directory" if application.directory else "is empty"
             yield Fault(f"{key}.directory", f"{reason}; name the directory that has the Compose file")
-        for image in application.images if directory else ():
-            if (root / image).resolve().is_relative_to((root / directory).resolve()):
-                yield Fault(f"{key}.images", f"{image!r} is in the overlay, so the package would have it; move it out")
+        yield from _in_overlay(f"{key}.images", application.images, root, directory)
+    yield from _in_overlay("image.preload", settings.image.preload, root, directory)
+
+
+def _in_overlay(key: str, images: tuple[str, ...], root: Path, directory: str) -> Iterator[Fault]:
+    for image in images if directory else ():
+        if (root / image).resolve().is_relative_to((root / directory).resolve()):
+            yield Fault(key, f"{image!r} is in the overlay, so the package would have it; move it out")
 
 
 def archive_key(root: Path, key_file: str) -> str:

@@ -415,6 +415,30 @@ class Trial(Table):
     ] = {}
 
 
+class Image(Table):
+    """The disk image; the flags of `cdh image` override these keys."""
+
+    suite: v.Text = ""
+    base: v.Text = ""
+    format: Literal["qcow2", "raw", "vhd", "gce", "tar"] = "qcow2"
+    architecture: v.Text = ""
+    size: v.Text = ""
+    bios: StrictBool = False
+    mirrors: tuple[v.Text, ...] = ()
+    consul: v.Text = ""
+    files: tuple[v.Text, ...] = ()
+    scripts: tuple[v.Text, ...] = ()
+    preload: tuple[v.Text, ...] = ()
+
+    def faults(self) -> Iterator[Fault]:
+        """Yield the keys for a new system, if an existing one is named."""
+        for key in ("suite", "mirrors", "bios"):
+            if self.base and getattr(self, key):
+                yield Fault(
+                    key, "cannot be combined with base, which already provides the system; remove one", ("base",)
+                )
+
+
 class Settings(Table):
     """All settings of one build."""
 
@@ -431,14 +455,16 @@ class Settings(Table):
     metrics: Metrics = Metrics()
     repository: Repository
     cloud_init: CloudInit
+    image: Image = Image()
     test: Trial = Trial()
     services: tuple[Service, ...] = ()
     applications: tuple[Application, ...] = ()
 
     @property
     def application_images(self) -> tuple[str, ...]:
-        """The image files of all applications, relative to the project and without repeats."""
-        return tuple(dict.fromkeys(name for application in self.applications for name in application.images))
+        """The image files of all applications and of image.preload, relative to the project and without repeats."""
+        names = (name for application in self.applications for name in application.images)
+        return tuple(dict.fromkeys((*names, *self.image.preload)))
 
     def faults(self) -> Iterator[Fault]:
         """Yield broken rules between tables, and between services."""

@@ -74,7 +74,8 @@ def boot_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
     image = tmp_path / "x.raw"
     image.write_bytes(bytes(1 << 20))
 
-    def booted(_: object, folder: Path, *, total: int) -> None:
+    def booted(_: object, folder: Path, *, total: int, seconds: float) -> None:
+        assert seconds == boot_test.BOOT_SECONDS
         assert total >= 10, "as many as the script has"
         (folder / "report").write_text(text)
         boot_test.show_checks(folder / "report", 0, 2)
@@ -100,7 +101,7 @@ def test_an_image_that_keeps_every_promise_is_accepted(
 @pytest.mark.slow
 @pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
 def test_a_broken_promise_is_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(BuildError, match="1 of 2 checks failed"):
+    with pytest.raises(BuildError, match=r"1 of 2 checks failed\n    two: why$"):
         boot_with("proof: ok one\nproof: broken two: why\nproof: end\n", tmp_path, monkeypatch)
 
 

@@ -12,6 +12,7 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
+from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image import (
     SCRATCH,
     fill_image,
@@ -20,6 +21,7 @@ from consul_docker_host.image import (
     pack_disk,
     place_image,
     scratch_folder,
+    set_aside,
     size_of,
     write_tar,
 )
@@ -85,6 +87,15 @@ def test_an_existing_image_gets_consul_only_if_it_has_none(tmp_path, monkeypatch
     made = fill_image(None, request, disk, tmp_path / "x.tar", epoch=EPOCH, emulated=(), consul=lambda: release)
     assert [deb.name for deb in filled] == debs
     assert ("file release.deb" in made.inputs) == bool(debs)
+
+
+def test_an_earlier_image_is_set_aside_with_its_files_and_others_stay(tmp_path: Path) -> None:
+    (tmp_path / "images").mkdir()
+    for name in ("x.raw", "x.raw.sha256", "y.raw"):
+        (tmp_path / "images" / name).touch()
+    set_aside(Workspace(out=tmp_path), "x.raw")
+    left = sorted(str(path.relative_to(tmp_path / "images")) for path in tmp_path.rglob("*.raw*"))
+    assert left == ["earlier/x.raw", "earlier/x.raw.sha256", "y.raw"]
 
 
 def test_a_tar_holds_the_tree_sorted_by_name(tmp_path: Path) -> None:

@@ -128,7 +128,8 @@ secrets: {key: {environment: KEY}}
     settings, work = project(tmp_path, {"compose.yaml": compose}, SHOP + "[test]\nvariables = { GIVEN = 2 }\n")
     assert render_applications(settings, work)
     variables = ("A", "B", "C", "GIVEN", "H", "KEY", "UNKNOWN")
-    assert needs_of(settings.applications[0], settings, work) == Needs(images=("a:1", "b:2"), variables=variables)
+    needs = Needs(images=("a:1", "b:2"), variables=variables, open_images=("c:$UNKNOWN",))
+    assert needs_of(settings.applications[0], settings, work) == needs
 
 
 def test_an_image_gets_compose_or_names_the_suite_that_has_it():

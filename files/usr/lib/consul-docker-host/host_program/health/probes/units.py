@@ -6,9 +6,10 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from host_program import state
 from host_program.settings import Host
 from host_program.system import systemd
-from host_program.system.files import read_text
+from host_program.system.files import matching, read_text
 from host_program.system.output import PROGRAM, shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
@@ -32,8 +33,10 @@ class Failed(NamedTuple):
 
 
 def look(host: Host) -> tuple[Failed, ...]:
-    """Return the overlay's units that do not work."""
+    """Return the overlay's units that do not work, and the one that has failed to load a disk image's containers."""
     names = sorted({name.replace("@.", "@*.") for name in _names(host) if not LEFT_OUT.fullmatch(name)})
+    if matching(host, f"{state.PRELOAD}/*"):
+        names.append(f"{PROGRAM}-preload.service")
     units = systemd.show(*names).values() if names else ()
     wanted = set(_wanted_by_target(host)) if names else set()
     return tuple(

@@ -1,0 +1,156 @@
+"""Get the container images of the applications, so that a first boot needs no registry."""
+
+from __future__ import annotations
+
+import json
+import os
+import tarfile
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.report import stage, warn
+from consul_docker_host.core.run import Result, find_program, network_environment, run
+from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.image.declared import place_of
+from consul_docker_host.image.request import Request, container_architecture
+from consul_docker_host.package.applications import needs_of
+from consul_docker_host.settings.model import Settings
+from consul_docker_host.settings.sources import Source
+
+ZSTD = b"\x28\xb5\x2f\xfd"
+DOCKER_SECONDS = 3600.0
+SAVE = "write it with: docker save --output FILE IMAGE"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Missing:
+    """An image that no file has. ``place`` names its application for messages; ``is_optional``: hosts may pull it."""
+
+    image: str
+    place: str
+    is_optional: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Wanted:
+    """What the applications add to a request: their files by the names in the image, and the images that these lack."""
+
+    files: dict[str, Path]
+    missing: tuple[Missing, ...]
+
+
+def full_name(image: str) -> str:
+    """Return one spelling for all references that mean the same tag."""
+    name = image.removeprefix("index.docker.io/").removeprefix("docker.io/").removeprefix("library/")
+    return name if ":" in name.rpartition("/")[2] else f"{name}:latest"
+
+
+def names_in(path: Path, place: str) -> set[str] | None:
+    """Return the tags in a file of `docker save`; None if only Docker can tell."""
+    if not path.is_file():
+        raise BuildError(f"{place} {path}: no such file", hint=SAVE)
+    with path.open("rb") as file:
+        if file.read(len(ZSTD)) == ZSTD:
+            return None
+    try:
+        with tarfile.open(path) as archive:
+            members = {os.path.normpath(member.name): member for member in archive}
+            listing = archive.extractfile(members["manifest.json"]) if "manifest.json" in members else None
+            if listing is None and not {"index.json", "repositories"}.isdisjoint(members):
+                return None
+            listed = json.loads(listing.read() if listing else b"")
+            return {full_name(tag) for entry in listed for tag in entry.get("RepoTags") or ()}
+    except (tarfile.TarError, OSError, EOFError, ValueError, TypeError, AttributeError):
+        raise BuildError(f"{place} {path}: is not a complete archive of container images", hint=SAVE) from None
+
+
+def find_wanted(work: Workspace, settings: Settings, request: Request, sources: Sequence[Source] = ()) -> Wanted:
+    """Return what the applications need; one BuildError has every file and reference that cannot be preloaded."""
+    mistakes, files = Mistakes(), dict[str, Path]()
+    archives = {path.resolve(): "--preload" for path in request.preload}
+    for index, application in enumerate(settings.applications):
+        place = f"{place_of(sources, 'applications', index, 'images')}: applications.{index + 1}.images:"
+        for number, name in enumerate(application.images, 1):
+            if (path := (work.project / name).resolve()) not in archives:
+                # Two applications may each have an image.tar.
+                archives[path], files[f"{application.name}.{number}.{path.name}"] = place, path
+    found = []
+    for path, place in archives.items():
+        with mistakes.collected():
+            found.append(names_in(path, place))
+            if path in files.values() and (other := container_architecture(path)) not in ("", request.architecture):
+                reason = f"is for {other}, but the image is for {request.architecture}"
+                raise BuildError(f"{place} {path}: {reason}", hint=f"give one for {request.architecture}")
+    mistakes.refuse()
+    names = {name for each in found for name in each or ()}
+    missing = [each for each in _needed(work, settings, sources, mistakes) if full_name(each.image) not in names]
+    mistakes.refuse()
+    if None in found:
+        for each in missing:
+            warn(f"{each.place}: only the boot test can tell whether a file has {each.image}")
+        missing = []
+    return Wanted(files=files, missing=tuple(missing))
+
+
+def _needed(work: Workspace, settings: Settings, sources: Sequence[Source], mistakes: Mistakes) -> Iterator[Missing]:
+    """Yield the images that can be preloaded, and report the others."""
+    for index, application in enumerate(settings.applications):
+        place = f"{place_of(sources, 'applications', index, 'name')}: application {application.name}"
+        needs, is_optional = needs_of(application, settings, work), application.name in settings.test.needs_network
+        for image in (*needs.images, *needs.open_images):
+            each = Missing(image=image, place=place, is_optional=is_optional)
+            with mistakes.collected():
+                if image in needs.open_images:
+                    _give_up(each, "a variable in its name has no value", "give it the hosts' value in test.variables")
+                elif "@" in image:
+                    _give_up(each, "docker load drops digests", "name the image by a tag alone")
+                else:
+                    yield each
+
+
+def _give_up(missing: Missing, reason: str, remedy: str) -> None:
+    message = f"{missing.place}: {missing.image} cannot be preloaded: {reason}"
+    if not missing.is_optional:
+        raise BuildError(message, hint=f"{remedy}; or add the application to test.needs_network, so that hosts pull it")
+    warn(f"{message}; hosts will pull it")
+
+
+def gather(wanted: Wanted, folder: Path, architecture: str) -> tuple[Path, ...]:
+    """Return the files to preload, in a new directory; this machine's Docker provides the missing images."""
+    folder.mkdir()
+    for name, path in wanted.files.items():
+        (folder / name).symlink_to(path)
+    mistakes, saved = Mistakes(), set[str]()
+    for each in wanted.missing:
+        if (name := full_name(each.image)) in saved:
+            continue
+        with mistakes.collected(), stage(f"getting {each.image} from Docker"):
+            if reason := _save(name, folder / f"docker-image-{len(saved) + 1}.tar", architecture):
+                remedy = "write it to a file with docker save, and add that to the application's `images`"
+                _give_up(each, f"no file of `images` or `preload` has it, and {reason}", remedy)
+            else:
+                saved.add(name)
+    mistakes.refuse()
+    return tuple(sorted(folder.iterdir()))
+
+
+def _save(name: str, target: Path, architecture: str) -> str:
+    """Write an image of this machine's Docker, which pulls it if necessary; return why that is impossible."""
+    if find_program("docker") is None:
+        return "this machine has no Docker"
+    done = _docker("image", "inspect", "--format={{.Architecture}}", "--", name)
+    if done.returncode:
+        done = _docker("pull", "--quiet", f"--platform=linux/{architecture}", "--", name)
+    elif done.stdout.strip() != architecture:
+        return f"this machine's Docker has it for {done.stdout.strip()}, not for {architecture}"
+    if not done.returncode:
+        done = _docker("save", f"--output={target}", "--", name)
+    last = done.stderr.strip().rpartition("\n")[2]
+    return f"this machine's Docker cannot get it: {last}" if done.returncode else ""
+
+
+def _docker(*words: str) -> Result:
+    own = {name: value for name, value in os.environ.items() if name.startswith("DOCKER_")}
+    return run(["docker", *words], env=network_environment() | own, timeout=DOCKER_SECONDS, check=False)
