@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.settings.load import positions
 from consul_docker_host.settings.model import Image
-from consul_docker_host.settings.sources import Source
+from consul_docker_host.settings.positions import find_lines
+from consul_docker_host.settings.sources import Source, default_of
 
 # The keys whose flags have other names.
 FLAGS = {"scripts": "script", "mirrors": "mirror", "consul": "with"}
@@ -39,9 +40,13 @@ def overridden(work: Workspace, declared: Image, flags: Mapping[str, Any]) -> Im
 
 def place_of(sources: Sequence[Source], *key: str | int) -> str:
     """Return the file and the line that set a key; empty if the user has not set it."""
+    names = [str(part) for part in itertools.takewhile(lambda part: isinstance(part, str), key)]
     for source in reversed(sources):
-        if (line := positions(source).get(key)) is not None:
-            return f"{source.name}:{line}" if line else source.name
+        if line := find_lines(source.text).get(key):
+            return f"{source.name}:{line}"
+        # --set has no lines, and can only replace a whole list.
+        if not source.text and default_of(source.tables, names) is not None:
+            return source.name
     return ""
 
 

@@ -38,9 +38,9 @@ def request_of(tmp_path, monkeypatch):
     monkeypatch.setattr("consul_docker_host.image.open_place", lambda *_, **__: place)
     monkeypatch.setattr("consul_docker_host.image.make_image", lambda _, asked, *__, **___: made.append(asked) or ())
 
-    def request_of(text, **flags):
+    def request_of(text, *pairs, **flags):
         (tmp_path / "cdh.toml").write_text(text)
-        image.make_image(proof=False, settings=Given(found=project_file()), **flags)
+        image.make_image(proof=False, settings=Given(found=project_file(), pairs=pairs), **flags)
         return made[-1]
 
     with started_as(Invocation(command="cdh", project=tmp_path)):
@@ -65,6 +65,8 @@ def test_a_flag_overrides_its_key(request_of, tmp_path):
     assert request_of('[image]\nbase = "gone.raw"\n', suite="trixie").base is None
     with pytest.raises(BuildError, match=r"^--base gone.raw: no such file$"):
         request_of(DECLARED, base="gone.raw")
+    with pytest.raises(BuildError, match=r"^--set: image.size: 1G: "):
+        request_of(DECLARED, "image.size=1G")
 
 
 @pytest.mark.parametrize(
