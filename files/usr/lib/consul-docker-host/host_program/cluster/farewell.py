@@ -6,6 +6,7 @@ has no right to prune a member. So a temporary agent takes the name for a moment
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -14,6 +15,9 @@ from host_program.consul import admin_agent
 from host_program.consul.config import effective
 from host_program.settings import Host
 from host_program.system.output import PROGRAM, Failure, warn
+
+# Gossip drops the news of a member's arrival as soon as it has that of its departure, and only the first has the tags.
+SPREAD_SECONDS = 2
 
 
 @contextmanager
@@ -30,6 +34,7 @@ def forgotten(host: Host, name: str) -> Iterator[None]:
         try:
             with admin_agent.started(host, directory, {**document, "node_name": name}) as process:
                 admin_agent.wait_for_cluster(host, f"{directory}/http.sock", process, f"{directory}/log")
+                time.sleep(SPREAD_SECONDS)
         except Failure as failure:
             warn(str(failure))
             warn_of_listing(host, name)
