@@ -1,7 +1,9 @@
 #!/bin/sh
-# Gives a container without a network an uplink to the bridge of the namespace "site". Only the two test hosts are on
-# that bridge, so no packet can leave them. The server has the namespace, and "cdh-link" is the wire to the client.
-# $1: the host's address, $2: that of its gateway, $3: the interface, $4: the role, $5: the other host's address, if any.
+# Gives a container without a network an uplink to the bridge of the namespace "site". Only the two
+# test hosts are on that bridge, so no packet can leave them. The server has the namespace, and
+# "cdh-link" is the wire to the client.
+# $1: the host's address, $2: that of its gateway, $3: the interface, $4: the role, $5: the other
+# host's address, if any.
 set -eu
 role=${4:-server} other=${5:-}
 if [ "$role" = client ]; then

@@ -34,7 +34,10 @@ add_rpm() {
 # add_any FAMILY
 add_any() {
     for name in $NAMES; do
-        if [ "$1" = rpm ]; then add_rpm "$name"; else add_deb "$name"; fi || continue
+        case $1 in
+            rpm) add_rpm "$name" || continue ;;
+            *) add_deb "$name" || continue ;;
+        esac
         ! has_compose || return 0
     done
     return 1

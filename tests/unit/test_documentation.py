@@ -39,6 +39,7 @@ MADE = re.compile(
     r"/etc/default/consul-docker-host|/etc/apt/.*|/usr/share/keyrings/.*|/var/lib/node_exporter/.*"
     r"|/(run|var/lib)/consul-docker-host(/.*)?|/etc/consul-docker-host/secrets"
     r"|/etc/consul-docker-host/(cluster.*|left-TIME|restored)|/var/backups/consul-docker-host.*"
+    r"|/var/lib/consul-docker-host-applications/.*|/etc/consul-docker-host/applications/.*"
     r"|/var/lib/prometheus/.*|/usr/share/consul-docker-host/policies/NAME\.hcl"
     r"|/etc/systemd/system/consul\.service\.d/51-consul-docker-host-sandbox\.conf"
 )
@@ -130,7 +131,7 @@ def test_every_setting_exists(path: Path) -> None:
     names = setting_names()
     tops = "|".join(sorted({name for name in names if "." not in name}))
     files = r"(?:service|hcl|json|conf|d|example|env|toml|yaml|md|target|deb|io|tar|token|snap)\b"
-    dotted = re.compile(rf"(?<![\w./-])(?:{tops})\.(?!{files})[a-z_]+(?:\.[a-z_]+)*")
+    dotted = re.compile(rf"(?<![\w./-])(?<!inv )(?:{tops})\.(?!{files})[a-z_]+(?:\.[a-z_]+)*")
     if path.name == "commands.md":  # it has keys of JSON
         return
     for line in code_of(path.read_text(encoding="utf-8")):

@@ -95,7 +95,8 @@ def _load(server: InstalledHost, archive: Path) -> str:
 
     def load(host: InstalledHost) -> str:
         put_file(host.container, f"{WORK}/images.tar", archive)
-        done = host.run(f"docker load --input {WORK}/images.tar && rm {WORK}/images.tar", check=False, seconds=600)
+        done = host.run(["docker", "load", "--input", f"{WORK}/images.tar"], check=False, seconds=600)
+        host.run(["rm", f"{WORK}/images.tar"])
         return f"Docker cannot load {archive}: {done.stderr.strip()}" if done.returncode else ""
 
     return max(on_each(server, load))

@@ -28,7 +28,7 @@ def form(server: InstalledHost) -> None:
     # The client joins while `init` still checks the server.
     _begin(server, "init")
     record, forming = (membership.path(name) for name in (membership.RECORD, membership.FORMING))
-    _await(server, "init", enough=f"test -e {record} && test ! -e {forming}")
+    _await(server, "init", enough=f"-e {record} -a ! -e {forming}")
     provision.await_server_name(server)
     for client in clients:
         client.put(f"{WORK}/join.token", server.output([PROJECT, "token"]), mode=0o600)
@@ -45,10 +45,10 @@ def _begin(host: InstalledHost, command: str) -> None:
     host.run(["setsid", "--fork", "sh", "-c", f"exec >{LOG} 2>&1; {PROJECT} {command}; echo $? >{CODE}"])
 
 
-def _await(host: InstalledHost, command: str, enough: str = "false") -> None:
-    """Wait until the command has ended well, or until the line of shell ``enough`` succeeds."""
+def _await(host: InstalledHost, command: str, enough: str = "") -> None:
+    """Wait until the command has ended well, or until the expression ``enough`` of test(1) is true."""
     try:
-        host.wait_until(f"test -s {CODE} || {{ {enough}; }}", COMMAND_SECONDS)
+        host.wait_until(f"test -s {CODE}" + (enough and f" -o {enough}"), COMMAND_SECONDS)
     except AssertionError:
         raise AssertionError(f"{host.name}: {PROJECT} {command} does not get a working host") from None
     if host.run(["cat", CODE], check=False).stdout.strip() not in {"", "0"}:

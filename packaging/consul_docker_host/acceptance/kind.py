@@ -5,15 +5,16 @@ from __future__ import annotations
 import json
 import re
 import tempfile
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 from consul_docker_host.acceptance.consul import Consul
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.settings.join_tokens import DECIDED, SOURCES
-from consul_docker_host.settings.model import Settings
 from consul_docker_host.verify.parsers import CONSUL_FOLDER, validate_consul
 
 # The keys, in HCL or JSON, by which a file of Consul describes its cluster.
@@ -27,16 +28,16 @@ ROLES = {
 }
 
 
-def other_cluster(settings: Settings, plan: Plan) -> str:
+def other_cluster(settings: Mapping[str, Any], plan: Plan) -> str:
     """Return the settings and files that describe another cluster than one of `init`; empty if there are none."""
-    consul = settings.consul.model_dump()
+    consul = settings["consul"]
     if any(consul[name] for name in SOURCES):
         return ""
     named = [f"consul.{name}" for name, idle in DECIDED.items() if consul[name] != idle]
     named += ["consul.retry_join"] if consul["retry_join"] else []
     # In a cluster of `init`, this level gives no more of the API than "open".
     named += ["consul.access"] if consul["access"] == "full" else []
-    named += ["registrator.token_file"] if settings.registrator.token_file else []
+    named += ["registrator.token_file"] if settings["registrator"]["token_file"] else []
     texts = {"consul.extra": json.dumps(consul["extra"], default=str)}
     for entry in plan.entries:
         if entry.origin and entry.path.startswith(CONSUL_FOLDER):

@@ -164,7 +164,7 @@ def build_subjects(
     with only_one(work):
         plan = make_plan(chosen, work)
         no_client = cluster.validate_roles(plan, consul, chosen.consul.role) if consul else ""
-        other_cluster = cluster.other_cluster(chosen, plan)
+        other_cluster = cluster.other_cluster(chosen.model_dump(), plan)
     paths = (Path(entry.path) for entry in plan.entries if is_own_unit(entry))
     # Neither drop-ins nor templates can be started.
     units = {path.name for path in paths if path.parent.name == "system" and "@." not in path.name}

@@ -34,6 +34,7 @@ SAMPLES = {
     "listen": ("all|ALL|10.0.0.1|fd00::1", "eth0|10.0.0.1#53", ""),
     "bridges": ("br-*|lxdbr0", "*|br**|a-name-of-sixteen", "0br"),
     "prefixes": ("traefik.|urlprefix-", "traefik.*|.a", ""),
+    "applications": ("shop|none|all|a_b-1", "-a|a/b|a.b", ""),
     "interface": ("tailscale0|eth0.100", "a b|wg*|a-name-of-sixteen", ""),
     "image": ("r.example:5000/a/b:1.2", "--privileged|a b", "a/B:1"),
     "text": ("-explicit", "-\x1b", "-tags a"),

@@ -28,7 +28,7 @@ def test_the_settings_that_rule_out_init_are_named(tmp_path, table, file, expect
     (tmp_path / "etc/consul.d").mkdir(parents=True)
     (tmp_path / "etc/consul.d/a.hcl").write_text(file)
     plan = SimpleNamespace(tree=tmp_path, entries=[SimpleNamespace(path="etc/consul.d/a.hcl", origin="files/a.hcl")])
-    assert other_cluster(project_settings(Workspace(), tmp_path / "site.toml"), plan) == expected
+    assert other_cluster(project_settings(Workspace(), tmp_path / "site.toml").model_dump(), plan) == expected
 
 
 @pytest.mark.parametrize(

@@ -61,7 +61,7 @@ def test_an_image_is_made_with_and_without_a_place(built, monkeypatch, has_proof
 
 
 def test_a_proof_needs_the_emulator(built, monkeypatch):
-    monkeypatch.setenv("PATH", "")
+    monkeypatch.setattr("consul_docker_host.image.boot_test.find_program", lambda _: None)
     with pytest.raises(BuildError, match="for the boot test"):
         machine.refuse_missing_tools(request.read_request(built, **OPTIONS), has_proof=True)
     with pytest.raises(BuildError, match="qemu-system-x86"):
