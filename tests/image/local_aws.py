@@ -1,5 +1,6 @@
 """moto on the loopback, and the environment that leads every AWS client to it and nowhere else."""
 
+import contextlib
 import os
 
 import boto3
@@ -10,12 +11,19 @@ from moto.server import ThreadedMotoServer
 from consul_docker_host.core.run import network_environment, run
 from tests.support.needs import need
 
-REGION = "eu-central-1"
+REGION, ACCOUNT = "eu-central-1", "123456789012"
 
 
 @pytest.fixture
 def aws(monkeypatch, tmp_path):
     """Give the variables for programs; boto3 in the test has them too."""
+    with running_moto(monkeypatch, tmp_path) as variables:
+        yield variables
+
+
+@contextlib.contextmanager
+def running_moto(monkeypatch, tmp_path):
+    """Give the same for longer than one test."""
     server = ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
     server.start()
     variables = {
@@ -33,8 +41,10 @@ def aws(monkeypatch, tmp_path):
         monkeypatch.setenv(name, value)
     monkeypatch.setattr(boto3, "DEFAULT_SESSION", None)
     BackendDict.reset()
-    yield variables
-    server.stop()
+    try:
+        yield variables
+    finally:
+        server.stop()
 
 
 def call(service, operation, **arguments):

@@ -15,8 +15,8 @@ from tests.unit.kit import fake_program
 __all__ = ["aws"]  # pytest finds fixtures here
 
 PAGE = ROOT / "docs" / "install" / "cloud.md"
-# Other tests install the builder, make and upload images, and run Terraform.
-LEFT_OUT = ("uv ", "sudo ", "cdh image.ami", "terraform ")
+# Other tests install the builder, and make and upload images.
+LEFT_OUT = ("uv ", "sudo ", "cdh image.ami")
 CDH = f'exec {sys.executable} -c "from consul_docker_host.commands.cdh import main; main()" "$@"'
 
 
@@ -27,14 +27,12 @@ def user_data(instance):
 
 @pytest.mark.long
 @pytest.mark.timeout(1200)
-def test_the_commands_start_two_instances_and_delete_the_tokens(aws, tmp_path):
+def test_the_commands_start_two_instances(aws, tmp_path):
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin" / "aws").symlink_to(install_client("awscli==2.36.47", tmp_path / "cli") / "bin" / "aws")
     fake_program(tmp_path / "bin", "cdh", CDH)
     (tmp_path / "project").mkdir()
     call("ec2", "create_key_pair", KeyName="mine")
-    for name in ("founder", "server", "client"):
-        call("ssm", "put_parameter", Name=f"/consul/tokens/{name}", Type="String", Value="old")
     ami = call("ec2", "describe_images")["Images"][0]["ImageId"]
     environment = {
         **aws,
@@ -56,4 +54,3 @@ def test_the_commands_start_two_instances_and_delete_the_tokens(aws, tmp_path):
     assert "bootstrap_expect" in user_data(first)
     assert (own["ImageId"], user_data(own).splitlines()[0]) == (ami, "#!/bin/sh")
     assert len(user_data(first).encode()) <= 16 * 1024
-    assert call("ssm", "describe_parameters")["Parameters"] == []

@@ -1,141 +1,202 @@
-"""Terraform's example, applied to moto by Terraform and its AWS provider. moto boots nothing and has no refresh."""
+"""The module, applied to moto by Terraform and its AWS provider. moto boots nothing and has no refresh."""
 
 import base64
+import fnmatch
 import json
-import shutil
 
 import hcl2
 import pytest
-import yaml
-from moto.autoscaling.responses import AutoScalingResponse
-from moto.core.responses import ActionResult
 
-from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from tests.image.local_aws import REGION, aws, call, install_client
-from tests.support.programs.conda import TERRAFORM
+from tests.image.local_aws import ACCOUNT, REGION, aws, call
+from tests.image.terraform_kit import (
+    FOLDER,
+    amis,
+    group_of,
+    instances,
+    new_project,
+    plugins,
+    requests,
+    resources,
+    template,
+    user_data,
+)
+from tests.support.programs.cloud_init import unpacked
+from tests.support.releases import export_release
 
-__all__ = ["aws"]  # pytest finds fixtures here
+__all__ = ["aws", "plugins", "requests"]  # pytest finds fixtures here
 
-FOLDER = ROOT / "packaging" / "images" / "terraform"
+FORMER = "5f246b5f"
+SCRIPTS, SETTINGS = "/usr/local/lib/consul-ec2", "etc/default/consul-docker-host"
+PARAMETERS = f"arn:aws:ssm:{REGION}:{ACCOUNT}:parameter/consul"
+TOKENS = {"token_path": "/consul/tokens"}
+WARNING = "neither TLS nor ACLs"
+OWN = f"""#cloud-config
+packages: [htop]
+write_files:
+  - {{path: /etc/shop.env, permissions: 0600, content: "PASSWORD=s\u00e9same ${{x}}"}}
+  - {{path: /{SETTINGS}, content: "APPLICATIONS=all"}}
+runcmd: [echo mine]
+"""
 
 
-def test_the_hook_abandons_by_default_and_waits_longer_than_the_script():
-    resources = hcl2.loads((FOLDER / "main.tf").read_text())["resource"]
-    (group,) = [each['"aws_autoscaling_group"']['"docker"'] for each in resources if '"aws_autoscaling_group"' in each]
+def test_the_hook_abandons_by_default_and_outlasts_several_heartbeats():
+    found = hcl2.loads((FOLDER / "main.tf").read_text())["resource"]
+    (group,) = [each['"aws_autoscaling_group"']['"docker"'] for each in found if '"aws_autoscaling_group"' in each]
     (hook,) = group["initial_lifecycle_hook"]
     assert hook["default_result"] == '"ABANDON"'
-    assert "\nSTEP_SECONDS = 180.0\n" in (FOLDER / "join.py").read_text()
-    assert hook["heartbeat_timeout"] > 4 * 180
+    assert "HEARTBEAT_SECONDS = 5.0, 60.0\n" in (FOLDER / "join.py").read_text()
+    assert hook["heartbeat_timeout"] > 10 * 60
 
 
 @pytest.fixture
-def terraform(aws, tmp_path):
-    """Give a function that runs Terraform in a copy of the example."""
-    shutil.copytree(FOLDER, tmp_path / "example")
-    plugins = install_client("terraform-provider-aws==6.46.0", tmp_path / "provider") / "plugins"
-    environment = {**aws, "CHECKPOINT_DISABLE": "1", "HOME": str(tmp_path), "TF_CLI_ARGS": "-no-color"}
-
-    def command(*words):
-        return run([str(TERRAFORM.path()), *words], cwd=tmp_path / "example", env=environment, timeout=500)
-
-    command("init", f"-plugin-dir={plugins}")
-    yield command
-    shutil.rmtree(tmp_path / "provider")
+def project(aws, plugins, tmp_path):
+    return new_project(tmp_path / "project", aws, plugins)
 
 
 @pytest.fixture
-def requests(monkeypatch):
-    """Give the list of the requests that change the group, with their parameters."""
-    seen = []
-    original = AutoScalingResponse.call_action
+def first_boot(tmp_path_factory):
+    """Give a function that returns what cloud-init makes of a template's user data, and the root with its files."""
 
-    def call_action(response):
-        if not response._get_action().startswith("Describe"):
-            seen.append((response._get_action(), {key: value for key, (value,) in response.querystring.items()}))
-        return original(response)
+    def boot(prefix):
+        root, cloud_init = tmp_path_factory.mktemp("root"), unpacked()
+        config = cloud_init.merge(tmp_path_factory.mktemp("cloud"), user_data(prefix))
+        assert cloud_init.write_files(config, root) == ""
+        return config, root
 
-    def start_instance_refresh(_):
-        return ActionResult({"InstanceRefreshId": "1"})
-
-    monkeypatch.setattr(AutoScalingResponse, "call_action", call_action)
-    monkeypatch.setattr(AutoScalingResponse, "start_instance_refresh", start_instance_refresh, raising=False)
-    return seen
+    return boot
 
 
-def instances(role):
-    filters = [{"Name": "tag:consul", "Values": [role]}, {"Name": "instance-state-name", "Values": ["running"]}]
-    found = call("ec2", "describe_instances", Filters=filters)["Reservations"]
-    return sorted(each["InstanceId"] for reservation in found for each in reservation["Instances"])
-
-
-def newest_template(role):
-    """Return the cloud-config of a role's new instances, and the policy of their profile."""
-    templates = call("ec2", "describe_launch_templates")["LaunchTemplates"]
-    (name,) = [each["LaunchTemplateName"] for each in templates if f"-{role}-" in each["LaunchTemplateName"]]
-    versions = call("ec2", "describe_launch_template_versions", LaunchTemplateName=name)["LaunchTemplateVersions"]
-    data = max(versions, key=lambda each: each["VersionNumber"])["LaunchTemplateData"]
-    user_data = base64.b64decode(data["UserData"])
-    assert user_data.startswith(b"#cloud-config\n")
-    assert len(user_data) < 16 * 1024
-    profile = call("iam", "get_instance_profile", InstanceProfileName=data["IamInstanceProfile"]["Name"])
-    owner = profile["InstanceProfile"]["Roles"][0]["RoleName"]
-    (policy,) = call("iam", "list_role_policies", RoleName=owner)["PolicyNames"]
-    return yaml.safe_load(user_data), call("iam", "get_role_policy", RoleName=owner, PolicyName=policy)[
-        "PolicyDocument"
-    ]
+def sizes(project, cluster):
+    group = group_of(project.outputs(cluster)["group"])
+    return group["MinSize"], group["DesiredCapacity"], group["MaxSize"]
 
 
 @pytest.mark.long
-@pytest.mark.timeout(1200)
-def test_the_hook_precedes_the_hosts_and_a_new_image_launches_before_it_terminates(terraform, requests):
-    terraform("fmt", "-check", "-diff")
-    subnets = [each["SubnetId"] for each in call("ec2", "describe_subnets")["Subnets"]]
-    old, new = [each["ImageId"] for each in call("ec2", "describe_images")["Images"][:2]]
-    apply = ("apply", "-auto-approve", "-input=false", f"-var=subnets={json.dumps(subnets)}", "-var=servers=3")
+@pytest.mark.timeout(1800)
+def test_clusters_stay_apart_and_a_new_image_keeps_the_servers_and_the_capacity(project, requests, first_boot):
+    old, new, of_servers = amis()[:3]
+    shop = TOKENS | {"name": "shop", "min_size": 1, "max_size": 6, "applications": ["shop", "blog"]}
+    shop |= {"cloud_config": OWN, "server_cloud_config": OWN, "backup_bucket": "kept"}
+    shop |= {"server_ami": of_servers, "server_instance_type": "t3.small"}
+    # Its name begins with the other's. The parameter with its key does not exist, so Terraform cannot have read it.
+    plain = {"name": "shop-2", "size": 3, "encrypted": False, "applications": []}
+    project.declare(default=TOKENS, shop=shop, plain=plain)
+    project.run("fmt", "-check", "-diff", "-recursive", "module")
+    assert WARNING in project.run("apply").stdout
+    outputs = {name: project.outputs(name) for name in ("default", "shop", "plain")}
 
-    # The parameter with the key does not exist here, so Terraform cannot have read it.
-    terraform(*apply, f"-var=ami={old}")
-    (_, create), (_, hook), (_, grow) = requests
-    assert (create["MaxSize"], grow["DesiredCapacity"]) == ("0", "3")
-    assert (hook["LifecycleHookName"], hook["DefaultResult"]) == ("check", "ABANDON")
-    servers = instances("server")
-    assert len(servers) == 3
+    group = outputs["shop"]["group"]
+    (_, create), (_, hook), (_, grow) = [each for each in requests if each[1]["AutoScalingGroupName"] == group]
+    assert (create["MaxSize"], hook["LifecycleHookName"], grow["MinSize"]) == ("0", "check", "1")
+    assert [sizes(project, name) for name in outputs] == [(3, 3, 4), (1, 1, 6), (3, 3, 4)]
 
-    template = create["LaunchTemplate.LaunchTemplateId"]
-    (version,) = call("ec2", "describe_launch_template_versions", LaunchTemplateId=template)["LaunchTemplateVersions"]
-    user_data = base64.b64decode(version["LaunchTemplateData"]["UserData"])
-    assert user_data.startswith(b"#cloud-config\n")
-    assert len(user_data) < 16 * 1024
-    assert yaml.safe_load(user_data) == {
-        "write_files": [{"path": "/run/consul-join.py", "content": (FOLDER / "join.py").read_text()}],
-        "runcmd": [["python3", "/run/consul-join.py", "/consul/gossip-key", "--hook", "check"]],
-    }
-
-    (role,) = [each["RoleName"] for each in call("iam", "list_roles")["Roles"]]
-    (name,) = call("iam", "list_role_policies", RoleName=role)["PolicyNames"]
-    policy = call("iam", "get_role_policy", RoleName=role, PolicyName=name)["PolicyDocument"]
-    assert [each["Resource"] for each in policy["Statement"]] == [
-        "*",
-        f"arn:aws:ssm:{REGION}:123456789012:parameter/consul/gossip-key",
-        f"arn:aws:autoscaling:{REGION}:123456789012:autoScalingGroup:*:autoScalingGroupName/consul-docker-host-*",
+    servers = [instances(tag) for tag in ("server", "shop-server", "shop-2-server")]
+    assert [len(each) for each in servers] == [1, 1, 1]
+    assert len({each["security_group"] for each in outputs.values()}) == 3
+    for own in outputs.values():
+        (pattern,) = resources(own["host_role"], "autoscaling")
+        assert fnmatch.filter([each["group"] for each in outputs.values()], pattern.split("/")[-1]) == [own["group"]]
+    assert [resources(each["host_role"], "ssm") for each in outputs.values()] == [
+        [f"{PARAMETERS}/{name}"] for name in ("tokens/client", "tokens/shop/client", "shop-2/gossip-key")
     ]
-    assert create["AutoScalingGroupName"].startswith("consul-docker-host-")
+    roles = outputs["shop"]
+    assert resources(roles["server_role"], "ssm") == [
+        f"{PARAMETERS}/tokens/shop/{name}" for name in ("founder", "server", "client")
+    ]
+    assert resources(roles["server_role"], "s3") == ["arn:aws:s3:::kept/shop/*", "arn:aws:s3:::kept"]
+    assert resources(roles["host_role"], "s3") == []
 
-    terraform(*apply, f"-var=ami={new}")
-    refresh = dict(requests)["StartInstanceRefresh"]
-    assert (refresh["Preferences.MinHealthyPercentage"], refresh["Preferences.MaxHealthyPercentage"]) == ("100", "110")
-    assert instances("server") == servers
+    machines = [template(prefix) for prefix in ("cdh-shop.server", "cdh-shop.client", "cdh-shop-2.client")]
+    assert [
+        (each["ImageId"], each["InstanceType"], each["BlockDeviceMappings"][0]["Ebs"].get("Encrypted"))
+        for each in machines
+    ] == [(of_servers, "t3.small", True), (old, "t3.medium", True), (old, "t3.medium", None)]
+    for data, role in zip(machines, (roles["server_role"], roles["host_role"]), strict=False):
+        profile = call("iam", "get_instance_profile", InstanceProfileName=data["IamInstanceProfile"]["Name"])
+        assert [each["RoleName"] for each in profile["InstanceProfile"]["Roles"]] == [role]
 
-    terraform(*apply, f"-var=ami={new}", "-var=token_path=/consul/tokens")
-    assert instances("server") == servers
-    scripts, arn = "/usr/local/lib/consul-ec2", f"arn:aws:ssm:{REGION}:123456789012:parameter/consul/tokens"
-    for role, options, parameters in (
-        ("server", [], [f"{arn}/founder", f"{arn}/server", f"{arn}/client"]),
-        ("client", ["--hook", "check"], f"{arn}/client"),
+    for role, options, settings in (
+        ("server", [], "APPLICATIONS=none\nBACKUP_COMMAND="),
+        ("client", ["--hook", "check", "--application=shop", "--application=blog"], "APPLICATIONS=shop,blog\n"),
     ):
-        config, policy = newest_template(role)
-        assert config["runcmd"] == [["python3", f"{scripts}/member.py", "/consul/tokens", role, *options]]
-        files = {each["path"]: each["content"] for each in config["write_files"]}
-        assert files == {f"{scripts}/{name}": (FOLDER / name).read_text() for name in ("join.py", "member.py")}
-        assert [each["Resource"] for each in policy["Statement"] if "ssm:" in str(each["Action"])] == [parameters]
+        config, root = first_boot(f"cdh-shop.{role}")
+        ours = ["python3", f"{SCRIPTS}/member.py", "/consul/tokens/shop", role, "--tag", "shop-server", *options]
+        assert (config["runcmd"], config["packages"]) == (["echo mine", ours], ["htop"])
+        secrets = root / "etc/shop.env"
+        assert (secrets.read_text(), secrets.stat().st_mode & 0o777) == ("PASSWORD=s\u00e9same ${x}", 0o600)
+        first, rest = (root / SETTINGS).read_text().split("\n", 1)
+        assert (first, settings in rest, "DISPOSABLE=yes\n" in rest) == ("APPLICATIONS=all", True, role == "client")
+        assert (root / SCRIPTS[1:] / "member.py").read_text() == (FOLDER / "member.py").read_text()
+    config, root = first_boot("cdh-shop-2.client")
+    assert config["runcmd"] == [
+        ["python3", f"{SCRIPTS}/join.py", "/consul/shop-2/gossip-key", "--tag", "shop-2-server", "--hook", "check"]
+    ]
+    assert (root / SETTINGS).read_text().split() == ["DISPOSABLE=yes", "APPLICATIONS=none"]
+
+    for name, capacity in (("default", 4), ("shop", 5)):
+        named = {"AutoScalingGroupName": outputs[name]["group"]}
+        call("autoscaling", "set_desired_capacity", **named, DesiredCapacity=capacity)
+    project.declare(default=TOKENS, shop=shop | {"ami": new, "max_size": 8}, plain=plain | {"size": 1})
+    project.run("apply")
+    assert [sizes(project, name) for name in outputs] == [(3, 4, 4), (1, 5, 8), (1, 1, 2)]
+    (refresh,) = [fields for action, fields in requests if action == "StartInstanceRefresh"]
+    limits = refresh["Preferences.MinHealthyPercentage"], refresh["Preferences.MaxHealthyPercentage"]
+    assert (refresh["AutoScalingGroupName"], limits) == (group, ("100", "110"))
+    assert [instances(tag) for tag in ("server", "shop-server", "shop-2-server")] == servers
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_a_state_of_the_former_module_keeps_its_servers_and_new_hosts_find_them(project, tmp_path):
+    former = export_release(FORMER, tmp_path / "former") / FOLDER.relative_to(ROOT)
+    clusters = {"tokens": TOKENS | {"servers": 3, "size": 2}, "plain": {}}
+    project.declare(former, **clusters)
+    project.run("apply")
+    project.declare(**clusters)
+    project.run("plan", "-out=plan")
+    plan = json.loads(project.run("show", "-json", "plan").stdout)
+
+    changed = [each for each in plan["resource_changes"] if each["change"]["actions"] != ["no-op"]]
+    assert {(each["type"], *each["change"]["actions"]) for each in changed} == {
+        (kind, "update") for kind in ("aws_launch_template", "aws_autoscaling_group", "aws_iam_role_policy")
+    }
+    assert sum(each["type"] == "aws_instance" for each in plan["resource_changes"]) == len(instances("server")) == 4
+    checks = [each for found in plan["checks"] if found["address"]["kind"] == "check" for each in found["instances"]]
+    assert {each["address"]["module"]: each["status"] for each in checks} == {
+        "module.tokens": "pass",
+        "module.plain": "fail",
+    }
+    for cluster, start in (
+        ("tokens", ["python3", f"{SCRIPTS}/member.py", "/consul/tokens", "client"]),
+        ("plain", ["python3", f"{SCRIPTS}/join.py", "/consul/gossip-key"]),
+    ):
+        (hosts,) = [
+            each for each in changed if each["address"] == f'module.{cluster}.aws_launch_template.host["client"]'
+        ]
+        planned = base64.b64decode(hosts["change"]["after"]["user_data"])
+        config = unpacked().merge(tmp_path / cluster, planned)
+        assert config["runcmd"] == [[*start, "--tag", "server", "--hook", "check"]]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_a_wrong_input_is_refused_with_its_remedy(project):
+    mistakes = {
+        "lower-case letters": {"name": "Shop.1"},
+        "For none give []": {"applications": ["none"]},
+        "without s3://": {"backup_bucket": "s3://kept"},
+        "var.cloud_config": {"cloud_config": "#!/bin/sh\necho mine\n"},
+        "var.server_cloud_config": {"server_cloud_config": "runcmd:\n"},
+        "exceeds EC2's 16 KiB": {"cloud_config": f"a: {'x' * 9000}"},
+        "backup_bucket needs token_path": {"backup_bucket": "kept", "token_path": None},
+        "kms_key needs": {"kms_key": f"arn:aws:kms:{REGION}:{ACCOUNT}:key/1", "encrypted": False},
+        "below the minimum of 5": {"size": 5, "max_size": 2},
+        "needs target_groups": {"load_balancer_security_groups": ["sg-1"]},
+    }
+    # Terraform validates all variables before it plans anything.
+    for texts in (list(mistakes)[:5], list(mistakes)[5:]):
+        project.declare(**{f"wrong{number}": TOKENS | mistakes[text] for number, text in enumerate(texts)})
+        done = project.run("plan", check=False)
+        errors = " ".join(done.stderr.split())
+        assert (done.returncode, [text for text in texts if text not in errors]) == (1, []), done.stderr

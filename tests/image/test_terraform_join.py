@@ -1,6 +1,6 @@
 """The scripts of Terraform's instances, against moto, which verifies signatures and the actions of the role's policy.
 
-moto lacks CompleteLifecycleAction, so the test adds it. The metadata service and the host's command are stand-ins.
+moto lacks the hook's actions, so the test adds them. The metadata service and the host's command are stand-ins.
 """
 
 import grp
@@ -12,6 +12,7 @@ import socketserver
 import string
 import sys
 import threading
+import time
 from types import SimpleNamespace
 
 import pytest
@@ -32,7 +33,10 @@ CLIENT = [PARAMETER, "--hook", "check"]
 # Each call of check uses up one line of `reports`, but the last.
 COMMAND = """#!/bin/sh
 cd "${0%/*}"
+[ "$1" != config ] || exec cat config
 echo "$*" >>calls
+[ "$1" != join ] || cat >given
+[ ! -e "$1.fails" ] || exit 1
 [ "$1" != init ] || mkdir -p cluster
 [ "$1" != token ] || echo "secret of $*"
 [ "$1" = check ] || exit 0
@@ -44,8 +48,9 @@ exit "$code"
 """
 
 
-def report(state, code):
+def report(state, code, **applications):
     links = [{"name": "joined", "state": state, "text": f"is {state}"}]
+    links += [{"name": "application", "state": each, "text": f"{name}: {each}"} for name, each in applications.items()]
     return f"{code} {json.dumps({'ok': state in {'ok', 'warn'}, 'state': state, 'links': links})}"
 
 
@@ -78,11 +83,14 @@ def load_script(name):
     return script
 
 
-def role_credentials(name="policy"):
-    template = string.Template((FOLDER / f"{name}.json.tftpl").read_text())
-    policy = template.substitute(parameter="*", parameters='"*"', groups="*")
-    role = call("iam", "create_role", RoleName=name, AssumeRolePolicyDocument="{}")["Role"]
-    call("iam", "put_role_policy", RoleName=name, PolicyName="host", PolicyDocument=policy)
+def role_credentials(*policies):
+    role = call("iam", "create_role", RoleName=policies[0], AssumeRolePolicyDocument="{}")["Role"]
+    for name in policies:
+        template = string.Template((FOLDER / f"{name}.json.tftpl").read_text())
+        values = {"parameter": "*", "parameters": '"*"', "groups": "*", "bucket": "arn:aws:s3:::kept", "prefix": "shop"}
+        call(
+            "iam", "put_role_policy", RoleName=policies[0], PolicyName=name, PolicyDocument=template.substitute(values)
+        )
     given = call("sts", "assume_role", RoleArn=role["Arn"], RoleSessionName="host")["Credentials"]
     return {
         "AccessKeyId": given["AccessKeyId"],
@@ -100,9 +108,10 @@ def instance(aws, monkeypatch, tmp_path):
     script.GROUP, script.PAUSE_SECONDS = grp.getgrgid(os.getgid()).gr_name, 0.05
     (tmp_path / "consul-docker-host").write_text(COMMAND)
     (tmp_path / "consul-docker-host").chmod(0o755)
+    (tmp_path / "config").write_text('{"faults": []}')
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     call("ssm", "put_parameter", Name=PARAMETER, Type="SecureString", Value=KEY)
-    found = SimpleNamespace(script=script, results=[], refusals=0, credentials=role_credentials())
+    found = SimpleNamespace(script=script, results=[], refusals=0, beats=[], credentials=role_credentials("policy"))
 
     def complete_lifecycle_action(response):
         if found.refusals:
@@ -113,10 +122,15 @@ def instance(aws, monkeypatch, tmp_path):
         found.results.append(response._get_param("LifecycleActionResult"))
         return EmptyResult()
 
+    def heartbeat(response):
+        found.beats.append(response._get_param("LifecycleHookName"))
+        return EmptyResult()
+
     monkeypatch.setattr(AutoScalingResponse, "complete_lifecycle_action", complete_lifecycle_action, raising=False)
+    monkeypatch.setattr(AutoScalingResponse, "record_lifecycle_action_heartbeat", heartbeat, raising=False)
 
     def boot(arguments, *reports, timeout=60, main=script.main, identity="i-1"):
-        script.STEP_SECONDS = timeout
+        script.STEP_SECONDS = script.WAIT_SECONDS = timeout
         (tmp_path / "reports").write_text("".join(f"{line}\n" for line in reports))
         server.values = {
             "instance-id": identity,
@@ -162,6 +176,37 @@ def test_any_other_host_is_abandoned(instance, last, reason, capfd):
     assert reason in capfd.readouterr().err
 
 
+@pytest.mark.parametrize(
+    ("wanted", "last", "reason"),
+    [
+        (["shop"], OK, "does not run shop"),
+        (["shop", "blog"], report("ok", 0, shop="ok"), "does not run blog"),
+        (["shop"], report("warn", 1, shop="warn"), "application: shop: warn"),
+        ([], report("warn", 1, shop="ok", blog="warn"), "application: blog: warn"),
+    ],
+    ids=["no-line", "one-of-two", "warn", "not-named"],
+)
+def test_a_host_whose_application_does_not_serve_is_abandoned(instance, wanted, last, reason, capfd):
+    assert instance.boot([*CLIENT, *(f"--application={name}" for name in wanted)], last, timeout=1.5) == 1
+    assert instance.results == ["ABANDON"]
+    assert reason in capfd.readouterr().err
+
+
+def test_a_slow_application_keeps_the_hook_waiting(instance):
+    instance.script.HEARTBEAT_SECONDS, instance.script.PAUSE_SECONDS = 0.05, 0.5
+    reports = [report("starting", 1, shop="starting")] * 8 + [report("warn", 1, shop="ok")]
+    assert instance.boot([*CLIENT, "--application=shop"], *reports) == 0
+    assert (instance.results, instance.beats[:2]) == (["CONTINUE"], ["check", "check"])
+
+
+def test_a_key_that_an_older_package_lacks_is_removed(instance, tmp_path, capfd):
+    faults = [f'/etc/default/consul-docker-host:9: "{key}" is not a known key' for key in ("DISPOSABLE", "TYPO")]
+    (tmp_path / "config").write_text(json.dumps({"faults": faults}))
+    assert instance.boot(CLIENT, OK) == 0
+    assert (tmp_path / "calls").read_text().splitlines()[:2] == ["unset --no-apply DISPOSABLE", "apply"]
+    assert "too old for DISPOSABLE" in capfd.readouterr().err
+
+
 def test_a_host_without_its_key_is_abandoned_and_does_not_join(instance, capfd):
     assert instance.boot(["/missing", "--hook", "check"], OK, timeout=0.2) == 1
     assert instance.results == ["ABANDON"]
@@ -189,8 +234,9 @@ def test_a_wrong_signature_is_refused(instance):
 
 
 @pytest.fixture
-def member(instance, tmp_path):
+def member(instance, monkeypatch, tmp_path):
     script = load_script("member")
+    monkeypatch.setitem(sys.modules, "member", script)
     script.MEMBERSHIP = tmp_path / "cluster"
     fake_program(tmp_path, "journalctl", "echo the last attempt")
     return script
@@ -227,3 +273,65 @@ def test_a_docker_host_enters_service_only_as_a_member(instance, member, capfd):
     member.MEMBERSHIP.mkdir()
     assert instance.boot(client, OK, main=member.main) == 0
     assert instance.results == ["ABANDON", "CONTINUE"]
+
+
+def test_a_host_that_has_joined_just_before_a_rotation_takes_the_new_token(instance, member, monkeypatch, tmp_path):
+    tokens = iter(["old", "old", "new", "new"])
+    monkeypatch.setattr(member, "read", lambda _: next(tokens))
+    member.MEMBERSHIP.mkdir()
+    assert instance.boot(["/tokens", "client", "--tag=shop-server"], BROKEN, BROKEN, OK, main=member.main) == 0
+    settings, *calls = (tmp_path / "calls").read_text().splitlines()
+    assert settings.endswith(" tag_value=shop-server")
+    assert calls == ["check --json", "join -", "check --json", "check --json"]
+    assert (tmp_path / "given").read_text() == "new"
+
+
+@pytest.fixture
+def consul_ec2(instance, member):
+    """Give a function that runs the command on a server."""
+    del member
+    instance.credentials, script = role_credentials("server-policy", "backup-policy"), load_script("server")
+    call("s3", "create_bucket", Bucket="kept", CreateBucketConfiguration={"LocationConstraint": REGION})
+    return lambda *words, place="kept/shop": instance.boot(["/tokens", place, *words], main=script.main, timeout=5)
+
+
+def stored_token(role):
+    return call("ssm", "get_parameter", Name=f"/tokens/{role}", WithDecryption=True)["Parameter"]["Value"]
+
+
+def test_one_command_begins_a_rotation_and_stores_both_tokens(consul_ec2, tmp_path, capfd):
+    assert (consul_ec2("rotate"), (tmp_path / "calls").exists()) == (1, False)
+    call("ssm", "put_parameter", Name="/tokens/server", Type="SecureString", Value="old")
+    (tmp_path / "rotate.fails").touch()
+    assert (consul_ec2("rotate"), stored_token("server")) == (1, "old")
+    assert "no host can join until: consul-ec2 rotate" in capfd.readouterr().err
+
+    (tmp_path / "rotate.fails").unlink()
+    assert consul_ec2("rotate", "--expel", "web-3") == consul_ec2("renew") == 0
+    assert (tmp_path / "calls").read_text().splitlines()[1] == "rotate --expel=web-3"
+    assert stored_token("client") == "secret of token --ttl never"
+    assert stored_token("server") == (tmp_path / "given").read_text() == "secret of token --server --ttl never"
+    assert "secret of" not in "".join(capfd.readouterr())
+
+
+def test_backups_are_uploaded_listed_by_age_and_fetched(consul_ec2, monkeypatch, tmp_path, capfd):
+    monkeypatch.setenv("MOTO_S3_DEFAULT_MAX_KEYS", "1")
+    call("s3", "put_object", Bucket="kept", Key="shop-2/other.tar.gz", Body=b"other")
+    for name in ("b.tar.gz", "a.tar.gz"):
+        (tmp_path / name).write_bytes(b"\x1f\x8b" + name.encode())
+        assert consul_ec2("upload", str(tmp_path / name)) == 0
+        time.sleep(1.1)  # S3 counts in seconds
+    capfd.readouterr()
+    assert (consul_ec2("backups"), capfd.readouterr().out) == (0, "b.tar.gz\na.tar.gz\n")
+    copy = tmp_path / "copy"
+    assert consul_ec2("fetch", "a.tar.gz", str(copy)) == 0
+    assert consul_ec2("fetch", "b.tar.gz", str(copy)) == 1
+    assert (copy.read_bytes(), copy.stat().st_mode & 0o777) == (b"\x1f\x8ba.tar.gz", 0o600)
+    for name, place, reason in (
+        ("", "kept/shop", "see consul-ec2 backups"),
+        ("c.tar.gz", "kept/shop", "NoSuchKey"),
+        ("other.tar.gz", "kept/shop-2", "AccessDenied"),
+        ("a.tar.gz", "", "set backup_bucket"),
+    ):
+        assert consul_ec2("fetch", name, str(tmp_path / "none"), place=place) == 1
+        assert (reason in capfd.readouterr().err, (tmp_path / "none").exists()) == (True, False), reason

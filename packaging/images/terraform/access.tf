@@ -1,4 +1,4 @@
-# The security group and the roles of the instances.
+# The security groups and the roles of the instances.
 data "aws_subnet" "first" {
   id = var.subnets[0]
 }
@@ -34,6 +34,47 @@ resource "aws_security_group" "cluster" {
   }
 }
 
+data "aws_lb_target_group" "served" {
+  count = length(var.load_balancer_security_groups) > 0 && var.target_groups != null ? length(var.target_groups) : 0
+
+  arn = var.target_groups[count.index]
+}
+
+locals {
+  # The ports of the requests and of the health checks, which are TCP for every protocol.
+  served = distinct(flatten([
+    for group in data.aws_lb_target_group.served : [
+      [for protocol in lookup({ UDP = ["udp"], TCP_UDP = ["tcp", "udp"] }, group.protocol, ["tcp"]) : { protocol = protocol, port = group.port }],
+      { protocol = "tcp", port = try(tonumber(group.health_check[0].port), group.port) },
+    ]
+  ]))
+}
+
+resource "aws_security_group" "traffic" {
+  count = length(var.load_balancer_security_groups) > 0 ? 1 : 0
+
+  name_prefix = "${local.prefix}traffic-"
+  description = "The ports of the target groups, from the load balancers"
+  vpc_id      = data.aws_subnet.first.vpc_id
+
+  dynamic "ingress" {
+    for_each = local.served
+    content {
+      protocol        = ingress.value.protocol
+      from_port       = ingress.value.port
+      to_port         = ingress.value.port
+      security_groups = var.load_balancer_security_groups
+    }
+  }
+
+  lifecycle {
+    precondition {
+      condition     = length(data.aws_lb_target_group.served) > 0
+      error_message = "load_balancer_security_groups needs target_groups, whose ports it opens."
+    }
+  }
+}
+
 resource "aws_iam_role" "host" {
   name_prefix = local.prefix
   assume_role_policy = jsonencode({
@@ -45,7 +86,7 @@ resource "aws_iam_role" "host" {
 resource "aws_iam_role_policy" "host" {
   role = aws_iam_role.host.name
   policy = templatefile("${path.module}/policy.json.tftpl", {
-    parameter = "${local.parameters}${local.has_tokens ? "${var.token_path}/client" : var.gossip_key_parameter}"
+    parameter = "${local.parameters}${local.has_tokens ? "${local.tokens}/client" : local.gossip_key}"
     groups    = "arn:${local.arn[1]}:autoscaling:${local.scope}:autoScalingGroup:*:autoScalingGroupName/${local.prefix}*"
   })
 }
@@ -68,7 +109,18 @@ resource "aws_iam_role_policy" "server" {
 
   role = aws_iam_role.server[0].name
   policy = templatefile("${path.module}/server-policy.json.tftpl", {
-    parameters = jsonencode([for name in ["founder", "server", "client"] : "${local.parameters}${var.token_path}/${name}"])
+    parameters = jsonencode([for name in ["founder", "server", "client"] : "${local.parameters}${local.tokens}/${name}"])
+  })
+}
+
+# No server can delete a backup. The bucket's own rules expire them.
+resource "aws_iam_role_policy" "backups" {
+  count = local.has_tokens && local.has_bucket ? 1 : 0
+
+  role = aws_iam_role.server[0].name
+  policy = templatefile("${path.module}/backup-policy.json.tftpl", {
+    bucket = "arn:${local.arn[1]}:s3:::${var.backup_bucket}"
+    prefix = local.cluster
   })
 }
 

@@ -1,5 +1,5 @@
 # Consul servers, and an Auto Scaling group of Docker hosts that rolls to a new image: change var.ami and apply.
-# A new host enters service only if its check passes (join.py), and no old host is terminated before that.
+# A new host enters service only if its applications serve (join.py), and no old host is terminated before that.
 # With var.token_path the cluster is one of `init` and `join`, with TLS and ACLs (member.py).
 terraform {
   required_version = ">= 1.5"
@@ -12,50 +12,49 @@ terraform {
 }
 
 locals {
-  prefix = "consul-docker-host-"
-  hook   = "check"
-  arguments = {
-    server = ["--servers", tostring(var.servers)]
-    client = ["--hook", local.hook]
-  }
-  by_gossip_key = {
-    for role, arguments in local.arguments : role => yamlencode({
-      write_files = [{ path = "/run/consul-join.py", content = file("${path.module}/join.py") }]
-      runcmd      = [concat(["python3", "/run/consul-join.py", var.gossip_key_parameter], arguments)]
-    })
-  }
+  roles = toset(["server", "client"])
+  hook  = "check"
 
-  # Not in /run: a host that is rebooted before it has joined runs member.py again, as its JOIN_TOKEN_COMMAND.
-  scripts = "/usr/local/lib/consul-ec2"
-  by_token = {
-    for role, arguments in { server = [], client = local.arguments.client } : role => yamlencode({
-      write_files = [
-        for name in ["join.py", "member.py"] :
-        { path = "${local.scripts}/${name}", content = file("${path.module}/${name}") }
-      ]
-      runcmd = [concat(["python3", "${local.scripts}/member.py", var.token_path, role], arguments)]
-    })
-  }
+  # A name has no dot, so no cluster's prefix begins with that of another one, which the hosts' policy relies on.
+  cluster = coalesce(var.name, "consul")
+  prefix  = var.name == null ? "consul-docker-host-" : "cdh-${var.name}."
+  tags    = { for role in local.roles : role => var.name == null ? role : "${var.name}-${role}" }
 
   has_tokens = var.token_path != null
-  user_data  = { for role, text in(local.has_tokens ? local.by_token : local.by_gossip_key) : role => "#cloud-config\n${text}" }
+  tokens     = local.has_tokens ? join("/", compact([var.token_path, var.name])) : ""
+  gossip_key = coalesce(var.gossip_key_parameter, join("/", compact(["/consul", var.name, "gossip-key"])))
+
+  has_bucket = var.backup_bucket != null
+  backups    = local.has_bucket ? "${var.backup_bucket}/${local.cluster}" : ""
+
+  min_size = coalesce(var.min_size, var.size, min(3, coalesce(var.max_size, 3)))
+  max_size = coalesce(var.max_size, local.min_size + 1)
+}
+
+check "tls_and_acls" {
+  assert {
+    condition     = var.token_path != null
+    error_message = "This cluster has neither TLS nor ACLs, and cannot get them later. For a new cluster, set token_path = \"/consul/tokens\"."
+  }
 }
 
 resource "aws_launch_template" "host" {
-  for_each = local.user_data
+  for_each = local.roles
 
   name_prefix            = "${local.prefix}${each.key}-"
-  image_id               = var.ami
-  instance_type          = var.instance_type
+  image_id               = each.key == "server" ? coalesce(var.server_ami, var.ami) : var.ami
+  instance_type          = each.key == "server" ? coalesce(var.server_instance_type, var.instance_type) : var.instance_type
   key_name               = var.key_name
-  vpc_security_group_ids = concat([aws_security_group.cluster.id], var.security_groups)
-  user_data              = base64encode(each.value)
+  vpc_security_group_ids = concat([aws_security_group.cluster.id], var.security_groups, each.key == "client" ? aws_security_group.traffic[*].id : [])
+  user_data              = local.user_data[each.key]
   update_default_version = true
 
   block_device_mappings {
     device_name = "/dev/xvda"
     ebs {
       volume_size = var.volume_size
+      encrypted   = var.encrypted ? true : null # false would contradict an encrypted AMI
+      kms_key_id  = var.kms_key
     }
   }
 
@@ -72,7 +71,22 @@ resource "aws_launch_template" "host" {
 
   tag_specifications {
     resource_type = "instance"
-    tags          = { consul = each.key }
+    tags          = { consul = local.tags[each.key] }
+  }
+
+  lifecycle {
+    precondition {
+      condition     = length(local.user_data[each.key]) / 4 * 3 <= 16384
+      error_message = "With ${each.key == "server" ? "server_" : ""}cloud_config the user data exceeds EC2's 16 KiB. Move files into the image, or write them with `encoding: gz+b64`."
+    }
+    precondition {
+      condition     = local.has_tokens || !local.has_bucket
+      error_message = "backup_bucket needs token_path: without it, every host has the servers' role and could read the backups."
+    }
+    precondition {
+      condition     = var.encrypted || var.kms_key == null
+      error_message = "kms_key needs encrypted = true."
+    }
   }
 }
 
@@ -80,7 +94,7 @@ resource "aws_instance" "server" {
   count = var.servers
 
   subnet_id = element(var.subnets, count.index)
-  tags      = { Name = "consul-server-${count.index}", consul = "server" }
+  tags      = { Name = "${local.cluster}-server-${count.index}", consul = local.tags["server"] }
 
   launch_template {
     id      = aws_launch_template.host["server"].id
@@ -96,11 +110,12 @@ resource "aws_instance" "server" {
 
 resource "aws_autoscaling_group" "docker" {
   name_prefix               = local.prefix
-  min_size                  = var.size
-  max_size                  = var.size + 1
-  desired_capacity          = var.size
+  min_size                  = local.min_size
+  max_size                  = local.max_size
+  desired_capacity          = var.min_size == null && var.max_size == null ? var.size : null # null: a policy decides
+  target_group_arns         = var.target_groups
   vpc_zone_identifier       = var.subnets
-  wait_for_capacity_timeout = "15m"
+  wait_for_capacity_timeout = "30m"
   depends_on                = [aws_instance.server]
 
   launch_template {
@@ -108,7 +123,8 @@ resource "aws_autoscaling_group" "docker" {
     version = aws_launch_template.host["client"].latest_version
   }
 
-  # A resource aws_autoscaling_lifecycle_hook would be created after the first instances.
+  # A resource aws_autoscaling_lifecycle_hook would be created after the first instances. A change here replaces the
+  # group, so a host that needs longer than the timeout sends heartbeats.
   initial_lifecycle_hook {
     name                 = local.hook
     lifecycle_transition = "autoscaling:EC2_INSTANCE_LAUNCHING"
@@ -128,10 +144,10 @@ resource "aws_autoscaling_group" "docker" {
 
   lifecycle {
     create_before_destroy = true
-  }
-}
 
-output "group" {
-  description = "The name of the Auto Scaling group"
-  value       = aws_autoscaling_group.docker.name
+    precondition {
+      condition     = local.min_size <= local.max_size
+      error_message = "max_size is ${local.max_size}, which is below the minimum of ${local.min_size}. Raise it, or lower min_size or size."
+    }
+  }
 }

@@ -7,36 +7,18 @@ replaces that server.
 from __future__ import annotations
 
 import argparse
-import json
+import contextlib
 import shlex
 import subprocess
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
-from typing import Any
 
-from join import FAILURES, STEP_SECONDS, call, check, complete, metadata, retry  # type: ignore[import-not-found]
+import join  # type: ignore[import-not-found]
+from join import FAILURES, PROGRAM, host, read, retry, ssm
 
-PROGRAM = "consul-docker-host"
 MEMBERSHIP = Path("/etc/consul-docker-host/cluster")
-# A token has the addresses of the first server alone.
-SERVERS = "provider=aws tag_key=consul tag_value=server"
-
-
-def ssm(action: str, **fields: object) -> Any:
-    """Call Parameter Store."""
-    headers = {"content-type": "application/x-amz-json-1.1", "x-amz-target": f"AmazonSSM.{action}"}
-    return json.loads(call("ssm", headers, json.dumps(fields)))
-
-
-def read(name: str) -> str:
-    """Return a parameter."""
-    return str(ssm("GetParameter", Name=name, WithDecryption=True)["Parameter"]["Value"])
-
-
-def host(*arguments: str) -> str:
-    """Run the host's command, and return its output."""
-    return subprocess.run([PROGRAM, *arguments], check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
 def unless(code: str, step: Callable[[], object]) -> bool:
@@ -50,17 +32,22 @@ def unless(code: str, step: Callable[[], object]) -> bool:
     return True
 
 
+def store_tokens(path: str) -> None:
+    """Store new join tokens for both roles. The client's is last, so that it shows that both exist."""
+    for role, options in (("server", ["--server"]), ("client", [])):
+        token = host("token", *options, "--ttl", "never").strip()
+        retry(partial(ssm, "PutParameter", Name=f"{path}/{role}", Value=token, Type="SecureString", Overwrite=True))
+
+
 def found(path: str) -> None:
     """Start the cluster and store its tokens, unless it exists or another instance was first. This can be repeated."""
-    own = metadata("instance-id")
+    own = join.metadata("instance-id")
     # Without Overwrite, this succeeds for only one of the servers.
     unless("ParameterAlreadyExists", lambda: ssm("PutParameter", Name=f"{path}/founder", Value=own, Type="String"))
     if read(f"{path}/founder") != own or unless("ParameterNotFound", lambda: read(f"{path}/client")):
         return
     host("init")
-    for role, options in (("server", ["--server"]), ("client", [])):
-        token = host("token", *options, "--ttl", "never").strip()
-        ssm("PutParameter", Name=f"{path}/{role}", Value=token, Type="SecureString", Overwrite=True)
+    store_tokens(path)
 
 
 def require_member() -> None:
@@ -71,25 +58,27 @@ def require_member() -> None:
         raise ValueError(f"it has not joined:\n{log}")
 
 
-def set_up(path: str, role: str, hook: str) -> int:
-    """Return 0 if the host is a healthy member. Otherwise it goes on trying to join."""
-    result = "ABANDON"
-    try:
-        command = shlex.join(["python3", str(Path(__file__).resolve()), path, role, "--print-token"])
-        # The check decides whether the settings work.
-        settings = [f"JOIN_TOKEN_COMMAND={command}", f"RETRY_JOIN={SERVERS}"]
-        subprocess.run([PROGRAM, "set", *settings], check=False, timeout=STEP_SECONDS)
-        if role == "server":
-            retry(lambda: found(path))
-        retry(require_member)
-        retry(check)
-        result = "CONTINUE"
-    except FAILURES as error:
-        print(f"this host is not healthy: {error}", file=sys.stderr, flush=True)
-    finally:
-        if hook:
-            retry(lambda: complete(hook, result))
-    return 0 if result == "CONTINUE" else 1
+def set_up(options: argparse.Namespace) -> None:
+    """Return when the host is a healthy member. After an error it goes on trying to join, with the token of then."""
+    parameter, token = f"{options.path}/{options.role}", ""
+    with contextlib.suppress(*FAILURES):
+        token = read(parameter)
+
+    def check() -> None:
+        nonlocal token
+        # A rotation that began during the join has left this host with secrets that would block `rotate --finish`.
+        if token and (present := read(parameter)) != token:
+            host("join", "-", given=present)
+            token = present
+        join.check(options.application)
+
+    command = shlex.join(["python3", str(Path(__file__).resolve()), options.path, options.role, "--print-token"])
+    # A token has the addresses of the servers at its creation. The check decides whether the settings work.
+    host("set", f"JOIN_TOKEN_COMMAND={command}", f"RETRY_JOIN={join.auto_join(options.tag)}", check=False)
+    if options.role == "server":
+        retry(lambda: found(options.path), join.WAIT_SECONDS)
+    retry(require_member, join.WAIT_SECONDS)
+    retry(check, join.WAIT_SECONDS)
 
 
 def main(arguments: list[str]) -> int:
@@ -97,11 +86,11 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("path", help="the path of the parameters in Parameter Store")
     parser.add_argument("role", choices=("server", "client"))
-    parser.add_argument("--hook", default="", help="the lifecycle hook that waits for this instance")
     parser.add_argument("--print-token", action="store_true", help="be the host's JOIN_TOKEN_COMMAND")
+    join.add_options(parser)
     options = parser.parse_args(arguments)
     if not options.print_token:
-        return set_up(options.path, options.role, options.hook)
+        return int(join.admit(lambda: set_up(options), options.hook))
     try:
         print(read(f"{options.path}/{options.role}"))
     except FAILURES as error:

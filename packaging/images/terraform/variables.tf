@@ -1,3 +1,14 @@
+variable "name" {
+  type        = string
+  description = "Sets this cluster apart from others in the region, in tags, parameters and roles; it cannot be changed later"
+  default     = null
+
+  validation {
+    condition     = var.name == null || (can(regex("^[a-z0-9][a-z0-9-]{0,23}$", var.name)) && var.name != "consul")
+    error_message = "Use up to 24 lower-case letters, digits and hyphens, such as shop. The name consul belongs to the cluster without a name."
+  }
+}
+
 variable "ami" {
   type        = string
   description = "The AMI from cdh image.ami or Packer"
@@ -10,7 +21,7 @@ variable "subnets" {
 
 variable "servers" {
   type        = number
-  description = "How many Consul servers to create; 0 if you have servers with the tag consul=server"
+  description = "How many Consul servers to create; 0 if you have servers with the tag consul=server, or consul=NAME-server"
 
   validation {
     condition     = contains([0, 1, 3, 5], var.servers)
@@ -20,13 +31,89 @@ variable "servers" {
 
 variable "size" {
   type        = number
-  description = "How many Docker hosts the Auto Scaling group has"
-  default     = 3
+  description = "A fixed number of Docker hosts, which each apply restores; beside max_size, it is the minimum"
+  default     = null
+}
+
+variable "min_size" {
+  type        = number
+  description = "The fewest Docker hosts; null: size, or 3. An apply keeps the number that a scaling policy has chosen"
+  default     = null
+}
+
+variable "max_size" {
+  type        = number
+  description = "The most Docker hosts; null: one more than the minimum"
+  default     = null
+}
+
+variable "applications" {
+  type        = list(string)
+  description = "The package's applications that the group runs; null: those of its settings, by default all. Servers run none"
+  default     = null
+
+  validation {
+    condition     = try(alltrue([for name in var.applications : can(regex("^[a-z0-9][a-z0-9_-]*$", name)) && !contains(["all", "none"], name)]), true)
+    error_message = "Give the names of [[applications]] in cdh.toml, such as [\"shop\"]. For none give [], and for all leave the input out."
+  }
+}
+
+variable "target_groups" {
+  type        = list(string)
+  description = "ARNs of the target groups that get the hosts"
+  default     = null
+}
+
+variable "load_balancer_security_groups" {
+  type        = list(string)
+  description = "IDs of the groups that may reach the hosts at the ports of target_groups"
+  default     = []
+}
+
+variable "cloud_config" {
+  type        = string
+  description = "Your cloud-config for the group's hosts; its runcmd runs before the instance joins"
+  default     = null
+  sensitive   = true
+
+  validation {
+    condition = var.cloud_config == null || can([
+      keys(yamldecode(var.cloud_config)),
+      [for key in ["write_files", "runcmd"] : concat(lookup(yamldecode(var.cloud_config), key, []))],
+    ])
+    error_message = "Give the text of a cloud-config, such as file(\"host.yaml\"): a YAML mapping, in which write_files and runcmd are lists."
+  }
+}
+
+variable "server_cloud_config" {
+  type        = string
+  description = "Your cloud-config for the servers; its runcmd runs before the instance joins"
+  default     = null
+  sensitive   = true
+
+  validation {
+    condition = var.server_cloud_config == null || can([
+      keys(yamldecode(var.server_cloud_config)),
+      [for key in ["write_files", "runcmd"] : concat(lookup(yamldecode(var.server_cloud_config), key, []))],
+    ])
+    error_message = "Give the text of a cloud-config, such as file(\"host.yaml\"): a YAML mapping, in which write_files and runcmd are lists."
+  }
+}
+
+variable "backup_bucket" {
+  type        = string
+  description = "An S3 bucket in this region, which receives the servers' backups below NAME/, or consul/"
+  default     = null
+
+  validation {
+    condition     = var.backup_bucket == null || can(regex("^[a-z0-9][a-z0-9.-]{2,62}$", var.backup_bucket))
+    error_message = "Give the name of the bucket, without s3:// or a path."
+  }
 }
 
 variable "token_path" {
   type        = string
-  description = "Where the first server stores the join tokens in Parameter Store; null: no TLS or ACLs, only gossip_key_parameter"
+  description = "Where the first server stores the join tokens in Parameter Store, followed by /NAME; null: no TLS or ACLs, only gossip_key_parameter"
   default     = null
 
   validation {
@@ -37,11 +124,11 @@ variable "token_path" {
 
 variable "gossip_key_parameter" {
   type        = string
-  description = "Without token_path: the name of the SecureString with the gossip key in Parameter Store; only the instances read it"
-  default     = "/consul/gossip-key"
+  description = "Without token_path: the name of the SecureString with the gossip key in Parameter Store; null: /consul/gossip-key, or /consul/NAME/gossip-key"
+  default     = null
 
   validation {
-    condition     = startswith(var.gossip_key_parameter, "/")
+    condition     = startswith(coalesce(var.gossip_key_parameter, "/"), "/")
     error_message = "Give the name of the parameter, such as /consul/gossip-key, and not the key."
   }
 }
@@ -50,6 +137,30 @@ variable "instance_type" {
   type        = string
   description = "Of the AMI's architecture, such as t4g.medium for arm64"
   default     = "t3.medium"
+}
+
+variable "server_ami" {
+  type        = string
+  description = "The AMI of new servers; null: ami"
+  default     = null
+}
+
+variable "server_instance_type" {
+  type        = string
+  description = "The type of new servers; null: instance_type"
+  default     = null
+}
+
+variable "encrypted" {
+  type        = bool
+  description = "Whether to encrypt the root volumes of new instances"
+  default     = true
+}
+
+variable "kms_key" {
+  type        = string
+  description = "The ARN of the key for that, which must admit Auto Scaling's service-linked role; null: the account's default key"
+  default     = null
 }
 
 variable "volume_size" {
