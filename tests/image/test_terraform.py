@@ -3,6 +3,7 @@
 import base64
 import fnmatch
 import json
+import re
 
 import hcl2
 import pytest
@@ -40,13 +41,14 @@ runcmd: [echo mine]
 """
 
 
-def test_the_hook_abandons_by_default_and_outlasts_several_heartbeats():
+def test_the_hook_abandons_by_default_and_outlasts_the_loading_of_images():
     found = hcl2.loads((FOLDER / "main.tf").read_text())["resource"]
     (group,) = [each['"aws_autoscaling_group"']['"docker"'] for each in found if '"aws_autoscaling_group"' in each]
     (hook,) = group["initial_lifecycle_hook"]
     assert hook["default_result"] == '"ABANDON"'
-    assert "HEARTBEAT_SECONDS = 5.0, 60.0\n" in (FOLDER / "join.py").read_text()
-    assert hook["heartbeat_timeout"] > 10 * 60
+    unit = (FOLDER.parent / "every/etc/systemd/system/consul-docker-host-preload.service").read_text()
+    (minutes,) = re.findall(r"^TimeoutStartSec=(\d+)min$", unit, re.MULTILINE)
+    assert hook["heartbeat_timeout"] >= (int(minutes) + 5) * 60
 
 
 @pytest.fixture

@@ -115,7 +115,7 @@ resource "aws_autoscaling_group" "docker" {
   desired_capacity          = var.min_size == null && var.max_size == null ? var.size : null # null: a policy decides
   target_group_arns         = var.target_groups
   vpc_zone_identifier       = var.subnets
-  wait_for_capacity_timeout = "30m"
+  wait_for_capacity_timeout = "45m"
   depends_on                = [aws_instance.server]
 
   launch_template {
@@ -123,12 +123,12 @@ resource "aws_autoscaling_group" "docker" {
     version = aws_launch_template.host["client"].latest_version
   }
 
-  # A resource aws_autoscaling_lifecycle_hook would be created after the first instances. A change here replaces the
-  # group, so a host that needs longer than the timeout sends heartbeats.
+  # A resource aws_autoscaling_lifecycle_hook would be created after the first instances. The timeout covers the boot,
+  # which may load container images for 30 minutes. From then on, join.py sends heartbeats.
   initial_lifecycle_hook {
     name                 = local.hook
     lifecycle_transition = "autoscaling:EC2_INSTANCE_LAUNCHING"
-    heartbeat_timeout    = 900
+    heartbeat_timeout    = 2100
     default_result       = "ABANDON" # for an image that does not boot
   }
 
@@ -144,6 +144,7 @@ resource "aws_autoscaling_group" "docker" {
 
   lifecycle {
     create_before_destroy = true
+    ignore_changes        = [initial_lifecycle_hook] # another timeout would replace an existing group
 
     precondition {
       condition     = local.min_size <= local.max_size
