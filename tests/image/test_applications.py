@@ -40,7 +40,10 @@ BLOG = """services:
     init: true
     ports: ["81:80"]
     environment: {SERVICE_NAME: blog, GREETING: "${GREETING}", KEY: "${KEY}"}
-    command: [/bin/sh, -c, '[ "$$GREETING" = "a \\$$b" ] && [ -n "$$KEY" ] && exec /bin/httpd -f -h /www']
+    command:
+      - /bin/sh
+      - -c
+      - '[ "$$GREETING" = "a \\$$b" ] && [ -n "$$KEY" ] && exec /bin/httpd -f -h /www; echo wrong values; exit 1'
 """
 UNITS = "files/etc/systemd/system"
 FILES = {
