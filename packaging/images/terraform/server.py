@@ -26,7 +26,7 @@ def rotate(tokens: str, options: list[str]) -> None:
         store(tokens)
     except FAILURES as error:
         raise ValueError(f"{error}\nIf the rotation has begun, no host can join until: {NAME} rotate") from None
-    print(f"In place of the tokens above, run `{NAME} renew` on each other server, and refresh the group's instances.")
+    print(f"Before `rotate --finish`, run `{NAME} renew` on each other server, and refresh the instances of the group.")
 
 
 def store(tokens: str) -> None:
