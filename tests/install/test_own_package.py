@@ -151,14 +151,14 @@ def test_the_examples_of_a_new_project_pass(project, distribution, engine):
     (project / "cdh.toml").unlink()
     start_project(Workspace(), pipeline="none")
     written, readme = ((project / name).read_text() for name in ("cdh.toml", "files/README.md"))
-    settings = re.sub(r"(?m)^# (?=\w+ = |\[\[)", "", written).replace('"2.1"', f'"{VERSION}"')
+    settings = re.sub(r"(?m)^# (?=\w+ = |\[)", "", written).replace('"2.1"', f'"{VERSION}"')
     (replaced,) = re.findall(r"`(replace = .*?)`", readme)
     (project / "cdh.toml").write_text(settings.replace("[overlay]\n", f"[overlay]\n{replaced}\n"))
     for path in (re.findall(r"`(etc/\S+?)`", readme)[0], "etc/motd"):
         (project / "files" / path).parent.mkdir(parents=True, exist_ok=True)
         (project / "files" / path).write_text("ours\n")
     save_image(engine, project / "shop.tar")
-    write(project, {"shop/compose.yaml": application("shop")["shop/compose.yaml"]})
+    write(project, {"shop/compose.yaml": application("shop")["shop/compose.yaml"], "hardening.sh": "#!/bin/sh\n"})
     cdh_test(distribution)
     assert outcomes(project, distribution)["test_files_are_installed"] == "passed"
 
