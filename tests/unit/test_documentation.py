@@ -131,8 +131,10 @@ def setting_names() -> set[str]:
 def test_every_setting_exists(path: Path) -> None:
     names = setting_names()
     tops = "|".join(sorted({name for name in names if "." not in name}))
+    # Tasks such as image.ami begin as settings do.
+    names |= set(tasks.ns.task_names)
     files = r"(?:service|hcl|json|conf|d|example|env|toml|yaml|md|target|deb|io|tar|token|snap)\b"
-    dotted = re.compile(rf"(?<![\w./-])(?<!inv )(?:{tops})\.(?!{files})[a-z_]+(?:\.[a-z_]+)*")
+    dotted = re.compile(rf"(?<![\w./-])(?:{tops})\.(?!{files})[a-z_]+(?:\.[a-z_]+)*")
     if path.name == "commands.md":  # it has keys of JSON
         return
     for line in code_of(path.read_text(encoding="utf-8")):
