@@ -62,9 +62,9 @@ def test_no_import_cycle_passes_through_an_init_file(graph):
 def test_upper_layers_take_the_settings_only_to_make_plans(graph):
     takers = graph.find_modules_that_directly_import(f"{PREFIX}.settings.model")
     planners = graph.find_modules_that_directly_import(f"{PREFIX}.package.plans")
-    assert not [
-        name for name in takers - planners if name.split(".")[1] not in {"settings", "package", "compat", "maintainers"}
-    ]
+    # The tables [image] and [test] are no part of a package, so no plan has them.
+    readers = {"settings", "package", "image", "compat", "maintainers"}
+    assert not [name for name in takers - planners if name.split(".")[1] not in readers]
 
 
 @pytest.mark.parametrize("path", SOURCES, ids=name_of)

@@ -11,7 +11,7 @@ from pydantic.fields import FieldInfo
 from pydantic_core import ErrorDetails
 
 from consul_docker_host.settings.model import Settings
-from consul_docker_host.settings.names import Location, suggest_key, table_of
+from consul_docker_host.settings.names import Location, all_tables, suggest_key, table_of
 from consul_docker_host.settings.translations import ACL
 
 # A value is shown so that it can be recognised, and is cut to this length.
@@ -75,6 +75,9 @@ def _list_reason(value: object, location: Location) -> str:
 
 def _table_reason(value: object, location: Location) -> str:
     name = ".".join(str(part) for part in location if isinstance(part, str))
+    # "image" is a table, and also a key of other tables.
+    if isinstance(value, str) and any(home and name in keys for home, keys in all_tables()):
+        return suggest_key(location, is_table=True)
     if isinstance(location[-1], str) and table_of(_field(location).annotation):
         return f"must be a table, not {shown(value)}; write [{name}] in a line of its own, and its keys below it"
     return f"must be a table in {{ }}, not {shown(value)}"

@@ -23,18 +23,18 @@ Location = tuple[str | int, ...]
 FEW = 8
 
 
-def suggest_key(location: Location) -> str:
-    """Return what to write instead of the unknown key at ``location``."""
+def suggest_key(location: Location, *, is_table: bool = False) -> str:
+    """Return what to write instead of the unknown key at ``location``, which with ``is_table`` names a table there."""
     *parents, last = (part for part in location if isinstance(part, str))
     table, key = tuple(parents), last.lower().replace("-", "_")
     fields = list(fields_of(table))
-    if key in fields:
+    if key in fields and not is_table:
         return f"unknown key; did you mean {key}?"
     if translated := TRANSLATIONS.get(table, {}).get(key):
         return f"unknown key; {translated}" if translated.startswith(("use ", "write ")) else translated
     if setting := next((each.setting for each in read_host_keys() if each.name == last), ""):
         return f"unknown key; use {setting}; {last} is a key of /etc/default/consul-docker-host on a host"
-    homes = [home for home, names in all_tables() if key in names]
+    homes = [home for home, names in all_tables() if key in names and home != table]
     if homes:
         return f"unknown key here; {_belongs(homes, key)}"
     dotted = {name: ".".join((*home, name)) for home, names in all_tables() for name in names}

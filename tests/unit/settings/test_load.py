@@ -97,7 +97,8 @@ def test_the_rich_settings_differ_from_the_defaults_in_every_key() -> None:
         return found
 
     # A join token contradicts the rich settings' role and secrets, and a standalone host has none of these.
-    assert set(equal(rich, defaults)) <= set(ONLY)
+    # An image has a suite or a base.
+    assert set(equal(rich, defaults)) <= {*ONLY, "image.base"}
 
 
 def test_an_empty_file_changes_nothing(load: Load) -> None:
