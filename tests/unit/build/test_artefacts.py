@@ -125,7 +125,7 @@ def test_a_fault_in_the_tree_leaves_dist_as_it_was(built: Workspace) -> None:
 
 # dist/ on a small file system of its own, in a mount namespace of its own, with so much room beside the old artefacts.
 TINY = """
-cp -a dist old && mount -t tmpfs -o size=4m none dist && cp -a old/. dist/ || exit 99
+cp -a dist old && mount -t tmpfs -o size=8m none dist && cp -a old/. dist/ || exit 99
 dd if=/dev/zero of=dist/filler bs=1k 2>/dev/null
 truncate -s -{room}k dist/filler
 "$@"
