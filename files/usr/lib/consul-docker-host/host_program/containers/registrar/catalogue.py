@@ -9,7 +9,7 @@ from urllib.parse import quote
 from host_program.consul import api
 from host_program.consul.api import ask, fetch, read_token
 from host_program.containers.registrar import RefusedError, UnansweredError, synced
-from host_program.containers.registrar.contract import CHECKS, CONTAINER, Service, fold
+from host_program.containers.registrar.contract import CHECKS, CLOSED, CONTAINER, Service, fold
 from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
 from host_program.system.http import NOT_FOUND, OK, Address
@@ -18,6 +18,8 @@ from host_program.system.threads import for_each
 
 AT_ONCE = 8
 SECONDS = 6.0
+# Without a leader the servers take 7 s to say so, and other containers would wait for that.
+SERVERS_SECONDS = 1.0
 # All changes of a burst; a thousand take seconds.
 BURST_SECONDS = 120.0
 SILENT = "Consul does not answer"
@@ -40,6 +42,8 @@ class Catalogue:
     def __init__(self, host: Host) -> None:
         self.host = host
         self.services: dict[str, Entry] = {}
+        # The IDs of those that have the mark CLOSED, which is no part of their entry.
+        self.closed: set[str] = set()
         # Those of other programs, by their folded IDs.
         self._foreign: dict[str, Entry] = {}
         # What was refused is tried again after the next reading.
@@ -78,8 +82,10 @@ class Catalogue:
         checks = self._ask("agent/checks")
         failing = {ident for ident in self.services if self.health.get(f"service:{ident}") == "critical"}
         self._reaped = (self._reaped | failing).difference(services)
-        self.services, self._foreign, self._refused = {}, {}, {}
+        self.services, self._foreign, self._refused, self.closed = {}, {}, {}, set()
         for ident, entry in services.items():
+            if isinstance(entry.get("Meta"), dict) and entry["Meta"].pop(CLOSED, None):
+                self.closed.add(ident)
             values = (entry.get(key) for key in ("Service", "Address", "Port"))
             value = (*values, tuple(entry.get("Tags") or ()), entry.get("Meta"))
             if is_of_container(ident, entry):
@@ -100,6 +106,10 @@ class Catalogue:
     def read_synced(self) -> synced.Synced:
         """Return what the cluster's catalogue has of the agent's services."""
         return synced.read(self.host, self._place, self.services)
+
+    def ask_servers(self, path: str) -> api.Answer:
+        """Return the cluster's answer, if it comes soon."""
+        return ask(self.host, path, token=self._token, seconds=SERVERS_SECONDS, at=self._place)
 
     def status(self, service: Service) -> str:
         """Return the worst status of the service's checks; critical if one of the node is; empty without checks."""
@@ -131,7 +141,8 @@ class Catalogue:
             if reason:
                 refused[ident] = reason
 
-        self._current.intersection_update(wanted)
+        # A change of the mark CLOSED is a renewal, and no fault that was corrected.
+        self._current &= {ident for ident, each in wanted.items() if bool(each.closed) == (ident in self.closed)}
         self._reaped.intersection_update(wanted)
         changes = [
             ident
@@ -162,6 +173,10 @@ class Catalogue:
         """Return whether the agent has it by its name and address, whoever registered it."""
         return self.services.get(service.ident, ())[:3] == service.entry[:3]
 
+    def has_container_of(self, service: Service) -> bool:
+        """Return whether the agent has a service with this ID for the same container."""
+        return self._marks(service)[0] == service.meta[CONTAINER]
+
     def has(self, service: Service) -> bool:
         """Return whether the agent has the service as it should be, with its health."""
         is_healthy = not service.health or self.health.get(service.health_check) == service.health
@@ -180,7 +195,7 @@ class Catalogue:
 
     def _with_their_tags(self, service: Service) -> Service:
         """Return the service with the tags that the agent has, if other programs may change them."""
-        if not service.is_tagged_by_others or self._marks(service)[0] != service.meta[CONTAINER]:
+        if not service.is_tagged_by_others or not self.has_container_of(service):
             return service
         return service._replace(tags=cast("tuple[str, ...]", self.services[service.ident][3]))
 
@@ -208,6 +223,7 @@ class Catalogue:
             self.services[service.ident] = service.entry
             self._current.add(service.ident)
             self._reaped.discard(service.ident)
+            (self.closed.add if service.closed else self.closed.discard)(service.ident)
             if service.checks:
                 self.health.setdefault(service.own_check, "")
         if service.health:
@@ -241,6 +257,7 @@ class Catalogue:
         reason = self._put(f"agent/service/deregister/{quote(ident, safe='')}", None)
         if not reason:
             self.services.pop(ident, None)
+            self.closed.discard(ident)
         return reason
 
     def _put(self, path: str, value: Any) -> str:

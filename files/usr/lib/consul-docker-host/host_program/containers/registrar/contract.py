@@ -27,7 +27,9 @@ from host_program.containers.registrar.ports import split_ports as split_ports  
 from host_program.containers.registrar.template import UNFILLED, Templates
 from host_program.settings import is_address
 
-NOT_META = {"also", "id", "name", "tags"}
+# The mark of a service whose container does not listen: see readiness.py.
+CLOSED = "docker-port-closed"
+NOT_META = {"also", "id", "name", "tags", CLOSED}
 # Consul refuses a service with other keys or values: https://developer.hashicorp.com/consul/api-docs/agent/service#meta
 META_KEY = re.compile(r"(?!consul-)[A-Za-z0-9_-]{1,128}")
 META_VALUE_LIMIT = 512
@@ -62,7 +64,8 @@ Chosen = tuple[Port, dict[str, str], dict[str, str]]
 class Service(NamedTuple):
     """A service as the agent registers it; ``health`` is the status that Docker gives, or empty.
 
-    ``is_named``: the container has chosen the name.
+    ``is_named``: the container has chosen the name. ``tcp_port`` is the port inside the container, or 0 for UDP, and
+    ``closed`` says why no connection arrives there.
     """
 
     ident: str
@@ -74,6 +77,8 @@ class Service(NamedTuple):
     checks: tuple[dict[str, Any], ...]
     health: str
     is_named: bool = False
+    tcp_port: int = 0
+    closed: str = ""
 
     @property
     def health_check(self) -> str:
@@ -118,7 +123,7 @@ class Service(NamedTuple):
             "Address": self.address,
             "Port": self.port,
             "Tags": list(self.tags),
-            "Meta": self.meta,
+            "Meta": {**self.meta, CLOSED: "true"} if self.closed else self.meta,
             "Checks": checks,
             "EnableTagOverride": self.is_tagged_by_others,
         }
@@ -277,8 +282,8 @@ def _service(source: Source, port: Port, own: dict[str, str], name: str) -> tupl
     health = _health(publisher, status, own, reasons)
     if checks or health:
         meta[CHECKS] = f"{zlib.crc32(json.dumps([checks, bool(health)], sort_keys=True).encode()):08x}"
-    is_named = bool(own.get("name"))
-    return Service(ident, name, address, port.outside, tuple(tags), meta, tuple(checks), health, is_named), reasons
+    service = Service(ident, name, address, port.outside, tuple(tags), meta, tuple(checks), health)
+    return service._replace(is_named=bool(own.get("name")), tcp_port=port.number * (port.protocol == "tcp")), reasons
 
 
 def _health(publisher: Publisher, status: str, own: dict[str, str], reasons: list[str]) -> str:

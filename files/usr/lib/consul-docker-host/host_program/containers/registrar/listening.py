@@ -5,19 +5,36 @@ A connection would prove nothing, because Docker's proxy accepts it, and some se
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 from host_program.containers.registrar.ports import split_ports
 from host_program.settings import Host
 from host_program.system import sockets
+from host_program.system.files import read_text
 
 
-def closed_ports(host: Host, container: dict[str, Any]) -> dict[int, str]:
-    """Return the published TCP ports at which no connection from outside the container arrives, with the reason."""
-    bindings = (container.get("NetworkSettings") or {}).get("Ports") or {}
-    ports = sorted(port for port, kind in split_ports(name for name in bindings if bindings[name]) if kind == "tcp")
-    listeners = list(sockets.read(host.root, process=container["State"]["Pid"])) if ports else []
-    outward = {each.port for each in listeners if not _is_loopback(each.address)}
+def count_sockets(host: Host, process: int) -> str:
+    """Return how many TCP sockets are in use in the network of a process, by family; empty if that cannot be read.
+
+    This takes a hundredth of the time of the table, for which the kernel searches the connections of all networks.
+    """
+    tables = (read_text(host.path(f"/proc/{process}/net/{name}"), 4096) for name in ("sockstat", "sockstat6"))
+    return " ".join(line.split()[2] for text in tables for line in text.splitlines() if line.startswith("TCP"))
+
+
+def closed_ports(host: Host, container: dict[str, Any], wanted: Iterable[int] | None = None) -> dict[int, str]:
+    """Return the ``wanted`` or else the published TCP ports that take no connection from outside, with the reason."""
+    if wanted is None:
+        bindings = (container.get("NetworkSettings") or {}).get("Ports") or {}
+        wanted = (port for port, kind in split_ports(name for name in bindings if bindings[name]) if kind == "tcp")
+    ports, listeners, outward = sorted(wanted), [], set()
+    for each in sockets.read(host.root, process=container["State"]["Pid"]) if ports else ():
+        listeners.append(each)
+        if not _is_loopback(each.address):
+            outward.add(each.port)
+        if outward.issuperset(ports):
+            return {}
     others = f", but at {', '.join(map(str, sorted(outward)))}" if outward.difference(ports) else ""
     inward = {each.port: each.address for each in listeners}
     return {

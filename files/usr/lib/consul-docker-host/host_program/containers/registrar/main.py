@@ -14,6 +14,8 @@ from host_program.containers.registrar.contract import Published, Service, descr
 from host_program.containers.registrar.metrics import Metrics
 from host_program.containers.registrar.options import parse_options as parse_options  # noqa: PLC0414 - a released name
 from host_program.containers.registrar.options import read_options
+from host_program.containers.registrar.peers import Peers
+from host_program.containers.registrar.readiness import POLL, Readiness
 from host_program.containers.registrar.stopping import Stopping
 from host_program.settings import Host
 from host_program.system.output import say, shorten
@@ -31,8 +33,6 @@ ADDRESS_SECONDS = 60.0
 PAUSED = Published(reasons=("is paused",))
 STOPPING = Published(reasons=("was asked to stop; if it is to go on, restart it",))
 HELD = Published(reasons=("is being updated, and is published when its application serves",))
-# A container that waits to be published is looked at this often (s).
-POLL = 0.2
 
 
 class Seen(NamedTuple):
@@ -92,6 +92,7 @@ class Registrar:
         self._has_fixed_address = bool(self._publisher.address)
         self._asked_at = 0.0
         self._stopping = Stopping(host)
+        self._readiness = Readiness(self.catalogue)
         # The names of containers that the engine has not described yet, by their IDs.
         self.unknown: dict[str, str] = {}
         # Whether the engine has not described a container that had an event.
@@ -126,7 +127,15 @@ class Registrar:
 
     def waiting(self) -> dict[str, engine.Event]:
         """Return a hint for each container that waits for something of which the engine sends no event."""
-        return {ident: engine.Event(ident) for ident, seen in self.seen.items() if seen.published is HELD}
+        running = {ident for ident, seen in self.seen.items() if seen.published is not PAUSED}
+        return {ident: engine.Event(ident) for ident in (*self._held(), *self._readiness.due(running, FEW))}
+
+    def pause(self) -> float:
+        """Return the seconds until `waiting` should be called."""
+        return POLL if self._held() else self._readiness.pause(INTERVAL)
+
+    def _held(self) -> list[str]:
+        return [ident for ident, seen in self.seen.items() if seen.published is HELD]
 
     def count(self) -> Metrics:
         """Return the counts after a look at everything."""
@@ -170,20 +179,23 @@ class Registrar:
         self.has_missed = not described.keys() >= hints.keys()
         for ident in changed.difference(described).difference(self.seen):
             self.unknown[ident] = listed[ident].name
+        peers = Peers(self.catalogue, len(described))
         for ident, container in described.items():
             self.unknown.pop(ident, None)
             if container is None:
                 self.seen.pop(ident, None)
             else:
                 line = listed[ident].line if ident in listed else ""
-                self._note(ident, container, event=hints.get(ident), line=line)
+                self._note(ident, container, peers, event=hints.get(ident), line=line)
 
     def _may_be_paused(self, ident: str, event: engine.Event) -> bool:
         """Return whether a container may be paused after an event, such as a new name for one that was."""
         seen = self.seen.get(ident)
         return event.action == "pause" or (seen is not None and seen.published is PAUSED and event.action != "unpause")
 
-    def _note(self, ident: str, container: dict[str, Any], *, event: engine.Event | None, line: str) -> None:
+    def _note(
+        self, ident: str, container: dict[str, Any], peers: Peers, *, event: engine.Event | None, line: str
+    ) -> None:
         """Note what a container publishes: nothing from the request to stop on, for as long as a stop takes."""
         state = container.get("State") or {}
         started = str(state.get("StartedAt") or "")
@@ -198,6 +210,9 @@ class Registrar:
             published = STOPPING if published.services else Published()
         elif published.services and held.has(self.host, container):
             published = HELD
+        if self._publisher.waits_for_port:
+            is_restarted = ident in self.seen and self.seen[ident].started != started
+            published = self._readiness.review(ident, container, published, peers, is_restarted=is_restarted)
         # Without a line, the next look at everything looks at it again: the list may be older than this.
         is_settled = (
             state.get("Running") and not is_stopping and not state.get("Restarting") and not state.get("Paused")
@@ -267,11 +282,12 @@ def main(host: Host, arguments: list[str]) -> int:
     threading.Thread(target=_listen, args=(host, hints), daemon=True).start()
     reported, failed_at, due = "", 0.0, 0.0
     while True:
-        waiting = registrar.waiting()
-        is_everything, containers = hints.take(min(max(due - time.monotonic(), 0.0), POLL if waiting else INTERVAL))
-        containers = {**waiting, **containers}
+        is_everything, containers = hints.take(min(max(due - time.monotonic(), 0.0), registrar.pause()))
+        containers = {**registrar.waiting(), **containers}
+        is_due = is_everything or time.monotonic() >= due
+        if not (containers or is_due):
+            continue
         try:
-            is_due = is_everything or time.monotonic() >= due
             former = registrar.unknown
             registrar.withdraw_killed(containers)
             registrar.look(containers, is_everything=is_due)

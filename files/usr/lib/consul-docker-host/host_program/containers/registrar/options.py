@@ -14,7 +14,7 @@ from host_program.settings import Host, is_address
 HEALTH = {"starting": "warning", "healthy": "passing", "unhealthy": "critical"}
 # What Go accepts as the value of a boolean flag; the empty text stands for a flag without a value.
 ON, OFF = {"", "1", "t", "T", "true", "True", "TRUE"}, {"0", "f", "F", "false", "False", "FALSE"}
-SWITCHES = {"cleanup", "explicit", "healthcheck", "internal", "ip-from-container"}
+SWITCHES = {"cleanup", "explicit", "healthcheck", "internal", "ip-from-container", "wait-for-port"}
 CHOICES = {
     "deregister": {"always", "on-success"},
     "env-meta": {"all", "safe"},
@@ -34,7 +34,7 @@ class Publisher(NamedTuple):
     labels of ``labels`` are published; a label without a value may have any. With ``may_redirect`` a container may lead
     Consul's checks to other programs. ``health`` has the states of checks for Docker's; without them a container's
     HEALTHCHECK does not count. With ``has_all_variables`` each variable SERVICE_* is metadata, also a secret.
-    Labels that begin with one of ``tag_labels`` become tags.
+    Labels that begin with one of ``tag_labels`` become tags. ``waits_for_port``: see readiness.py.
     """
 
     name: str
@@ -50,6 +50,7 @@ class Publisher(NamedTuple):
     has_all_variables: bool = False
     tag_labels: tuple[str, ...] = ()
     name_from: str = "image"
+    waits_for_port: bool = True
 
 
 def read_options(host: Host) -> Publisher:
@@ -71,6 +72,7 @@ def read_options(host: Host) -> Publisher:
         has_all_variables=options.get("env-meta") == "all" or host.values["REGISTRATOR_ENGINE"] == "image",
         tag_labels=tuple(host.values["TAG_LABELS"].split()),
         name_from=options.get("name-from", "image"),
+        waits_for_port=options.get("wait-for-port") not in OFF and host.values["REGISTRATOR_ENGINE"] != "image",
     )
 
 

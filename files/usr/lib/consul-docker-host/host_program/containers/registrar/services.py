@@ -66,6 +66,11 @@ def main(host: Host, arguments: list[str]) -> int:
     reasons = [{"container": name, "reason": reason} for name, reason in (*left_out(registrar.seen), *conflicts)]
     ghosts = sorted({*catalogue.services, *synced.entries}.difference(services))
     notes = [f"{state}: {note}" for state, note in NOTES.items() if any(row["state"] == state for row in rows)]
+    notes += [
+        f"{name}: {service.name} is published, but the container {service.closed}"
+        for name, service, _ in published
+        if service.closed
+    ]
     is_native = host.values["REGISTRATOR_ENGINE"] == "native"
     notes += [*options.faults(host), *options.differences(host)] if is_native else [IMAGE]
     notes += sharing.notes(host, services.values())
