@@ -55,12 +55,24 @@ def cluster(plugins, tmp_path_factory):
         inputs = {"name": "shop", "token_path": "/consul/tokens", "applications": ["shop"], "backup_bucket": BUCKET}
         inputs |= {"cloud_config": json.dumps(of_hosts), "server_cloud_config": json.dumps(cloud.cloud_config())}
         project = new_project(folder / "project", aws, plugins)
-        project.declare(shop=inputs)
+        project.declare(shop=inputs, other={"name": "other", "token_path": "/consul/tokens"})
         project.run("apply")
         group = project.outputs("shop")["group"]
-        server = cloud.launch(image, *instances("shop-server"), user_data("cdh-shop.server-"))
+
+        def launch_server():
+            return cloud.launch(image, *instances("shop-server"), user_data("cdh-shop.server-"))
+
+        server = launch_server()
         host = cloud.launch(image, group_of(group)["Instances"][0]["InstanceId"], user_data("cdh-shop.client-"), group)
-        yield SimpleNamespace(server=server, host=host, group=group, beats=beats, results=results)
+        yield SimpleNamespace(
+            server=server,
+            host=host,
+            group=group,
+            beats=beats,
+            results=results,
+            project=project,
+            launch_server=launch_server,
+        )
 
 
 def assert_in_service(cluster):
@@ -88,6 +100,13 @@ def test_both_were_set_up_as_ec2_instances_with_their_own_files(cluster):
     assert cluster.host.run("cat /etc/consul-docker-host/applications/shop.env") == "PASSWORD=example"
     assert cluster.host.run("grep -x DISPOSABLE=yes /etc/default/consul-docker-host")
     assert cluster.server.run("find /etc/consul-docker-host -name shop.env") == ""
+
+
+def test_auto_join_finds_the_server_of_this_cluster_alone(cluster):
+    assert len(instances("other-server")) == 1
+    assert json.loads(cluster.host.run("cat /run/consul-docker-host/cloud-servers"))["servers"] == [
+        cluster.server.address
+    ]
 
 
 def test_the_server_has_never_started_the_application(cluster):
@@ -129,3 +148,13 @@ def test_the_server_restores_the_newest_backup_of_the_bucket(cluster):
     server.run(block_with(RUNBOOK, "consul-ec2 fetch"))
     assert server.run(f"{colour} get colour") == "blue"
     assert "is a server of the cluster" in server.run(block_with(PAGE, "consul-ec2 renew"))
+
+
+def test_a_new_server_restores_the_cluster_after_the_loss_of_the_only_one(cluster):
+    cluster.server.machine.cut_power()
+    cluster.project.run("apply", "-replace=module.shop.aws_instance.server[0]")
+    server = cluster.launch_server()
+    server.wait_until("journalctl --unit=consul-docker-host-join | grep 'trying again'", 1800)
+    assert "This host is the only server" in server.run(block_with(RUNBOOK, "consul-ec2 fetch"))
+    assert server.run("consul-docker-host consul kv get colour") == "blue"
+    server.wait_until(SHOP_ANSWERS)
