@@ -49,8 +49,11 @@ def room_for_neighbours(count):
 
 
 @contextlib.contextmanager
-def light_clients(lab, image, count, token):
-    """Give hosts that are not started yet; each joins with the token when its container starts."""
+def light_clients(lab, image, count, token, command=(START, JOIN)):
+    """Give hosts that are not started yet; by default, each joins with the token when its container starts.
+
+    ``command`` is a script, and the program in Python that is its argument.
+    """
     hosts = []
 
     def remove(host):
@@ -62,7 +65,7 @@ def light_clients(lab, image, count, token):
             name = f"client-{number}"
             container = lab.client.containers.create(
                 image,
-                ["sh", "-ec", START, "start", JOIN],
+                ["sh", "-ec", command[0], "start", command[1]],
                 name=f"cdh-{name}-{uuid.uuid4().hex[:8]}",
                 hostname=name,
                 network=lab.network.name,

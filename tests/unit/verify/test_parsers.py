@@ -49,12 +49,12 @@ def calls(log: Path) -> int:
     return len(log.read_text().splitlines()) if log.exists() else 0
 
 
-WATCH = "usr/lib/systemd/system/consul-docker-host-watch.service"
+WATCH = "usr/lib/systemd/system/consul-docker-host-watch.service.j2"
 BROKEN = [
     ("systemd-analyze", WATCH, "Restart=always", "Restart=allways"),
     (
         "systemd-analyze",
-        "usr/lib/systemd/system/consul-docker-host-watch.service",
+        "usr/lib/systemd/system/consul-docker-host-watch.service.j2",
         "[Service]\n",
         "[Service]\nTypo=1\n",
     ),
@@ -123,7 +123,7 @@ def test_a_refusal_is_not_remembered(work: Workspace, tmp_path: Path, monkeypatc
 @pytest.mark.parametrize(
     ("program", "path"),
     [
-        ("systemd-analyze", "usr/lib/systemd/system/consul-docker-host-watch.service"),
+        ("systemd-analyze", "usr/lib/systemd/system/consul-docker-host-watch.service.j2"),
         ("dnsmasq", "etc/dnsmasq.d/consul.conf.j2"),
         ("consul", "usr/lib/consul-docker-host/consul.d/client.json.j2"),
         ("nft", "usr/lib/consul-docker-host/guard"),

@@ -30,7 +30,7 @@ def test_a_sound_tree_has_no_fault(plan: Plan) -> None:
     assert check_tree(plan) == []
 
 
-UNIT = "usr/lib/systemd/system/consul-docker-host-watch.service"
+UNIT = "usr/lib/systemd/system/consul-docker-host-held.service"
 SERVICE = "[Unit]\nDescription=x\n\n[Service]\nExecStart=/bin/true\n"
 
 

@@ -7,6 +7,7 @@ import signal
 
 from host_program.firewall import facts, monitor, nft, plan, policy, rules
 from host_program.settings import Host
+from host_program.system import systemd
 from host_program.system.changes import REPORTED
 from host_program.system.output import Failure, say
 
@@ -39,10 +40,16 @@ def guard(host: Host, arguments: list[str]) -> int:
 def watch(host: Host, arguments: list[str]) -> int:
     """Run the watch until the package is upgraded."""
     del arguments
+    import threading  # noqa: PLC0415 - a boot waits for the guard
+
+    from host_program.consul.outage.lookout import Lookout  # noqa: PLC0415
 
     def report_ready() -> None:
         if os.environ.get(SUPERVISOR) == str(os.getppid()):
             os.kill(os.getppid(), signal.SIGUSR1)
+        # An agent that hangs must not delay the repair of the rules.
+        if systemd.is_booted(host):
+            threading.Thread(target=Lookout(host).run, daemon=True).start()
 
     monitor.watch(host, report_ready)
     return 0

@@ -1,16 +1,20 @@
-"""The command of consul-docker-host-upkeep.timer: renew a server's certificate and policies, and note the servers."""
+"""The command of consul-docker-host-upkeep.service.
+
+A member's timer starts it to renew a server's certificate and policies, and to note the servers. The watch starts it to
+bring any client back after an outage.
+"""
 
 from __future__ import annotations
 
 import time
 
 from host_program import state
-from host_program.cluster import acl, activate, peers, pki, store
+from host_program.cluster import acl, activate, peers, pki, reconnect, store
 from host_program.consul import secret_files
 from host_program.consul.credentials import CERTIFICATES
 from host_program.consul.restarting import restart
 from host_program.settings import Host, membership
-from host_program.system import certificates, changes
+from host_program.system import certificates, changes, systemd
 from host_program.system.files import read_bytes, read_text
 from host_program.system.output import say
 
@@ -19,8 +23,16 @@ RENEW_SECONDS = 90 * 24 * 3600
 
 
 def main(host: Host, arguments: list[str]) -> int:
-    """Do what is due; Consul is never restarted."""
+    """Do what is due."""
     del arguments
+    reconnect.run(host)
+    code = _maintain_membership(host)
+    if not code:
+        systemd.report_ready()
+    return code
+
+
+def _maintain_membership(host: Host) -> int:
     with store.exclusive(host, "upkeep") as current:
         if current.member is None or current.member.is_forming:
             return 0

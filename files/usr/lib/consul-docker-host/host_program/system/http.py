@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     import socket
 
 ANSWER_LIMIT = 16 * 1024 * 1024
-OK, BAD_REQUEST, NOT_FOUND = 200, 400, 404
+OK, BAD_REQUEST, NOT_FOUND, SERVER_ERROR = 200, 400, 404, 500
 END_OF_HEAD = b"\r\n\r\n"
 # Go's answer to a request without TLS at a port that expects it.
 NEEDS_TLS = b"Client sent an HTTP request to an HTTPS server"

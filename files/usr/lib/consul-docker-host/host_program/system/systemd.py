@@ -143,6 +143,15 @@ def request_restart(name: str) -> Done:
     return run("systemctl", "--no-block", "restart" if is_starting else "try-restart", name, seconds=30)
 
 
+def report_ready() -> None:
+    """End the start of this program's unit, if it has Type=notify; a second call does nothing. See sd_notify(3)."""
+    import socket  # noqa: PLC0415 - see system/sockets.py
+
+    if path := os.environ.pop("NOTIFY_SOCKET", ""):
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as link:
+            link.sendto(b"READY=1", f"\0{path[1:]}" if path.startswith("@") else path)
+
+
 def show(*names: str, seconds: float = 5.0) -> dict[str, Unit]:
     """Return the units by name, in systemd's order; empty if systemd does not answer."""
     output = run("systemctl", "show", *(f"--property={name}" for name in PROPERTIES), *names, seconds=seconds).out

@@ -48,7 +48,7 @@ def find(host: Host) -> bool:
     is_possible = _is_possible(host)
     # Whatever fails here, such as a full disk, must not keep Consul from starting.
     with contextlib.suppress(OSError):
-        servers = _ask_cloud(host, asked) if asked and is_possible else []
+        servers = _ask_cloud(asked, host.path(state.CLOUD_JOIN)) if asked and is_possible else []
         if servers or (is_possible and not asked):
             write_private(path, json.dumps({"asked": asked, "servers": servers}).encode(), group=-1, mode=0o600)
         else:
@@ -69,6 +69,15 @@ def replace(host: Host, document: dict[str, Any]) -> dict[str, Any]:
     return {"retry_join": [*others, *answer["servers"]], "retry_max": ATTEMPTS}
 
 
+def ask_again(host: Host, entries: list[str]) -> list[str]:
+    """Return the servers that the cloud names now for these entries of retry_join; Consul's files are not changed."""
+    asked = [each for each in entries if PROVIDER in each]
+    with contextlib.suppress(OSError):
+        # A start of Consul may ask at the same time.
+        return _ask_cloud(asked, host.path(f"{state.CLOUD_JOIN}-again")) if asked and _is_possible(host) else []
+    return []
+
+
 def _is_possible(host: Host) -> bool:
     """Return whether root can ask in Consul's place: not for an agent in a container, or one that ran before."""
     return host.built_in.consul_unit == PACKAGED_UNIT and have("consul") and not state.EXISTING_CONSUL.exists(host)
@@ -85,11 +94,10 @@ def _without_credentials(document: dict[str, Any]) -> dict[str, Any]:
     return {"retry_join": kept or [NO_SERVER], "retry_max": ATTEMPTS}
 
 
-def _ask_cloud(host: Host, asked: list[str]) -> list[str]:
+def _ask_cloud(asked: list[str], directory: str) -> list[str]:
     """Return the addresses that an agent finds, which cannot join them from the loopback address."""
     import shutil  # noqa: PLC0415 - most starts of Consul ask no cloud
 
-    directory = host.path(state.CLOUD_JOIN)
     shutil.rmtree(directory, ignore_errors=True)
     try:
         os.mkdir(directory, 0o700)

@@ -36,7 +36,7 @@ def read(host: Host, base: str) -> Stored:
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             entries = list(os.scandir(_below(host, base, directory)))
             stored.statuses[directory] = os.stat(_below(host, base, directory))
-            for entry in entries:
+            for entry in (each for each in entries if f"{directory}/{each.name}" != state.CACHE_BYPASS):
                 stored.statuses[f"{directory}/{entry.name}"] = entry.stat(follow_symlinks=False)
                 stored.contents[f"{directory}/{entry.name}"] = read_bytes(entry.path) or b""
     return stored

@@ -1,0 +1,159 @@
+"""Bring a client back once a leader is reachable, sooner than Consul's back-offs do; the watch has noted the outage.
+
+An agent that finds its servers by itself only bypasses its cache for a while. One that does not is restarted: it waits
+up to 12 minutes between requests for a certificate, tries a lost member every 30 s, and never resolves RETRY_JOIN
+again after it has joined. The API's endpoint for joining is blocked, or needs a token that only a server can verify.
+"""
+
+from __future__ import annotations
+
+import random
+import time
+
+from host_program import restarts, state
+from host_program.cluster import peers, store
+from host_program.consul import account
+from host_program.consul.config import effective
+from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.consul.config.effective import Effective
+from host_program.consul.outage import cache, lookout, servers
+from host_program.consul.rendering import autojoin
+from host_program.consul.restarting import restart_checks
+from host_program.settings import APPLY, Host, load_host, membership
+from host_program.system import changes, process, systemd
+from host_program.system.output import Failure, say, warn
+
+PAUSE = 2.0
+# While no server has a leader, the agent is asked only after so many probes, because it logs each request that fails.
+PROBES = 4
+# After a restart that has not helped, the cause is one that an administrator has to remove.
+LONG_PAUSE = 8.0
+# The agent gets a random time within these seconds to find the leader itself, which also spreads a fleet's restarts.
+GRACE = (3.0, 8.0)
+# An agent this young is still starting, and has nothing stale in its cache. If the servers were not seen to be gone,
+# the host may just be slow.
+START_SECONDS, SLOW_START_SECONDS = 10.0, 60.0
+# Before the signal, the unit's own steps take up to 15 s.
+STOP_POLLS = 30
+# As often as Consul's own retry_join.
+CLOUD_SECONDS = 30.0
+# The watch starts the unit again while the outage is noted, after an upgrade with the new program.
+RUN_SECONDS = 600.0
+# The content of state.CONSUL_OUTAGE after the one restart that each return of a leader gets.
+ATTEMPTED = "attempted\n"
+
+
+def run(host: Host) -> None:
+    """Stay until the client has a leader, if an outage is noted; end a bypass of the cache that is over."""
+    if not (state.CONSUL_OUTAGE.exists(host) or cache.has_caught_up(host)):
+        return
+    store.require_root(host, "upkeep")
+    search, end = Search(), time.monotonic() + RUN_SECONDS
+    while (pause := search.step(load_host(host.root))) and (search.due or time.monotonic() < end):
+        systemd.report_ready()
+        time.sleep(pause)
+
+
+class Search:
+    """The search for a leader. ``due`` is the time of the restart, while the agent lacks one that is reachable."""
+
+    def __init__(self) -> None:
+        self.due = 0.0
+        self._was_gone = False
+        # The checksum of files with which Consul could not start.
+        self._refused = ""
+        self._cloud: list[str] = []
+        self._cloud_due = 0.0
+
+    def step(self, host: Host) -> float:
+        """Do what is due, and return the seconds until the next step; 0 after the last one."""
+        name = host.built_in.consul_unit
+        unit = systemd.show(name).get(name, systemd.Unit(name))
+        if not unit.is_live:
+            self.due = 0.0
+            return 0 if unit.active in {"inactive", "failed"} else PAUSE
+        config = effective.read(host)
+        if not state.CONSUL_OUTAGE.exists(host) or not lookout.is_watched(host) or config.get("server"):
+            cache.resume(host)
+            state.CONSUL_OUTAGE.remove(host)
+            return 0
+        leader = lookout.leader(host)
+        age = time.monotonic() - (unit.since if unit.is_running else unit.changed) / 1_000_000
+        if leader:
+            if cache.is_bypassed(host) or (config.get(cache.KEY) and age > START_SECONDS):
+                cache.bypass(host, account.reading_group(config.theirs.unit.file))
+            state.CONSUL_OUTAGE.remove(host)
+            return 0
+        cache.resume(host)
+        systemd.report_ready()
+        found = self._find(host, config) if leader is None else []
+        if not found or age < (START_SECONDS if self._was_gone else SLOW_START_SECONDS):
+            self.due = 0.0
+            return PAUSE
+        return self._restart_when_due(host, config, found)
+
+    def _find(self, host: Host, config: Effective) -> list[str]:
+        """Return the servers that have a leader; empty if none has one for some seconds."""
+        for number in range(PROBES):
+            time.sleep(PAUSE if number else 0)
+            if found := servers.with_leader(host, config, self._cloud):
+                return found
+            self._was_gone, self.due = True, 0.0
+        _note(host, "")
+        if time.monotonic() >= self._cloud_due:
+            self._cloud = autojoin.ask_again(host, servers.entries(host, config))
+            self._cloud_due = time.monotonic() + CLOUD_SECONDS
+        return []
+
+    def _restart_when_due(self, host: Host, config: Effective, found: list[str]) -> float:
+        files, now = restarts.fingerprint(host, restarts.consul(host)), time.monotonic()
+        if state.CONSUL_OUTAGE.read(host) == ATTEMPTED or files == self._refused:
+            return LONG_PAUSE
+        self.due = self.due or now + random.uniform(*GRACE)  # noqa: S311 - it is no secret
+        if now < self.due:
+            return min(PAUSE, self.due - now)
+        self.due = 0.0
+        if not any(servers.accepts_gossip(host, config, each) for each in found):
+            return LONG_PAUSE
+        try:
+            _restart(host, config, found)
+        except Failure as failure:
+            self._refused = files
+            warn(str(failure))
+        return PAUSE
+
+
+def _restart(host: Host, config: Effective, found: list[str]) -> None:
+    """Restart the agent, unless it could not start again or has found a server meanwhile."""
+    inputs = restarts.consul(host)
+    # Only its own start validates the files of an agent in a container.
+    if inputs.unit != PACKAGED_UNIT and restarts.is_stale(host, inputs):
+        raise Failure(f"consul is not restarted, because its files have changed since its start; run: {APPLY}")
+    restart_checks.require_safe(host, config.theirs)
+    with store.exclusive(host, "upkeep") as current:
+        if lookout.leader(current) is not None:
+            return
+        # The agent asks one server after the other for its certificate, and waits 10 s for each that is gone.
+        if current.member:
+            store.replace(current, membership.SERVERS, peers.as_text(dict.fromkeys((*found, *current.member.servers))))
+        say(f"consul reaches no server, although {found[0]} answers and has a leader")
+        _note(host, ATTEMPTED)
+        restarts.restart(current, inputs, is_forced=True).execute()
+    _cut_stop_short(inputs.unit)
+
+
+def _cut_stop_short(name: str) -> None:
+    """Kill an agent that has shut down, but waits for DNS queries that hang in its cache for up to two minutes."""
+    signalled = 0
+    for _ in range(STOP_POLLS):
+        time.sleep(0.5)
+        unit = systemd.show(name).get(name, systemd.Unit(name))
+        signalled += unit.sub == "stop-sigterm"
+        if signalled > 1:
+            process.run("systemctl", "kill", "--kill-who=main", "--signal=KILL", name)
+        if signalled > 1 or not (unit.is_stopping or systemd.has_job(name)):
+            return
+
+
+def _note(host: Host, text: str) -> None:
+    changes.execute(changes.write(host, "consul", state.CONSUL_OUTAGE, text.encode()))
