@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import time
 from datetime import UTC, datetime
+from functools import partial
 
 import pytest
 
@@ -62,8 +63,8 @@ class World(Agent):
 
     def poll(self, registrar, after=0):
         """Let some seconds pass, and do what the registrar's loop does without an event; return what it looked at."""
-        for name in ("time", "monotonic"):
-            self.patch.setattr(time, name, lambda clock=getattr(time, name): clock() + after)
+        for clock in ("time", "monotonic"):
+            self.patch.setattr(time, clock, partial(lambda former: former() + after, getattr(time, clock)))
         hints = registrar.waiting()
         registrar.look(hints, is_everything=False)
         registrar.correct()

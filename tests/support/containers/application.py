@@ -34,6 +34,16 @@ trap 'sleep 2; exit' TERM
 httpd -f -h /www &
 wait
 """
+# It ends at once at SIGTERM, and listens after the seconds of its first argument; the others are those of httpd.
+ORDINARY = b"""#!/bin/sh
+mkdir -p /www && echo "$SERVICE_NAME" >/www/index.html
+trap exit TERM
+sleep "$1" &
+wait
+shift
+httpd -f -h /www "$@" &
+wait
+"""
 # What Podman needs inside a container.
 PODMAN_FILES = {
     "/etc/containers/containers.conf": LIMITS.replace(
@@ -85,6 +95,7 @@ def load_application(host, engine="docker", tag="app", version="1"):
     files = {
         "bin/busybox": Path(str(shutil.which("busybox"))).read_bytes(),
         "bin/app": PROGRAM,
+        "bin/ordinary": ORDINARY,
         "version": version.encode(),
     }
     links = {f"bin/{name}": "busybox" for name in ("httpd", "mkdir", "sh", "sleep", "wget")}

@@ -3,7 +3,8 @@
     consumer.py RATE SECONDS TARGET...
 
 A target is SERVICE, for each instance that its SRV records name; or LABEL=SERVICE@HOST:PORT, for one request that
-tries the addresses of HOST in turn, as curl does; or LABEL=SERVICE@SRV, for one request to the first instance in DNS.
+tries the addresses of HOST in turn, as curl does; or LABEL=SERVICE@HOST:PORT:first, for one request to its first
+address; or LABEL=SERVICE@SRV, for one request to the first instance in DNS.
 It ends after SECONDS. It runs on a host, with the standard library.
 A request fails after the seconds in the variable REQUEST_SECONDS.
 """
@@ -65,9 +66,11 @@ def first_instance(service):
     return addresses[0], ports[0]
 
 
-def get(name, port, service):
+def get(name, port, service, *, is_first_only=False):
     """Return who answers, or the status if that is not 200. Each address gets its share of the time."""
     end, failure = time.monotonic() + REQUEST_SECONDS, OSError("no address")
+    # getaddrinfo and gethostbyname sort the addresses, so that the first one could always be that of the same host.
+    name = socket.gethostbyname_ex(name)[2][0] if is_first_only else name
     found = socket.getaddrinfo(name, port, socket.AF_INET, socket.SOCK_STREAM)
     for number, (*_, address) in enumerate(found):
         try:
@@ -106,8 +109,8 @@ def use(target, at):
         if place == "SRV":
             line["answers"] = [get(*first_instance(service), service)]
         elif place:
-            name, _, port = place.partition(":")
-            line["answers"] = [get(name, int(port), service)]
+            name, port, *first = place.split(":")
+            line["answers"] = [get(name, int(port), service, is_first_only=bool(first))]
         else:
             line["answers"] = [who_serves(*each, label) for each in instances(label)]
     except OSError as error:
