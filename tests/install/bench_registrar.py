@@ -10,10 +10,13 @@ from __future__ import annotations
 import contextlib
 import itertools
 import socket
+import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+from subprocess import PIPE
 
 import pytest
 
@@ -52,13 +55,24 @@ class Api:
 
 
 @contextlib.contextmanager
+def listener():
+    """Give the ID of a process that listens at port 80 in a network of its own, as a container does."""
+    program = "import socket, sys; server = socket.create_server(('', 80)); print(flush=True); sys.stdin.read()"
+    with subprocess.Popen(["unshare", "--net", sys.executable, "-c", program], stdin=PIPE, stdout=PIPE) as process:
+        assert process.stdout.readline()
+        yield process.pid
+
+
+@contextlib.contextmanager
 def registrar(cluster, folder, engine=NATIVE, program=Path()):
     """Give a Docker whose containers a registrar publishes."""
     folder.mkdir()
     world = World()
-    with running_world(world, folder) as (link, _):
+    with running_world(world, folder) as (link, _), listener() as world.process:
         options = {"socket": link, "consul": f"{STOCK}:8500", "resync": RESYNC_SECONDS}
         argv, variables = engine_command(engine, program, folder, **options)
+        if engine == NATIVE:
+            (folder / "root/proc").symlink_to("/proc")
         cluster.start("registrar", "env", *(f"{name}={value}" for name, value in variables.items()), *argv)
         burst(cluster, world, 1)
         yield world

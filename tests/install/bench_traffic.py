@@ -11,19 +11,36 @@ from contextlib import contextmanager
 from datetime import datetime
 
 import pytest
+import yaml
 
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.testbed.images import put_file
 from tests.install import article
 from tests.install.article import PEER
-from tests.install.traffic_kit import NAMES, QUIET_SECONDS, TARGETS, UP, Site, bare_hosts, failed_of
+from tests.install.traffic_kit import (
+    COMPOSE,
+    NAMES,
+    ORDINARY,
+    QUIET_SECONDS,
+    SLOW,
+    TAGS,
+    TARGETS,
+    UP,
+    WITH_ORDINARY,
+    Site,
+    bare_hosts,
+    failed_of,
+)
+from tests.install.traffic_outages import OUTAGES
 from tests.support import members
 from tests.support.containers import application
 from tests.support.containers.application import load_application, power_on, reboot
+from tests.support.documented import written_file
 from tests.support.figures import OWN, compare, counted, tabulate, tell
 
 pytestmark = pytest.mark.timeout(7200)
 KILLED, POWER = "a container is killed", "a host loses power"
+UPDATE = "`compose up -d` without a drain"
 
 
 def drained_reboot(site):
@@ -46,9 +63,18 @@ def new_image(host):
     host.run(UP, seconds=120)
 
 
+def drained_update(site):
+    for host in (site.client, site.server):
+        load_application(host, version=str(time.time()))
+        host.run(site.drain)
+        host.run(UP, seconds=120)
+        host.run(site.undrain)
+        site.settle()
+
+
 def kill_container(site):
     with site.timing(KILLED, site.client) as moments:
-        site.client.run("docker kill root-shop-1 root-web-1")
+        site.client.run("docker kill root-shop-1 root-web-1 root-slow-1")
         ended = site.client.output("docker inspect --format '{{.State.FinishedAt}}' root-shop-1")
         moments.append(datetime.fromisoformat(ended).timestamp())
     time.sleep(QUIET_SECONDS)
@@ -79,14 +105,15 @@ def events(installer, old):
         "restart of Docker": (None, in_turn(lambda host: host.run("systemctl restart docker"), "client", "server")),
         "restart of Consul": (None, in_turn(lambda host: host.run("systemctl restart consul"), *three)),
         "upgrade of the package": (in_turn(downgrade, *three), in_turn(installer.install, *three)),
-        "`compose up -d`, new image": (None, in_turn(new_image, "client", "server")),
+        "drain, `compose up -d`, undrain": (None, drained_update),
+        UPDATE: (None, in_turn(new_image, "client", "server")),
         KILLED: (None, kill_container),
         POWER: (None, cut_power),
     }
 
 
 def measure(site, chosen, rounds):
-    """Return how many requests were sent, failed, and reached another service, by event and way."""
+    """Return how many requests were sent, failed, and reached another service, by event and way; time the outages."""
     sent, failed, wrong = Counter(), Counter(), Counter()
     site.start()
     for _ in counted(rounds, "events"):
@@ -102,7 +129,17 @@ def measure(site, chosen, rounds):
             say(f"{event}: {len(bad)} of {len(lines)} failed")
             for why, count in reasons.most_common(4):
                 say(f"  {count} {why}")
+    for outage, happen in OUTAGES.items():
+        site.delays[outage] = [happen(site)]
+        say(f"{outage}: DNS is right after {site.delays[outage][0]:.1f} s")
     return sent, failed, wrong
+
+
+def guide_compose():
+    """Return the Compose file with all of Traefik's labels in the guide as its tags."""
+    labels = yaml.safe_load(written_file(application.GUIDE, "shop/compose.yaml"))["services"]["web"]["labels"]
+    tags = (f"{name}={str(value).replace('True', 'true')}" for name, value in labels.items() if "traefik." in name)
+    return COMPOSE.replace(TAGS, ",".join(tags))
 
 
 @contextmanager
@@ -111,7 +148,7 @@ def own_site(lab, upstream, settled, installer):
         members.fresh_hosts(lab, application.settled_with(lab, "docker", installer), upstream, *NAMES[:3]) as first,
         members.fresh_hosts(lab, settled, upstream, *NAMES[3:]) as others,
     ):
-        site = Site(*first, *others)
+        site = Site(*first, *others, compose=guide_compose() + SLOW, targets=WITH_ORDINARY)
         members.form(site.servers, [site.client, site.consumer])
         yield site
 
@@ -119,7 +156,8 @@ def own_site(lab, upstream, settled, installer):
 @contextmanager
 def peer_site(lab, ready, installer, registrator):
     with bare_hosts(lab, ready, installer, article.RESOLV_CONF) as hosts:
-        site = Site(*hosts, drain=f"{article.MAINT} -enable && sleep 5", undrain=f"{article.MAINT} -disable")
+        drain, undrain = f"{article.MAINT} -enable && sleep 5", f"{article.MAINT} -disable"
+        site = Site(*hosts, drain=drain, undrain=undrain, compose=COMPOSE + SLOW, targets=WITH_ORDINARY)
         for name in NAMES:
             article.set_up(getattr(site, name), site.servers)
         for host in (site.client, site.server):
@@ -130,26 +168,31 @@ def peer_site(lab, ready, installer, registrator):
 def report(results, delays, names):
     def cell(who, event, way):
         sent, failed, _ = results[who]
-        return str(failed[event, way]) if sent[event, way] else "n/a"
+        return f"{failed[event, way]:,}" if sent[event, way] else "n/a"
 
-    tabulate(
-        ("failed requests: this package / the article's set-up", *TARGETS),
-        [(event, *(f"{cell(OWN, event, way)} / {cell(PEER, event, way)}" for way in TARGETS)) for event in names],
+    def totals(who, ways):
+        sent, failed, _ = results[who]
+        return [sum(each[event, way] for event in planned for way in ways) for each in (failed, sent)]
+
+    # Both set-ups have these events, or the totals could not be compared.
+    planned = [event for event in names if event not in {UPDATE, KILLED, POWER} and "package" not in event]
+    compare(
+        "Failed requests to the ordinary program in reboots, restarts and drained updates",
+        {who: totals(who, [ORDINARY])[0] for who in results},
     )
-    planned = [event for event in names if event not in {KILLED, POWER}]
-    bars = {
-        f"{way}, {who}": sum(results[who][1][event, way] for event in planned) for way in TARGETS for who in results
-    }
-    compare("Failed requests in all reboots, restarts and updates", bars, own=[each for each in bars if OWN in each])
-    for who, (sent, failed, wrong) in results.items():
+    tabulate(
+        ("failed requests: this package / the article's set-up", *WITH_ORDINARY),
+        [(event, *(f"{cell(OWN, event, way)} / {cell(PEER, event, way)}" for way in WITH_ORDINARY)) for event in names],
+    )
+    for who, (*_, wrong) in results.items():
         whose, is_own = ("", True) if who == OWN else (f", with {PEER}", False)
-        total, lost = (sum(each[event, way] for event in planned for way in TARGETS) for each in (sent, failed))
         figures = (
-            ("failed in reboots, restarts and updates", f"{lost:,} of {total:,}", "0"),
+            ("ordinary program: failed in planned events", "{:,} of {:,}".format(*totals(who, [ORDINARY])), "0"),
+            ("tolerant program: failed in planned events", "{:,} of {:,}".format(*totals(who, TARGETS)), "0"),
             ("answered by a wrong service, in all events", f"{wrong.total():,}", "0"),
-            (f"{KILLED}: failed through the proxies", str(failed[KILLED, "Traefik"] + failed[KILLED, "HAProxy"]), "0"),
             (f"{KILLED}: out of DNS after", f"{max(delays[who][KILLED]):.2f} s", "<= 0.5 s"),
             (f"{POWER}: out of DNS after", f"{max(delays[who][POWER]):.1f} s", "<= 10 s"),
+            *((f"{outage}: DNS is right after", f"{max(delays[who][outage]):.1f} s", "<= 30 s") for outage in OUTAGES),
         )
         for what, value, goal in figures:
             tell(what + whose, value, goal if is_own else "")

@@ -24,6 +24,12 @@ from tests.support.programs import conda
 RATE = 50
 # By name a request needs a fixed port. "other" has a random one, which "web" may have had before a reboot.
 TARGETS = {"by name": "shop@shop.service.consul:8080", "Traefik": "web@127.0.0.1:8000", "HAProxy": "web@127.0.0.1:8001"}
+# The first case of the benchmark: its program is application.ORDINARY, and its callers use only the first address.
+ORDINARY = "ordinary program"
+WITH_ORDINARY = {ORDINARY: "slow@slow.service.consul:8081:first", **TARGETS}
+SLOW = """  slow:
+    {image: app, restart: always, ports: ["8081:80"], environment: {SERVICE_NAME: slow}, command: sh /bin/ordinary 6}
+"""
 # Registrator passes no labels on.
 TAGS = (
     "traefik.enable=true,traefik.http.routers.web.rule=Host(`web.example`),"
@@ -52,6 +58,8 @@ class Site:
     third: Host
     drain: str = f"{NAME} drain"
     undrain: str = f"{NAME} undrain"
+    compose: str = COMPOSE
+    targets: dict[str, str] = field(default_factory=TARGETS.copy)
     delays: dict[str, list[float]] = field(default_factory=dict)
 
     @property
@@ -63,7 +71,7 @@ class Site:
         """Start the application and the proxies."""
         for host in (self.client, self.server):
             load_application(host)
-            host.put("/root/compose.yaml", COMPOSE)
+            host.put("/root/compose.yaml", self.compose)
             host.run(UP, seconds=120)
         put_file(self.consumer.container, "/root/traefik", conda.TRAEFIK.path())
         self.consumer.put(
@@ -80,7 +88,9 @@ class Site:
         token = f"{members.DIRECTORY}/management.token"
         header = f"[ ! -e {token} ] || {{ sed 's/^/X-Consul-Token: /' {token} >/run/header; OPTION=-H@/run/header; }}"
         self.second.wait_until(f"umask 077; {header}; {healthy}", 120)
-        for service in ("shop", "web"):
+        for host in (self.client, self.server) if ORDINARY in self.targets else ():
+            self.consumer.wait_until(f"curl -fsS --max-time 1 {host.address()}:8081", 120)
+        for service in {target.partition("@")[0] for target in self.targets.values()}:
             self.consumer.wait_until(f"{DIG} {service}.service.consul | grep -c '^[0-9]' | grep -x 2", 120)
         time.sleep(QUIET_SECONDS)
 
@@ -112,7 +122,7 @@ class Site:
 
     def requests_during(self, event, timeout=REQUEST_SECONDS):
         """Return the reports of all requests from the beginning of an event until the site has settled again."""
-        targets = (f"{way}={to}" for way, to in TARGETS.items())
+        targets = (f"{way}={to}" for way, to in self.targets.items())
         consumer = Consumer(self.consumer, str(RATE), "600", *targets, timeout=timeout)
         time.sleep(2)
         begin = time.monotonic()
@@ -128,7 +138,7 @@ class Site:
 
 def failed_of(reports):
     """Return the requests that the right service has not answered."""
-    return [each for each in reports if each["answers"] != [TARGETS[each["target"]].partition("@")[0]]]
+    return [each for each in reports if each["answers"] != [WITH_ORDINARY[each["target"]].partition("@")[0]]]
 
 
 def image_with_docker(lab, installer):

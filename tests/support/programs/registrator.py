@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
@@ -39,7 +40,8 @@ def standin_program(architecture: str = "") -> Path:
 class World:
     """What Docker runs and what Consul knows, by container and by service; an event None ends Docker's stream.
 
-    ``changes`` counts the registrations, and ``removed`` has the IDs of all that were taken out.
+    ``changes`` counts the registrations, and ``removed`` has the IDs of all that were taken out. All containers have
+    the network of ``process``, if it is given.
     """
 
     containers: dict[str, dict[str, Any]] = field(default_factory=dict)
@@ -47,6 +49,7 @@ class World:
     events: queue.Queue[dict[str, str] | None] = field(default_factory=queue.Queue)
     changes: int = 0
     removed: list[str] = field(default_factory=list)
+    process: int = 0
 
     def start(self, name: str) -> None:
         """Start a container that publishes port 80 as the service of this name."""
@@ -55,7 +58,7 @@ class World:
             "Id": ident,
             "Name": f"/{name}",
             "Config": {"Image": "site", "Env": [f"SERVICE_NAME={name}", "SERVICE_TAGS=a,b"], "Labels": {}},
-            "State": {"Running": True},
+            "State": {"Running": True, "Pid": self.process, "StartedAt": datetime.now(UTC).isoformat()},
             "HostConfig": {"NetworkMode": "bridge"},
             "NetworkSettings": {
                 "Ports": {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": str(port)}]},  # noqa: S104 - as Docker shows it

@@ -1,0 +1,75 @@
+"""Outages on the hosts of traffic_kit.py; each returns the seconds from its end until the consumer's DNS is right."""
+
+from __future__ import annotations
+
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from tests.support.containers.application import power_on, reboot
+from tests.support.packages import ADDRESS
+
+SECONDS = 180
+# Consul's pauses are at most about twice as long as the outage.
+LONGEST = 600
+CUT = """nft -f - <<END
+table inet cut {
+    chain input { type filter hook input priority -500; iifname eth0 drop; }
+    chain output { type filter hook output priority -500; oifname eth0 drop; }
+}
+END"""
+ASK = f"dig @{ADDRESS} +time=1 +tries=1"
+HAS_LEADER = f"curl -fsS --max-time 1 {ADDRESS}:8500/v1/status/leader | grep -q 8300"
+
+
+def resolves(service):
+    return f"{ASK} +short {service}.service.consul | grep -q '^[0-9]'"
+
+
+def is_gone(service):
+    return f"{ASK} {service}.service.consul | grep -q NXDOMAIN"
+
+
+def moment(host, condition):
+    """Return the time at which a condition first holds on a host."""
+    host.put("/root/until.sh", f"until {condition}; do sleep 0.2; done; date +%s.%N\n")
+    return float(host.output(f"timeout {LONGEST} sh /root/until.sh", seconds=2 * LONGEST))
+
+
+def cut_network(site):
+    """Drop the consumer's packets. Meanwhile one service ends and another starts, and it looks up both."""
+    start = "docker run --detach --rm --publish 80 --name {0} --env SERVICE_NAME={0} app"
+    old, new = (f"{name}-{int(time.time())}" for name in ("old", "new"))
+    site.client.run(start.format(old))
+    site.consumer.wait_until(resolves(old), 60)
+    site.consumer.run(CUT)
+    end = time.monotonic() + SECONDS
+    site.client.run(f"docker rm --force {old} && {start.format(new)}")
+    while time.monotonic() < end:
+        site.consumer.run(f"{resolves(old)}; {resolves(new)}; sleep 2")
+    begin = float(site.consumer.output("nft delete table inet cut && date +%s.%N"))
+    seconds = moment(site.consumer, f"{resolves(new)} && {is_gone(old)}") - begin
+    site.client.run(f"docker rm --force {new}")
+    return seconds
+
+
+def boot_without_servers(site):
+    """Cut the servers' power, and reboot the consumer. The outage ends when they have a leader again."""
+    for host in site.servers:
+        host.container.kill()
+    reboot(site.consumer)
+    time.sleep(SECONDS)
+    with ThreadPoolExecutor(len(site.servers) + 1) as pool:
+        right = pool.submit(moment, site.consumer, resolves("shop"))
+
+        def start(host):
+            power_on(host)
+            return moment(host, HAS_LEADER)
+
+        leader = min(pool.map(start, site.servers))
+        return max(right.result() - leader, 0.0)
+
+
+OUTAGES = {
+    "a client's network returns after 3 minutes": cut_network,
+    "a client has booted during 3 minutes without servers": boot_without_servers,
+}
