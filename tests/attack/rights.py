@@ -34,8 +34,8 @@ RIGHTS = {
     "GET /v1/agent/connect/ca/leaf/UNIQUE ": REGISTRARS,
     'PUT /v1/config {"Kind": "service-defaults", "Name": "web"}': REGISTRARS,
     'PUT /v1/catalog/register {"Node": "victim", "SkipNodeUpdate": true, "Service": {"Service": "x"}}': REGISTRARS,
-    'PUT /v1/catalog/register {"Node": "UNIQUE", "Address": "192.0.2.1"}': {"agent"},
-    "PUT /v1/agent/maintenance?enable=false ": {"agent"},
+    'PUT /v1/catalog/register {"Node": "UNIQUE", "Address": "192.0.2.1"}': {"agent", "services"},
+    "PUT /v1/agent/maintenance?enable=false ": {"agent", "services"},
     # Consul 2.1 needs this right for its feature gates.
     "GET /v1/operator/autopilot/configuration ": {"agent"},
     "GET /v1/peerings ": NOBODY,

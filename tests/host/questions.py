@@ -97,9 +97,14 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "link set lo up",
         "link show dev dummy0",
     ),
+    **dict.fromkeys(
+        ("iptables", "iptables-legacy", "iptables-nft"),
+        ("--wait --table nat --list-rules PREROUTING", "--wait --table filter --list-rules FORWARD"),
+    ),
     "iptables-save": ("",),
     "journalctl": (
         "-q -o cat -n 400 _SYSTEMD_INVOCATION_ID=*",
+        "-q -o cat --since=-*s -n * _SYSTEMD_INVOCATION_ID=*",
         *(f"-q -o cat -n 400 _SYSTEMD_UNIT={name}.service" for name in UNITS),
         *(JOURNAL.format(unit=f"{name}.service", name=name) for name in UNITS),
     ),
@@ -110,6 +115,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "-t list table bridge consul_docker_host",
         "list table ip consul_docker_host",
         "list table ip6 consul_docker_host",
+        "list tables",
     ),
     "pidof": ("consul",),
     "resolvectl": (

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -44,6 +45,13 @@ ip link set uplink up
 ip -n {{neighbour}} address add {NEIGHBOUR_ADDRESS}/24 dev eth0
 ip -n {{neighbour}} link set eth0 up
 ip -n {{neighbour}} route add {ADDRESS} via {HOST_ADDRESS}
+"""
+# The engine's process and file are those of this machine, not those below the package's root.
+LACKS_RULES = """
+import sys, types
+sys.path.insert(0, sys.argv[1])
+from host_program.health.probes import docker_rules
+print(docker_rules.are_flushed(types.SimpleNamespace(root="", path=str), sys.argv[2]))
 """
 DNSMASQ = ("dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root")
 
@@ -110,6 +118,12 @@ class Today(NewestPublishing):
         asked = f"exec {name} /bin/busybox timeout 9 /bin/busybox nslookup {CONSUL} 2>&1 || true"
         return "127.0.0.1" in self.docker(asked).partition("Name:")[2]
 
+    def lacks_rules(self) -> bool:
+        """Return whether the probe of `check` misses the engine's firewall rules."""
+        library = str(Path(self.environment["CONSUL_DOCKER_HOST_ROOT"], SCRIPTS))
+        argv = self.inside(sys.executable, "-IB", "-c", LACKS_RULES, library, self.firewall)
+        return run.run(argv, env=self.environment, timeout=scaled(60)).stdout == "True\n"
+
     def is_open(self) -> bool:
         """Return whether the neighbour gets an answer from dnsmasq."""
         argv = ["ip", "netns", "exec", self.neighbour, "timeout", "2", "busybox", "nslookup", CONSUL, ADDRESS]
@@ -151,7 +165,9 @@ def test_the_guard_lets_containers_in_and_no_neighbour(host: Today) -> None:
 
 
 def test_a_flush_of_all_rules_ends_neither(host: Today) -> None:
+    assert not host.lacks_rules()
     run.run(host.inside("nft", "flush", "ruleset"))
+    assert host.lacks_rules()
     host.guard("heal")
     assert not host.is_open()
     assert [host.finds_consul(f"asks-{network}") for network in NETWORKS] == [True, True]

@@ -5,3 +5,8 @@ service_prefix "" {
 service "consul" {
   policy = "read"
 }
+
+# The checks of the host itself in /etc/consul.d. With a separate token for each host, use node "NAME".
+node_prefix "" {
+  policy = "write"
+}

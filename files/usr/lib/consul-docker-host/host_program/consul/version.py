@@ -12,6 +12,17 @@ from host_program.settings import Host
 from host_program.system.output import shorten
 from host_program.system.process import TIMED_OUT, path_of, run
 
+# Its servers close a stream that is idle for limits.rpc_handshake_timeout, and a client does not repeat a write:
+# https://github.com/hashicorp/consul/issues/23923
+LOSES_WRITES = "2.0.4"
+# The reports agree that no write is lost with "0s", or from "30s" on.
+SHORT_TIMEOUT = re.compile(r"[\d.]+ms|(?!0s)[12]?\d(?:\.\d+)?s|")
+
+
+def loses_writes(version: str, handshake_timeout: str) -> bool:
+    """Return whether a server loses its clients' writes; the timeout is as the agent shows it, or empty if unknown."""
+    return version.partition("+")[0] == LOSES_WRITES and SHORT_TIMEOUT.fullmatch(handshake_timeout) is not None
+
 
 def untested(version: str) -> str:
     """Return what to report of an agent's version; empty if its series is supported, or it is not a released one."""

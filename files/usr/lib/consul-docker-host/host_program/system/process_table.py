@@ -48,6 +48,15 @@ def agents(host: Prefixed) -> list[Process]:
     ]
 
 
+def docker_engines(host: Prefixed) -> list[Process]:
+    """Return the processes of Docker's engine in the host's network, which a rootless or nested one is not in."""
+    return [
+        process
+        for process in _named(host, "dockerd")
+        if _is_in_network(host, host.path(f"/proc/{process.number}"), is_container=True)
+    ]
+
+
 def _started_by_login_user(host: Prefixed, number: int) -> bool:
     """Return whether a person has started a process."""
     status, groups = (read_text(host.path(f"/proc/{number}/{name}")) for name in ("status", "cgroup"))

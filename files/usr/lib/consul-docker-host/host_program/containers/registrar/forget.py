@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterable
 from typing import Any
 from urllib.parse import quote
 
@@ -67,6 +68,13 @@ def is_of_container(ident: str, entry: Any, *, is_marked: bool = False) -> bool:
     if isinstance(meta, dict) and CONTAINER in meta:
         return True
     return not is_marked and ident.startswith(prefix) and ID.fullmatch(ident[len(prefix) :]) is not None
+
+
+def host_name(idents: Iterable[str]) -> str:
+    """Return this host's name, or the former one if only that begins the IDs of these services."""
+    own = os.uname().nodename
+    names = [name for name, _, rest in (ident.partition(":") for ident in idents) if ID.match(rest)]
+    return max(names, key=names.count) if names and own not in names else own
 
 
 def deregister(host: Host, names: list[str], token: str, place: Address | None) -> None:

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import threading
 import time
 from typing import Any, NamedTuple
 
-from host_program.containers.registrar import UnansweredError, engine, held, metrics, options
+from host_program.containers.registrar import UnansweredError, engine, forget, held, metrics, options
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.contract import Published, Service, describe, fold
 from host_program.containers.registrar.metrics import Metrics
@@ -82,10 +81,11 @@ class Hints:
 
 
 class Registrar:
-    """What was seen of the containers, and the catalogue that follows."""
+    """What was seen of the containers, and the catalogue that follows. One that ``is_report`` only compares them."""
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: Host, *, is_report: bool = False) -> None:
         self.host = host
+        self._is_report = is_report
         self.seen: dict[str, Seen] = {}
         self.catalogue = Catalogue(host)
         self._publisher = read_options(host)
@@ -238,8 +238,8 @@ class Registrar:
             self.seen = {}
 
     def _follow_name(self) -> None:
-        """Give the services the IDs that `services` and `check` expect on a host that was renamed."""
-        name = os.uname().nodename
+        """Follow a new host name. The unit's sandbox hides it until a restart, so a report goes by the agent's IDs."""
+        name = forget.host_name(self.catalogue.services if self._is_report else ())
         if name != self._publisher.name:
             self._publisher = self._publisher._replace(name=name)
             self.seen = {}

@@ -32,7 +32,7 @@ def main(host: Host, arguments: list[str]) -> int:
     if engine.is_stopped(host):
         left = shorten(" ".join(forget.registered(host, forget.token_of(host), api.find(host))))
         raise Failure(f"Docker is stopped, and Consul still has: {left}" if left else STOPPED)
-    registrar = Registrar(host)
+    registrar = Registrar(host, is_report=True)
     try:
         registrar.look({}, is_everything=True)
     except UnansweredError as error:
@@ -54,7 +54,7 @@ def main(host: Host, arguments: list[str]) -> int:
             "is_registered": state not in {MISSING, UNSYNCED},
             "id": service.ident,
             "state": state,
-            "status": catalogue.status(service),
+            "status": synced.status(service, catalogue.status(service)),
         }
         for name, service, state in published
     ]
@@ -96,6 +96,6 @@ def _state(service: Service, catalogue: Catalogue, synced: Synced) -> str:
     is_synced = synced.has(service)
     if is_synced is False:
         return UNSYNCED
-    if not service.has_dns_name or catalogue.status(service) == "critical":
+    if not service.has_dns_name or synced.status(service, catalogue.status(service)) in synced.hiding:
         return HIDDEN
     return REGISTERED if is_synced else UNVERIFIED

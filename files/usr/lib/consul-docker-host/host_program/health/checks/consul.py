@@ -105,7 +105,40 @@ def _running(facts: Facts) -> Finding:
     if facts.consul.is_replaced:
         return warn(f"still runs version {running}, although its program was replaced", APPLY)
     untested = version.untested(running)
-    return _lost_by_version(facts) or ok(f"runs; {untested}" if untested else "runs")
+    return (
+        _lost_writes(facts)
+        or _lost_by_version(facts)
+        or _unlisted(facts)
+        or ok(f"runs; {untested}" if untested else "runs")
+    )
+
+
+def _lost_writes(facts: Facts) -> Finding | None:
+    agent = facts.consul.agent
+    timeout = agent.itself.text("DebugConfig", "RPCHandshakeTimeout")
+    if not agent.is_server or not version.loses_writes(agent.version, timeout):
+        return None
+    return warn(
+        f"a server with Consul {agent.version} closes idle connections, so clients lose writes",
+        f"""echo 'limits {{ rpc_handshake_timeout = "0s" }}' >/etc/consul.d/rpc-timeout.hcl && {APPLY}""",
+    )
+
+
+def _unlisted(facts: Facts) -> Finding | None:
+    """Return the finding that the servers refuse checks or services of Consul's files."""
+    unlisted = facts.node.unlisted
+    if not unlisted.checks and not unlisted.services:
+        return None
+    kind, names, right, policy = ("check", unlisted.checks, "node:write", "agent")
+    if not names:
+        kind, names, right, policy = ("service", unlisted.services, "service:write", "services")
+    token = f"create a token with {right}"
+    if facts.host.member:
+        token = f"on a server: {PROGRAM} consul acl token create -policy-name={PROGRAM}-{policy}"
+    return warn(
+        f"ACLs keep the {kind} {shorten(' '.join(names))} out of the catalogue, so DNS ignores it",
+        f'{token}; add token = "SECRET_ID" to the {kind} in its file, then: {APPLY}',
+    )
 
 
 def _lost_by_version(facts: Facts) -> Finding | None:

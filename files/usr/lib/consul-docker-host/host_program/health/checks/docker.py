@@ -73,6 +73,12 @@ def _answering(facts: Facts) -> Finding:
     blocked = facts.firewall.containers
     if blocked.is_blocked:
         return warn(f"answers, but containers do not reach {address}: {blocked.reason}", blocked.remedy)
+    if facts.docker.lacks_rules:
+        return warn(
+            "its firewall rules were flushed, as by a restart of nftables, so containers do not reach other hosts",
+            f"systemctl restart {_name(facts.docker_unit)}; without live-restore that stops all containers, and starts"
+            " only those with a restart policy",
+        )
     if facts.unit(DOCKER).is_running and facts.unit(SNAP_DOCKER).is_running:
         return warn(
             f"{DOCKER} and {SNAP_DOCKER} both run, and each knows only its own containers",

@@ -9,6 +9,7 @@ from host_program.health.checks import reasons
 from host_program.health.finding import Finding, broken, ok, starting, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.published import Published
+from host_program.health.probes.unlisted import SYNC_SECONDS
 from host_program.settings import APPLY, OTHER_REGISTRAR, SET
 from host_program.system import systemd
 from host_program.system.docker import REGISTRATOR_CONTAINER
@@ -19,8 +20,6 @@ ITS_ID = re.compile(r"^[^:]+:[^:]+:[0-9]+")
 LOCAL_PORT = re.compile(r"(?:^| )127\.[0-9.]*:")
 POLICY = "/usr/share/consul-docker-host/policies/registrator.hcl"
 AGENT_POLICY = "/usr/share/consul-docker-host/policies/agent.hcl"
-# An agent that has started before its cluster had a leader tries its first sync again after up to 30 s.
-SYNC_SECONDS = 45
 # The registrar looks at everything more often than this.
 LOOK_SECONDS = 15
 OPEN_PORT = re.compile(r"(?:^| )(?:0\.0\.0\.0|\[::\]):")

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import re
 from typing import Any, NamedTuple
 
 from host_program.consul import api
 from host_program.containers import docker_dns
+from host_program.health.probes import docker_rules
 from host_program.health.probes.names import ask
 from host_program.settings import Host
 from host_program.system import docker, netns, process_table
@@ -70,7 +72,8 @@ class Docker(NamedTuple):
     ``invalid`` is the mistake in its file; ``is_leading`` whether that file makes every container use our address.
     ``may_ask`` is false if its unit does not run, because asking its socket would start it against its administrator's
     will. ``asked`` is None if no container was asked; ``has_stopped`` whether Docker answered the first question but
-    not a later one; ``is_beside_podman`` whether Podman runs containers as well.
+    not a later one; ``is_beside_podman`` whether Podman runs containers as well; ``lacks_rules`` whether its
+    firewall rules were flushed.
     """
 
     invalid: str
@@ -86,6 +89,7 @@ class Docker(NamedTuple):
     has_stopped: bool = False
     engine: Engine = Engine()
     is_beside_podman: bool = False
+    lacks_rules: bool = False
 
     @property
     def is_answering(self) -> bool:
@@ -121,6 +125,8 @@ def look(host: Host, unit: Unit) -> Docker:
     engine = engine._replace(answer=answer, engine=described.get())
     if not answer.is_ok:
         return engine
+    may_see_rules = not engine.engine.is_podman and (bool(host.root) or os.geteuid() == 0)
+    flushed = Future(lambda: may_see_rules and docker_rules.are_flushed(host, described.get().firewall))
     containers = tuple(_parse(line) for line in answer.out.splitlines() if line.strip())
     is_registrator = any(container.name == docker.REGISTRATOR_CONTAINER for container in containers)
     image = host.values["REGISTRATOR_IMAGE"]
@@ -132,6 +138,7 @@ def look(host: Host, unit: Unit) -> Docker:
         askable=_choose(containers, bridges or set()),
         is_beside_podman=not engine.engine.is_podman and process_table.has_podman_containers(host),
         has_stopped=bridges is None,
+        lacks_rules=flushed.get(),
     )
 
 

@@ -12,7 +12,9 @@ from host_program.consul.admin.maintenance import Maintenance
 from host_program.consul.advertise import join_addresses
 from host_program.consul.api import ALIVE
 from host_program.consul.config.effective import Effective
+from host_program.health.probes import join, unlisted
 from host_program.health.probes.consul import Agent
+from host_program.health.probes.unlisted import Unlisted
 from host_program.settings import Host
 from host_program.system.http import with_port
 from host_program.system.output import shorten
@@ -33,11 +35,13 @@ class Node(NamedTuple):
     """What is in maintenance here, and the other node that has this one's ID, if there is one.
 
     ``unreachable`` are all servers that a client is set to join, if it is in its cluster only because it remembers it.
+    ``unlisted`` is what the servers refuse of its files.
     """
 
     maintenance: tuple[Maintenance, ...] = ()
     twin: str = ""
     unreachable: tuple[str, ...] = ()
+    unlisted: Unlisted = Unlisted()
 
 
 def look(host: Host, agent: Agent, unit: Unit, config: Effective) -> Node:
@@ -45,7 +49,8 @@ def look(host: Host, agent: Agent, unit: Unit, config: Effective) -> Node:
     if not agent.itself.is_ok:
         return Node()
     twin = shorten(_twin(host, agent, unit))
-    return Node(maintenance.read(host, agent.place), twin, _unreachable(host, agent, config))
+    refused = unlisted.look(host, agent, unit, config)
+    return Node(maintenance.read(host, agent.place), twin, _unreachable(host, agent, config), refused)
 
 
 def _unreachable(host: Host, agent: Agent, config: Effective) -> tuple[str, ...]:
@@ -71,19 +76,29 @@ def _unreachable(host: Host, agent: Agent, config: Effective) -> tuple[str, ...]
 def _twin(host: Host, agent: Agent, unit: Unit) -> str:
     """Return the other node; the two replace each other in the catalogue, so that alone shows it half of the time."""
     ident = agent.itself.text("Config", "NodeID")
-    if not ident:
+    # After a new name or address, gossip and the catalogue have the former one for a while.
+    if not ident or unit.is_younger_than(60):
         return ""
     if unit.invocation:
         log = run("journalctl", "-q", "-o", "cat", RECENT, "-n", "400", f"_SYSTEMD_INVOCATION_ID={unit.invocation}").out
-        if found := CONFLICT.search(log):
-            return found[1]
-    # The catalogue has the former name or address of a host until its first sync.
-    if not agent.leader or unit.is_younger_than(60):
+        # A join succeeds only without a conflict.
+        for name in dict.fromkeys(CONFLICT.findall(join.JOINED.split(log)[-1])):
+            if not _has_other_id(host, agent, name):
+                return str(name)
+    if not agent.leader:
         return ""
     entry = api.ask(host, f"catalog/node/{ident}?stale", at=agent.place)
     name, address = entry.text("Node", "Node"), entry.text("Node", "Address")
     is_own = (name, address) == (agent.itself.text("Config", "NodeName"), agent.advertised)
     return f"{name} at {address}" if name and not is_own else ""
+
+
+def _has_other_id(host: Host, agent: Agent, name: str) -> bool:
+    """Return whether a node that the log names has joined with an ID of its own since."""
+    members = api.ask(host, "agent/members", at=agent.place).value
+    listed = (api.Answer(api.OK, each) for each in (members if isinstance(members, list) else ()))
+    ids = {each.text("Tags", "id") for each in listed if each.text("Name") == name and each.pick("Status") == ALIVE}
+    return bool(ids - {"", agent.itself.text("Config", "NodeID")})
 
 
 def are_servers_in_maintenance(host: Host, agent: Agent) -> bool:

@@ -85,7 +85,7 @@ def _compare(host: Host) -> Published:
         return _without_docker(host)
     if engine.lacks_socket(host):
         return Published(fault="Podman's socket is off; systemctl enable --now podman.socket registers its containers")
-    registrar = Registrar(host)
+    registrar = Registrar(host, is_report=True)
     catalogue = registrar.catalogue
     try:
         # What has just begun or ended is registered a moment later, and the agent takes another to tell the servers.
@@ -104,6 +104,7 @@ def _compare(host: Host) -> Published:
         return Published(fault=str(error), is_refused=isinstance(error, RefusedError))
     if wrong and catalogue.lacks_token():
         return Published(fault="Consul requires a token", is_refused=True)
+    statuses = {ident: synced.status(each, catalogue.status(each)) for ident, each in services.items()}
     return Published(
         len(services),
         tuple(sorted(wrong)),
@@ -112,9 +113,9 @@ def _compare(host: Host) -> Published:
         stale=tuple(sorted(stale)),
         unverified=list(states.values()).count(None),
         options=options.faults(host),
-        hidden=sum(catalogue.status(each) == "critical" for each in services.values()),
+        hidden=sum(status in synced.hiding for status in statuses.values()),
         ports=frozenset(each.port for each in services.values()),
-        targets=_targets(each for each in services.values() if catalogue.status(each) in {"", "passing"}),
+        targets=_targets(each for ident, each in services.items() if statuses[ident] in {"", "passing"}),
     )
 
 
