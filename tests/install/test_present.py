@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import re
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 
 import pytest
 
 from tests.install.init_kit import patched
+from tests.install.runbook_kit import DIE
 from tests.support import members
 from tests.support.containers import application
 from tests.support.packages import ADDRESS, DIG, NAME
@@ -19,6 +20,34 @@ SECONDS = 60
 OWN = "/etc/consul.d/own.hcl"
 FAILING = 'check {\n  name = "own"\n  tcp = "localhost:1"\n  interval = "2s"\n}\n'
 SERVICE = 'service {\n  name = "own"\n  port = 22\n}\n'
+WATCH = f"{NAME}-watch"
+UNKNOWN_TOKEN = "(umask 077; echo 00000000-0000-4000-8000-00000000000a >/root/unknown.token)"
+ENGINE_FILE = "/etc/docker/daemon.json"
+# By the text of its finding: what causes a fault, and what a reader does before the command in the remedy.
+FAULTS = {
+    "docker.service is stopped": ("systemctl stop docker.socket docker", ""),
+    "docker.service is masked": ("systemctl mask --now docker.service", ""),
+    "cannot start: not valid JSON": (
+        f"echo , >>{ENGINE_FILE}; systemctl restart docker; until systemctl is-failed docker; do sleep 1; done",
+        f"sed -i '$s/,$//' {ENGINE_FILE}",
+    ),
+    "registrator.service is stopped": (f"systemctl stop {NAME}-registrator", ""),
+    "-frobnicate": (f"echo REGISTRATOR_OPTIONS=-frobnicate >>/etc/default/{NAME}", ""),
+    "in maintenance, so not in DNS: this host": (f"{NAME} consul maint -enable", ""),
+    "in maintenance, so not in DNS: client:web:80": (f"{NAME} consul maint -enable -service=client:web:80", ""),
+    "containers are not registered": (f"{UNKNOWN_TOKEN}; {NAME} set REGISTRATOR_TOKEN_FILE=/root/unknown.token", ""),
+    "the servers refuse its token": (
+        f"{UNKNOWN_TOKEN}; echo AGENT_TOKEN_FILE=/root/unknown.token >>/etc/default/{NAME}; systemctl restart consul",
+        "",
+    ),
+}
+# What a reader puts in place of the words in upper case.
+KNOWN = {
+    "=OPTIONS": "=",
+    "-service=ID": "-service=client:web:80",
+    "REGISTRATOR_TOKEN_FILE=FILE": f"REGISTRATOR_TOKEN_FILE={members.DIRECTORY}/registrator.token",
+    "AGENT_TOKEN_FILE=FILE": f"AGENT_TOKEN_FILE={members.DIRECTORY}/agent.token",
+}
 FIND_WEB = f"{DIG} web.service.consul | grep '^[0-9]'"
 
 
@@ -76,6 +105,22 @@ def give_token(server, client, remedy):
     line = re.findall('add (token = "SECRET_ID")', remedy)[0].replace("SECRET_ID", secret)
     client.put(OWN, client.file(OWN).text.replace("}", f"  {line}\n}}"))
     client.run(remedy.rpartition("then: ")[2], seconds=members.SECONDS)
+
+
+@contextmanager
+def refused(host, port):
+    """Let a firewall end and refuse the host's traffic to a port."""
+    chain = f"type filter hook output priority 0; tcp dport {port} reject with tcp reset; udp dport {port} drop;"
+    host.run(["nft", f"table inet cut {{ chain out {{ {chain} }}; }}"])
+    try:
+        yield
+    finally:
+        host.run("nft delete table inet cut")
+
+
+def wait_for_log(host, pattern, seconds=SECONDS):
+    run = "_SYSTEMD_INVOCATION_ID=$(systemctl show --value --property=InvocationID consul)"
+    host.wait_until(f"journalctl --output=cat {run} | grep -q '{pattern}'", seconds)
 
 
 def test_a_renamed_host_keeps_its_services(hosts):
@@ -144,3 +189,97 @@ def test_a_server_that_would_lose_writes_gets_the_key_against_that(hosts):
     server.run(remedy, seconds=members.SECONDS)
     wait_until_well(server)
     assert "lose writes" not in patched(server, patch, "check").stdout
+
+
+@pytest.mark.parametrize("text", FAULTS)
+def test_the_command_in_the_remedy_fixes_a_common_fault(hosts, text):
+    server, client = hosts
+    damage, before = FAULTS[text]
+    client.run(f"systemctl reset-failed; {damage}", check=False, seconds=SECONDS)
+    command = re.findall(r"(?:^|: )((?:systemctl|consul)[^;(]+)", remedy_for(client, text))[0]
+    for word, value in KNOWN.items():
+        command = command.replace(word, value)
+    client.run(f"set -e\n{before}\n{command}", seconds=members.SECONDS)
+    wait_until_well(client)
+    server.wait_until(FIND_WEB, SECONDS)
+
+
+@pytest.mark.parametrize("is_waiting", [True, False], ids=["by itself", "now"])
+def test_a_server_that_answers_again_is_not_blamed(hosts, is_waiting):
+    _, client = hosts
+    client.run(f"systemctl stop {WATCH}")
+    with refused(client, 8300):
+        client.run(f"{DIE}; systemctl start consul")
+        assert "open their TCP port 8300" in remedy_for(client, "no server is reachable")
+        # It stays in its pause, as for minutes after a long outage.
+        client.run("systemctl kill --kill-whom=main --signal=STOP consul")
+    remedy = remedy_for(client, "answers now, and has a leader")
+    assert remedy.startswith("this host recovers by itself within 30 s")
+    if not is_waiting:
+        client.run(remedy.partition("or now: ")[2], seconds=SECONDS)
+    client.run(f"systemctl start {WATCH}")
+    client.wait_until(FIND_WEB, 30)
+    wait_until_well(client)
+
+
+def test_a_closed_port_of_gossip_is_named(hosts):
+    _, client = hosts
+    with refused(client, 8301):
+        remedy = remedy_for(client, "answers and has a leader")
+        assert remedy == "open TCP and UDP port 8301 to the servers"
+    wait_until_well(client)
+
+
+def test_a_stale_cache_is_named_with_what_it_gets_wrong(hosts):
+    server, client = hosts
+    find = f"{DIG} gone.service.consul | grep '^[0-9]'"
+    client.run(f"systemctl stop {WATCH} {NAME}-upkeep; rm -f /run/{NAME}/consul.d/transient-cache.json")
+    client.run("systemctl restart consul")
+    server.run("consul services register -name=gone -port=1")
+    client.wait_until(f"{find} && {FIND_WEB}", SECONDS)
+    with refused(client, 8300):
+        server.run("consul services deregister -id=gone")
+        assert remedy_for(client, "servers, but none answers") == "start the servers, or open TCP port 8300 to them"
+        # The next pause is longer than 25 s.
+        wait_for_log(client, "failure_count=9 key=gone", 120)
+    client.run(find)
+    (line,) = wait_for(client, lambda seen: [each["name"] for each in seen] == ["dns"])
+    assert {"gone"} == set(line["text"].partition("for: ")[2].split(", ")) - {"new names"}
+    client.run(line["remedy"].partition("or now: ")[2], seconds=SECONDS)
+    client.run(f"systemctl start {WATCH}")
+    wait_until_well(client)
+    assert client.run(find, check=False).returncode
+
+
+def test_an_expelled_client_returns_with_a_new_join_token(hosts):
+    server, client = hosts
+    route = client.output("ip -4 route show default")
+    client.run(f"{NAME} unset AGENT_TOKEN_FILE REGISTRATOR_TOKEN_FILE", seconds=members.SECONDS)
+    client.run("ip link set eth0 down")
+    server.run([NAME, "rotate", "--expel", "client"], seconds=members.SECONDS)
+    server.run([NAME, "rotate", "--finish"], seconds=members.SECONDS)
+    client.run(f"ip link set eth0 up && ip route replace {route}")
+    remedy = remedy_for(client, "the servers refuse its token: it was expelled")
+    on_server, on_host = remedy.removeprefix("on a server: ").split(" | ssh HOST ")
+    client.put("/root/token", server.output(on_server), mode=0o600)
+    client.run(f"{on_host} </root/token", seconds=members.SECONDS)
+    wait_until_well(client)
+    server.wait_until(FIND_WEB, SECONDS)
+
+
+def test_hosts_without_init_find_each_other_as_advised(lab, settled, upstream):
+    with members.fresh_hosts(lab, settled, upstream, "one", "two") as (one, two):
+        with refused(one, 8301):
+            one.run([NAME, "set", f"RETRY_JOIN={two.address()}"], seconds=members.SECONDS)
+            wait_for_log(one, "Failed to join")
+        assert remedy_for(one, "answers now; before: connection refused").startswith("Consul tries again within 30 s")
+        one.wait_until("consul members | grep two", 35)
+        for host in (one, two):
+            host.run(
+                f"{DIE}; rm -rf /opt/consul/*; {NAME} set ROLE=server BOOTSTRAP_EXPECT=2 RETRY_JOIN=", seconds=SECONDS
+            )
+            host.run("systemctl start consul")
+        command = re.findall("on each server: (.*)ADDRESSES", remedy_for(one, "no leader yet"))[0]
+        for host in (one, two):
+            host.run(f"{command}'{one.address()} {two.address()}'", seconds=members.SECONDS)
+        wait_until_well(one)

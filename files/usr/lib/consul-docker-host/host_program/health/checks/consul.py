@@ -11,9 +11,10 @@ from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.stored import identity
 from host_program.health.checks import reasons
-from host_program.health.finding import OK, STARTING, WARN, Finding, broken, ok, starting, stopping, warn
+from host_program.health.finding import BROKEN, OK, STARTING, WARN, Finding, broken, ok, starting, stopping, warn
 from host_program.health.probes import Facts, join
-from host_program.settings import APPLY, SET
+from host_program.health.probes.join import JoinError
+from host_program.settings import APPLY, SET, membership
 from host_program.system.output import PROGRAM, shorten
 from host_program.system.process_table import Process
 
@@ -22,6 +23,7 @@ FIX = "fix that file"
 SET_ADDRESS = f"{SET} HOST_IP=ADDRESS"
 # Consul's words if it has to choose among the addresses of several network cards, or finds none that is private.
 NO_ADDRESS = re.compile(r"No default interface|(?:Multiple|No) private IPv4 address")
+REFUSED_TOKEN = re.compile("ACL not found|Permission denied")
 # Consul itself only proposes to delete all data, which a single server has alone.
 AWAY = (
     "if only the clock was set, or this machine slept: delete server_metadata.json in Consul's data directory; if this "
@@ -209,22 +211,39 @@ def _silent(facts: Facts) -> Finding:
 def _unsigned(facts: Facts) -> Finding | None:
     """Return why a client of auto_encrypt, which serves nothing until it has a certificate, has none."""
     error, member, unit = facts.consul.unsigned, facts.host.member, facts.consul_unit
-    text, on_servers = "has no API or DNS until a server signs its certificate", "consul-docker-host check on a server"
+    text = "has no API or DNS until a server signs its certificate"
     if error is None:
         is_hidden = member and not member.is_server and not facts.is_root and not facts.consul.agent.is_answering
         if not is_hidden or not unit.is_live or unit.is_starting:
             return None
         return broken(f"does not answer; a client {text}", "sudo consul-docker-host check reports the reason")
-    if error.cause == join.DOWN:
-        finding = broken(
-            f"{text}, and no server is reachable: {error.target}: {error.reason}",
+    reason, remedy = _why_unsigned(facts, error)
+    may_pass = unit.is_starting and not REFUSED_TOKEN.search(error.reason)
+    return Finding(STARTING if may_pass else BROKEN, f"{text}{reason}", remedy)
+
+
+def _why_unsigned(facts: Facts, error: JoinError) -> tuple[str, str]:
+    """Go by what the servers answer now, and by the log only for what a request without a token cannot show."""
+    outage, on_servers = facts.outage, "consul-docker-host check on a server"
+    is_reachable = outage.is_listening if outage else error.cause != join.DOWN
+    if not is_reachable:
+        silent = shorten(" ".join(outage.asked)) if outage else f"{error.target}: {error.reason}"
+        return (
+            f", and no server is reachable: {silent}",
             f"start the servers, or open their TCP port 8300; if they have new addresses: {SET} RETRY_JOIN=ADDRESSES",
         )
-    elif error.cause == join.NO_LEADER:
-        finding = broken(f"{text}, and the servers have no leader", f"{on_servers} reports why")
-    else:
-        finding = broken(f"{text}: {error.target}: {error.reason}", f"compare the clocks, and run {on_servers}")
-    return finding._replace(state=STARTING) if unit.is_starting else finding
+    is_refused = REFUSED_TOKEN.search(error.reason) is not None
+    if is_refused and facts.host.values["AGENT_TOKEN_FILE"].startswith(f"{membership.DIRECTORY}/"):
+        return ", and the servers refuse its token: it was expelled, or has missed a rotation", reasons.new_token(
+            facts.host
+        )
+    if is_refused:
+        return ", and the servers refuse its token", f"{SET} AGENT_TOKEN_FILE=FILE (a token with node:write)"
+    if outage and outage.leading:
+        return f"; {outage.leading} answers now, and has a leader", reasons.returning(facts, outage)
+    if error.cause == join.OTHER:
+        return f": {error.target}: {error.reason}", f"compare the clocks, and run {on_servers}"
+    return ", and the servers have no leader", f"{on_servers} reports why"
 
 
 def _away(facts: Facts) -> Finding | None:

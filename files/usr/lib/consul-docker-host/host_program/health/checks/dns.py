@@ -11,10 +11,12 @@ from host_program.consul import releases
 from host_program.consul.config import endpoints
 from host_program.consul.config.effective import BUILT_IN
 from host_program.consul.rendering import recursors
+from host_program.health.checks.reasons import restart_unless_watched
 from host_program.health.finding import Finding, broken, ok, starting, stopping, timed_out, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.consul import dns_port
 from host_program.settings import APPLY, FILE, SET
+from host_program.system.output import shorten
 
 # The rights that DNS needs.
 POLICY = "/usr/share/consul-docker-host/policies/dns.hcl"
@@ -47,13 +49,23 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif not reply.is_known:
         yield warn(f"Consul's DNS answers at port {port}, but does not know {facts.consul_name}", nameless(facts))
     else:
-        yield from [*_truncation(facts), *_recursors(facts)] or [ok(f"Consul's DNS answers at port {port}")]
+        yield from [*_stale(facts), *_truncation(facts), *_recursors(facts)] or [
+            ok(f"Consul's DNS answers at port {port}")
+        ]
 
 
 def settings_of(facts: Facts) -> dict[str, Any]:
     """Return Consul's settings by their dotted keys, with the domain in which it answers."""
     values = {key: value.value for key, value in facts.consul.effective.config.values.items()}
     return values | {"domain": re.sub(r"^.*?\.(service|node)\.", "", facts.consul_name)}
+
+
+def _stale(facts: Facts) -> Iterator[Finding]:
+    if names := shorten(", ".join(facts.cache.stale)):
+        yield warn(
+            f"since an outage, Consul's cache gives outdated answers or none for: {names}",
+            restart_unless_watched(facts, is_watched=facts.cache.is_watched),
+        )
 
 
 def _truncation(facts: Facts) -> Iterator[Finding]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from host_program.consul.config.agent_config import without_secrets
 from host_program.consul.config.effective import Effective
 from host_program.consul.stored import data
-from host_program.health.checks import consul
+from host_program.health.checks import consul, reasons
 from host_program.health.checks.servers import counted
 from host_program.health.finding import STARTING, Finding, broken, ok, starting, warn
 from host_program.health.probes import Facts, join
@@ -21,8 +21,10 @@ FORMING_SECONDS = 300
 # A client without a leader publishes and resolves nothing new.
 CLIENT_SECONDS = 60
 NOT_JOINED = "not joined with the configured join token"
-TAKE = "consul-docker-host join -"
+TAKE = reasons.TAKE
 RECOVER = "start the servers that are down; if they are gone for good, on a remaining one: consul-docker-host recover"
+# A server that answers now shows that these causes are over.
+PASSING = {join.DOWN, join.ADDRESS, join.NAME, join.ANSWERS}
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -95,7 +97,7 @@ def _without_quorum(facts: Facts, seconds: float = FORMING_SECONDS) -> Finding |
 
 def _server(facts: Facts) -> Finding:
     error, effective = facts.consul.join_error, facts.consul.effective
-    if error and error.cause not in {join.DOWN, join.ADDRESS, join.OTHER}:
+    if error and error.cause not in {join.DOWN, join.ADDRESS, join.ANSWERS, join.OTHER}:
         return _not_joined(facts.host, effective, error)
     if lost := _without_quorum(facts):
         return lost
@@ -131,6 +133,8 @@ def _client(facts: Facts) -> Finding:
     agent = facts.consul.agent
     if lost := _without_quorum(facts, CLIENT_SECONDS):
         return lost
+    if probed := _by_servers(facts):
+        return probed
     if agent.known_servers:
         return broken(
             f"joined {agent.known_servers} servers, but they have no leader",
@@ -142,6 +146,23 @@ def _client(facts: Facts) -> Finding:
         by_hand = f"or one that init did not make: {SET} RETRY_JOIN=ADDRESSES"
         return warn(f"not joined: no server is configured{until}", f"{remedy}; {by_hand}")
     return _without_answer(facts)
+
+
+def _by_servers(facts: Facts) -> Finding | None:
+    """Return what the servers' own answers show, unless Consul's log has a reason that they do not rule out."""
+    outage, error = facts.outage, facts.consul.join_error
+    if outage and facts.consul.agent.known_servers and not outage.is_listening:
+        return broken(
+            f"gossip lists {facts.consul.agent.known_servers} servers, but none answers at {' '.join(outage.asked)}",
+            f"start the servers, or open TCP port {_port(outage.asked[0])} to them",
+        )
+    if not outage or not outage.leading or (error and error.cause not in PASSING):
+        return None
+    remedy = reasons.returning(facts, outage)
+    # With an outdated gossip key, Consul tries to reconnect without a word.
+    if facts.host.member and outage.has_gossip:
+        remedy += f"; if it was expelled, or has missed a rotation, {reasons.new_token(facts.host)}"
+    return broken(f"not joined, although {outage.leading} answers and has a leader", remedy)
 
 
 def _servers(facts: Facts) -> list[str]:
@@ -171,6 +192,8 @@ def _shown(error: JoinError) -> str:
     target = without_secrets("retry_join", error.target)
     if error.cause == join.CONFLICT:
         return f"the node at {target} has this host's name" + (f", {error.detail}" if error.detail else "")
+    if error.cause == join.ANSWERS:
+        return f"{target} answers now; before: {error.reason}"
     if error.cause == join.LOCKED:
         return f"{target}: systemd keeps programs from the cloud's metadata"
     return f"{target}: {error.reason}"
@@ -183,11 +206,11 @@ def _remedy(host: Host, effective: Effective, error: JoinError) -> str:
     command = "consul keyring -list"
     set_key = f"the key that `{command}` prints there, with this package `consul-docker-host {command}`"
     if host.member and error.cause == join.WRONG_KEY:
-        token = "token --server" if host.member.is_server else "token"
-        return f"the cluster has another gossip key; on a server: consul-docker-host {token} | ssh HOST {TAKE}"
+        return f"the cluster has another gossip key; {reasons.new_token(host)}"
     remedies = {
         join.DOWN: f"no Consul listens there: start it on that host, or correct {servers}",
         join.ADDRESS: f"open TCP and UDP port {_port(error.target)} between the two hosts, or correct {servers}",
+        join.ANSWERS: f"Consul tries again within 30 s; if that fails, see journalctl -u {host.built_in.consul_unit}",
         join.NAME: f"add it to the name server or /etc/hosts, or correct the name in {servers}",
         join.LOCKED: f"boot with systemd.imds.network=unlocked, or name the servers by their addresses in {servers}",
         join.PROVIDER: f"correct {servers}",

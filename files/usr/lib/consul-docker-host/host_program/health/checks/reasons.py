@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from host_program.health.finding import Finding, broken, starting, stopping
 from host_program.health.probes import Facts
+from host_program.health.probes.outage import Outage
 from host_program.health.probes.ports import Holder
+from host_program.settings import Host
 from host_program.system.systemd import Unit
 
+TAKE = "consul-docker-host join -"
 RESOLVED = "set DNSStubListenerExtra= in resolved.conf to the addresses that it serves, without {address}"
 # How a name server leaves our address to dnsmasq, by the program's name. It keeps the other addresses that it serves,
 # because a network may depend on them.
@@ -77,6 +80,28 @@ def stopped(facts: Facts, name: str) -> Finding:
             f"see journalctl -u {name}; it restarts automatically once fixed",
         )
     return _changing(unit) or broken("no answer", f"systemctl restart {name}")
+
+
+def new_token(host: Host) -> str:
+    """Return how a member gets the cluster's present secrets."""
+    option = " --server" if host.member and host.member.is_server else ""
+    return f"on a server: consul-docker-host token{option} | ssh HOST {TAKE}"
+
+
+def returning(facts: Facts, outage: Outage) -> str:
+    """Return how a client gets back to a server that has a leader."""
+    name = facts.host.built_in.consul_unit
+    if not outage.has_gossip:
+        return f"open TCP and UDP port {facts.consul.effective.config.number('ports.serf_lan', 8301)} to the servers"
+    if outage.was_restarted and not facts.consul_unit.is_starting:
+        return f"a restart has not helped; see journalctl -u {name}"
+    return restart_unless_watched(facts, is_watched=outage.is_watched)
+
+
+def restart_unless_watched(facts: Facts, *, is_watched: bool) -> str:
+    """Return what ends the pause that Consul makes after an outage."""
+    restart = f"systemctl restart {facts.host.built_in.consul_unit}"
+    return f"this host recovers by itself within 30 s; or now: {restart}" if is_watched else restart
 
 
 def _changing(unit: Unit) -> Finding | None:

@@ -12,6 +12,7 @@ from host_program.firewall.trace.result import Firewall
 from host_program.health.probes import (
     applications,
     backup,
+    cache,
     certificates,
     consul,
     docker,
@@ -20,6 +21,7 @@ from host_program.health.probes import (
     names,
     network,
     node,
+    outage,
     ports,
     proxies,
     published,
@@ -29,12 +31,14 @@ from host_program.health.probes import (
     units,
 )
 from host_program.health.probes.applications import Seen
+from host_program.health.probes.cache import Cache
 from host_program.health.probes.certificates import Certificate
 from host_program.health.probes.consul import Consul
 from host_program.health.probes.docker import Docker
 from host_program.health.probes.names import Dnsmasq, Resolver, Upstreams
 from host_program.health.probes.network import Guard, Network
 from host_program.health.probes.node import Node
+from host_program.health.probes.outage import Outage
 from host_program.health.probes.ports import Holder
 from host_program.health.probes.published import Published
 from host_program.health.probes.reach import Reach
@@ -56,7 +60,7 @@ class Facts(NamedTuple):
     address. ``firewall`` is asked only about what gets no answer. ``upstreams`` is None if dnsmasq does not answer.
     ``consul_name`` is the name under which Consul knows its own servers. ``last_backup`` is the time of the newest
     one (0: there is none), or None if it is unknown or this host makes none. ``listening`` are the ports of Consul
-    and dnsmasq that are open at our address.
+    and dnsmasq that are open at our address. ``outage`` is None unless a client reaches none of its servers.
     """
 
     host: Host
@@ -86,6 +90,8 @@ class Facts(NamedTuple):
     reach: Reach | None = None
     applications: tuple[Seen, ...] = ()
     failed_units: tuple[Failed, ...] = ()
+    outage: Outage | None = None
+    cache: Cache = Cache()
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -148,6 +154,9 @@ def gather(host: Host) -> Facts:
     consul_future = Future(
         lambda: consul.look(host, agent=agent, replies=replies, unit=unit, is_root=is_root, effective_config=config)
     )
+    outage_future = Future(lambda: _look_at_outage(host, consul_future.get(), servers_future.get()))
+    port = consul.dns_port(host, dns)
+    cache_future = Future(lambda: cache.look(host, agent, unit, port) if has_cache and reply else Cache())
     # A name that nobody answers is not looked up elsewhere.
     answered = query if any(replies) or upstream_fallback.are_used(host) else ""
     dnsmasq = names.look_at_dnsmasq(host, answered)
@@ -193,6 +202,16 @@ def gather(host: Host) -> Facts:
         reach=reach.look(host, engine.asked or (), services.targets) if services and engine.are_answered else None,
         applications=applications_future.get(),
         failed_units=failed_future.get(),
+        outage=outage_future.get(),
+        cache=cache_future.get(),
+    )
+
+
+def _look_at_outage(host: Host, found: Consul, known: Servers) -> Outage | None:
+    agent = found.agent
+    is_lost = found.unsigned or (agent.is_answering and not agent.leader and not known.peers)
+    return (
+        outage.look(host, found.effective) if is_lost and not consul.is_server(host, agent, found.effective) else None
     )
 
 

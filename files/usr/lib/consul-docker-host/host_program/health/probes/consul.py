@@ -262,6 +262,7 @@ def look(
     is_waiting = is_silent and not is_packaged and unit.is_running
     foreign = foreign_agents(host, process_table.agents(host))
     may_be_unsigned = not agent.is_answering and unit.is_live and bool(effective_config.get("auto_encrypt.tls"))
+    join_error = join.look(unit) if not is_silent and not agent.leader else None
     return Consul(
         agent=agent,
         has_command=has_command,
@@ -271,7 +272,7 @@ def look(
         wanted_file=_wanted_file(host, unit) if is_silent and unit.is_stopped else "",
         invalid=_invalid(host, effective_config) if may_validate else "",
         has_image=docker.has_image(host.values["CONSUL_IMAGE"], seconds=4) if is_waiting else None,
-        join_error=join.look(unit) if not is_silent and not agent.leader else None,
+        join_error=join_error if host.root else join.confirm(join_error),
         effective=effective_config,
         http=endpoints.http(host, effective_config),
         dns=endpoints.dns(host, effective_config),

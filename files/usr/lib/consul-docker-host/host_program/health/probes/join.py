@@ -19,6 +19,8 @@ LINES_LIMIT = 50
 CONFLICT, LOCKED, PROVIDER, DATACENTER = "conflict", "locked", "provider", "datacenter"
 WRONG_KEY, NO_KEY, NO_ENCRYPTION = "wrong key", "no key", "no encryption"
 NAME, DOWN, ADDRESS, NO_LEADER, OTHER = "name", "down", "address", "no leader", "other"
+# A server that did not answer the last try accepts connections now.
+ANSWERS = "answers"
 FAILED = r"Failed to join (?P<target>\S+): "
 UNREACHABLE = "i/o timeout|no route to host|network is unreachable|invalid argument|permission denied"
 # The causes, in the order in which they are more telling if servers give different reasons.
@@ -71,6 +73,15 @@ def look(unit: Unit) -> JoinError | None:
     """Return the reason in the journal of the unit's present run; None if there is none, or none may be read."""
     error = parse(read_log(unit))
     return error._replace(cause=LOCKED) if error and error.cause == PROVIDER and _is_cloud_locked() else error
+
+
+def confirm(error: JoinError | None) -> JoinError | None:
+    """Connect to the server that the last try did not reach."""
+    if error is None or error.cause not in {DOWN, ADDRESS}:
+        return error
+    from host_program.consul.quorum import is_listening  # noqa: PLC0415 - importing it takes time
+
+    return error._replace(cause=ANSWERS) if is_listening(error.target) else error
 
 
 def read_log(unit: Unit) -> str:

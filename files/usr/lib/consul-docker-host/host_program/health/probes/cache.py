@@ -1,0 +1,78 @@
+"""Compare a client's DNS with the catalogue after an outage, when each cached name reconnects in its own time.
+
+The log says which names have lost their servers, and only the comparison whether they are still wrong.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import socket
+from functools import partial
+from typing import NamedTuple
+
+from host_program.health.probes.consul import Agent
+from host_program.settings import Host
+from host_program.system import dns_client
+from host_program.system.output import Failure
+from host_program.system.process import run
+from host_program.system.systemd import Unit
+from host_program.system.threads import Future
+
+# A name without a connection tries again, and logs its failure, more often than this.
+RECENT = "--since=-200s"
+FAILED = re.compile(r'subscribe call failed.*?[ "]key(?:=|":")([A-Za-z0-9_-]{1,63})\b')
+NAMES_LIMIT = 16
+# The type, class, time to live and length of a record with an IPv4 address.
+ADDRESS = re.compile(rb"\0\x01\0\x01.{4}\0\x04(.{4})", re.DOTALL)
+IPV4 = re.compile(r"[0-9.]+")
+# It stands for all names that are not in the cache.
+NEW_NAMES = "new names"
+
+
+class Cache(NamedTuple):
+    """The services for which DNS differs from the catalogue, and whether the package corrects that by itself."""
+
+    stale: tuple[str, ...] = ()
+    is_watched: bool = False
+
+
+def look(host: Host, agent: Agent, unit: Unit, port: int) -> Cache:
+    """Look at an agent with a cache; ``port`` is that of its DNS."""
+    if not (agent.leader and unit.invocation):
+        return Cache()
+    log = run("journalctl", "-q", "-o", "cat", RECENT, "-n", "2000", f"_SYSTEMD_INVOCATION_ID={unit.invocation}").out
+    names = list(dict.fromkeys(reversed(FAILED.findall(log))))[:NAMES_LIMIT]
+    if not names:
+        return Cache()
+    from host_program.consul.outage import lookout  # noqa: PLC0415 - a sound host does not need it
+
+    is_stale = partial(_is_stale, host, port, agent.itself.text("DebugConfig", "DNSDomain"))
+    probes = {name: Future(partial(is_stale, name)) for name in sorted(names)}
+    probes[NEW_NAMES] = Future(partial(is_stale, f"check-{os.urandom(4).hex()}"))
+    return Cache(tuple(name for name, probe in probes.items() if probe.get()), lookout.is_watched(host))
+
+
+def _is_stale(host: Host, port: int, domain: str, name: str) -> bool:
+    """Compare twice, because a service may change between the two requests."""
+    return all(_differs(host, port, domain, name) for _ in range(2))
+
+
+def _differs(host: Host, port: int, domain: str, name: str) -> bool:
+    from host_program.consul.admin.instances import Reader  # noqa: PLC0415
+
+    try:
+        instances = Reader(host, dns_client.SECONDS).named(name)
+    except (Failure, KeyError, TypeError, AttributeError):
+        return False
+    reply = dns_client.ask(host.built_in.address, port, f"{name}.service.{domain}")
+    if reply is None or reply.code == dns_client.SERVER_FAILURE:
+        return True
+    # An instance may have a host name, or an IPv6 address.
+    if not all(IPV4.fullmatch(each.address) for each in instances):
+        return False
+    # An answer by UDP has only some of the instances.
+    answered = {socket.inet_ntoa(each) for each in ADDRESS.findall(reply.packet)}
+    if not answered:
+        return any(each.health == "passing" for each in instances)
+    return not answered <= {each.address for each in instances if each.health != "critical"}
