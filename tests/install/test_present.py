@@ -21,23 +21,22 @@ OWN = "/etc/consul.d/own.hcl"
 FAILING = 'check {\n  name = "own"\n  tcp = "localhost:1"\n  interval = "2s"\n}\n'
 SERVICE = 'service {\n  name = "own"\n  port = 22\n}\n'
 WATCH = f"{NAME}-watch"
-UNKNOWN_TOKEN = "(umask 077; echo 00000000-0000-4000-8000-00000000000a >/root/unknown.token)"
+WRITE_UNKNOWN = "(umask 077; echo 00000000-0000-4000-8000-00000000000a >/root/unknown.token)"
 ENGINE_FILE = "/etc/docker/daemon.json"
+FAIL_DOCKER = "systemctl restart docker; until systemctl is-failed docker; do sleep 1; done"
 # By the text of its finding: what causes a fault, and what a reader does before the command in the remedy.
 FAULTS = {
     "docker.service is stopped": ("systemctl stop docker.socket docker", ""),
     "docker.service is masked": ("systemctl mask --now docker.service", ""),
-    "cannot start: not valid JSON": (
-        f"echo , >>{ENGINE_FILE}; systemctl restart docker; until systemctl is-failed docker; do sleep 1; done",
-        f"sed -i '$s/,$//' {ENGINE_FILE}",
-    ),
+    "cannot start: not valid JSON": (f"echo , >{ENGINE_FILE}; {FAIL_DOCKER}", f"rm {ENGINE_FILE}"),
+    "docker.service keeps crashing": (f"echo '{{\"wrong\": 1}}' >{ENGINE_FILE}; {FAIL_DOCKER}", f"rm {ENGINE_FILE}"),
     "registrator.service is stopped": (f"systemctl stop {NAME}-registrator", ""),
     "-frobnicate": (f"echo REGISTRATOR_OPTIONS=-frobnicate >>/etc/default/{NAME}", ""),
     "in maintenance, so not in DNS: this host": (f"{NAME} consul maint -enable", ""),
     "in maintenance, so not in DNS: client:web:80": (f"{NAME} consul maint -enable -service=client:web:80", ""),
-    "containers are not registered": (f"{UNKNOWN_TOKEN}; {NAME} set REGISTRATOR_TOKEN_FILE=/root/unknown.token", ""),
+    "containers are not registered": (f"{WRITE_UNKNOWN}; {NAME} set REGISTRATOR_TOKEN_FILE=/root/unknown.token", ""),
     "the servers refuse its token": (
-        f"{UNKNOWN_TOKEN}; echo AGENT_TOKEN_FILE=/root/unknown.token >>/etc/default/{NAME}; systemctl restart consul",
+        f"{WRITE_UNKNOWN}; echo AGENT_TOKEN_FILE=/root/unknown.token >>/etc/default/{NAME}; systemctl restart consul",
         "",
     ),
 }

@@ -60,7 +60,7 @@ def _stopped(facts: Facts) -> Finding:
     if facts.docker.invalid:
         return broken(
             f"cannot start: not valid JSON: {facts.docker.invalid}",
-            f"fix that line, then: systemctl restart {_name(facts.docker_unit)}",
+            f"fix that line, then: {reasons.after_failure(_name(facts.docker_unit))}",
         )
     finding = reasons.stopped(facts, facts.docker_unit.name)
     return warn(finding.text, finding.remedy) if facts.docker_unit.is_stopped else finding

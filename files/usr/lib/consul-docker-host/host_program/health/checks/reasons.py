@@ -75,11 +75,19 @@ def stopped(facts: Facts, name: str) -> Finding:
         return broken(f"{name} is stopped", f"systemctl start {name}")
     if unit.is_failing:
         complaint = facts.complaints.get(name)
+        again = (
+            f"once fixed: {after_failure(name)}" if unit.active == "failed" else "it restarts automatically once fixed"
+        )
         return broken(
             f"{name} keeps crashing" + (f": {complaint}" if complaint else ""),
-            f"see journalctl -u {name}; it restarts automatically once fixed",
+            f"see journalctl -u {name}; {again}",
         )
     return _changing(unit) or broken("no answer", f"systemctl restart {name}")
+
+
+def after_failure(name: str) -> str:
+    """Return what starts a unit that systemd has given up: it refuses a start until its limit is reset."""
+    return f"systemctl reset-failed {name} && systemctl restart {name}"
 
 
 def new_token(host: Host) -> str:
