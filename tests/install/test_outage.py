@@ -17,8 +17,9 @@ from consul_docker_host.testbed.speed import is_within
 from tests.install.runbook_kit import API, DIE, Hosts, run
 from tests.support.members import SECONDS, form, fresh_hosts
 from tests.support.packages import ADDRESS, NAME
+from tests.support.programs.cloud import CERTIFICATE, put_into_cloud
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = pytest.mark.short_form_on("debian-13")
 
 GOAL = 30
 SERVERS = "servers.example.test"
@@ -27,6 +28,7 @@ NOTED, BYPASS = f"/run/{NAME}/consul-outage", f"/run/{NAME}/consul.d/transient-c
 QUERY = f"dig +short +time=1 +tries=1 @{ADDRESS}"
 CUT = "nft 'table inet cut {{ chain in {{ type filter hook input priority -10; ip saddr {} drop; }}; }}'"
 MEND = "nft delete table inet cut"
+CONSUME = "while :; do getent ahostsv4 {}.service.consul >&2 && echo ok || echo lost; sleep 0.2; done >/root/answers"
 
 
 @dataclass(frozen=True)
@@ -158,10 +160,14 @@ def test_a_client_is_right_after_a_cut_of_its_network(pairs, seconds):
             deregister(pair.server, f"removed-{tag}")
 
         is_right = change_names(pair, tag, cut, seconds)
-        pair.client.run(resolves(f"kept-{tag}"))
+        pair.client.run(["systemd-run", "--unit=consumer", "sh", "-c", CONSUME.format(f"kept-{tag}")])
+        before = invocation(pair.client)
         pair.server.run(MEND)
         pair.client.run(MEND)
         assert_in_time(pair.client, is_right, f"cut off for {seconds} s")
+        answers = pair.client.output("systemctl stop consumer; cat /root/answers").split()
+        print(f"{pair.client.name}: restarted: {invocation(pair.client) != before}; {len(answers)} look-ups")
+        assert set(answers) == {"ok"}
 
     at_once(outage, pairs)
 
@@ -178,6 +184,7 @@ def test_a_member_that_starts_without_servers_gets_its_certificate(pairs, second
     assert_in_time(client, resolves("consul"), f"started {seconds} s before its server")
 
 
+# The last test of these hosts: one of the servers stays off.
 def test_a_name_in_retry_join_is_resolved_again_but_not_with_a_broken_file(pairs, lab, settled, upstream):
     old, client = pairs[1].server, pairs[1].client
     before = invocation(client)
@@ -193,14 +200,31 @@ def test_a_name_in_retry_join_is_resolved_again_but_not_with_a_broken_file(pairs
         is_right = f"{QUERY} consul.service.consul | grep -qx {new.address()}"
         assert_in_time(client, is_right, "its server was replaced")
         assert invocation(client) != before
+    assert_stays_stopped(client)
 
 
-def test_a_stopped_consul_stays_stopped(hosts):
-    *_, client = hosts
+def assert_stays_stopped(client):
+    """Stop Consul in the next outage."""
     client.wait_until(f"[ -e {NOTED} ]", 40)
-    client.run("systemctl stop consul", seconds=SECONDS)
+    client.run(DIE)
     client.wait_until(f"systemctl is-active {UPKEEP} | grep -qx inactive", 30)
     last = f"systemctl show --value --property=InvocationID,ActiveState,StateChangeTimestampMonotonic consul {UPKEEP}"
     before = client.output(last)
     time.sleep(7)
     assert client.output(last) == before
+
+
+@pytest.mark.long
+def test_the_cloud_is_asked_again_for_servers_that_were_replaced(lab, settled, upstream):
+    with (
+        lab.host(settled, name="first", resolv_conf=upstream.resolv_conf) as old,
+        lab.host(settled, name="second", resolv_conf=upstream.resolv_conf) as new,
+        fresh_hosts(lab, settled, upstream, "in-cloud") as (client,),
+    ):
+        put_into_cloud(client, old.address())
+        run(client, "set RETRY_JOIN='provider=aws tag_key=consul tag_value=server'")
+        client.wait_until(f"{QUERY} consul.service.consul | grep -qx {old.address()}", 60)
+        client.run(f"systemctl stop metadata; systemd-run python3 /root/metadata.py {new.address()} {CERTIFICATE}")
+        old.run(DIE)
+        took = client.wait_until(f"{QUERY} consul.service.consul | grep -qx {new.address()}", 90)
+        print(f"right {took:.0f} s after the loss of its server")

@@ -190,6 +190,8 @@ def test_an_expelled_client_can_do_nothing_and_has_no_new_secret(hosts):
     first, second, third, client, stolen = hosts
     old = stored(stolen)
     route = stolen.output("ip -4 route show default")
+    # A thief keeps the agent running, which the package would restart when the servers are reachable again.
+    stolen.run(f"systemctl stop {NAME}-watch")
     stolen.run("consul kv put before/expulsion 1 && ip link set eth0 down")
     with load(client, second):
         follow(first, "--expel web-3\n")

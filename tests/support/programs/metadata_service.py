@@ -126,6 +126,7 @@ def is_signed(path: str, headers: Message, body: bytes) -> bool:
 
 
 if __name__ == "__main__":
+    socketserver.TCPServer.allow_reuse_address = True
     # http.server's own class asks DNS for the address's name before it listens, for up to 20 s.
     server = socketserver.TCPServer(("169.254.169.254", 80), Service)
     if sys.argv[1:]:
