@@ -190,6 +190,7 @@ def test_a_server_that_would_lose_writes_gets_the_key_against_that(hosts):
     assert "lose writes" not in patched(server, patch, "check").stdout
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("text", FAULTS)
 def test_the_command_in_the_remedy_fixes_a_common_fault(hosts, text):
     server, client = hosts
@@ -203,7 +204,7 @@ def test_the_command_in_the_remedy_fixes_a_common_fault(hosts, text):
     server.wait_until(FIND_WEB, SECONDS)
 
 
-@pytest.mark.parametrize("is_waiting", [True, False], ids=["by itself", "now"])
+@pytest.mark.parametrize("is_waiting", [pytest.param(True, marks=pytest.mark.long), False], ids=["by itself", "now"])
 def test_a_server_that_answers_again_is_not_blamed(hosts, is_waiting):
     _, client = hosts
     client.run(f"systemctl stop {WATCH}")
@@ -237,13 +238,14 @@ def test_a_stale_cache_is_named_with_what_it_gets_wrong(hosts):
     server.run("consul services register -name=gone -port=1")
     client.wait_until(f"{find} && {FIND_WEB}", SECONDS)
     with refused(client, 8300):
-        server.run("consul services deregister -id=gone")
         assert remedy_for(client, "servers, but none answers") == "start the servers, or open TCP port 8300 to them"
+        wait_for_log(client, "key=gone")
+        server.run("consul services deregister -id=gone")
         # The next pause is longer than 25 s.
         wait_for_log(client, "failure_count=9 key=gone", 120)
     client.run(find)
-    (line,) = wait_for(client, lambda seen: [each["name"] for each in seen] == ["dns"])
-    assert {"gone"} == set(line["text"].partition("for: ")[2].split(", ")) - {"new names"}
+    (line,) = [each for each in faults(client) if each["name"] == "dns"]
+    assert {"gone"} == set(line["text"].partition("for: ")[2].split(", ")) - {"new names", "nodes", "consul"}, line
     client.run(line["remedy"].partition("or now: ")[2], seconds=SECONDS)
     client.run(f"systemctl start {WATCH}")
     wait_until_well(client)
@@ -253,8 +255,7 @@ def test_a_stale_cache_is_named_with_what_it_gets_wrong(hosts):
 def test_an_expelled_client_returns_with_a_new_join_token(hosts):
     server, client = hosts
     route = client.output("ip -4 route show default")
-    client.run(f"{NAME} unset AGENT_TOKEN_FILE REGISTRATOR_TOKEN_FILE", seconds=members.SECONDS)
-    client.run("ip link set eth0 down")
+    client.run(f"sed -i /_TOKEN_FILE=/d /etc/default/{NAME}; ip link set eth0 down")
     server.run([NAME, "rotate", "--expel", "client"], seconds=members.SECONDS)
     server.run([NAME, "rotate", "--finish"], seconds=members.SECONDS)
     client.run(f"ip link set eth0 up && ip route replace {route}")
@@ -266,6 +267,7 @@ def test_an_expelled_client_returns_with_a_new_join_token(hosts):
     server.wait_until(FIND_WEB, SECONDS)
 
 
+@pytest.mark.long
 def test_hosts_without_init_find_each_other_as_advised(lab, settled, upstream):
     with members.fresh_hosts(lab, settled, upstream, "one", "two") as (one, two):
         with refused(one, 8301):

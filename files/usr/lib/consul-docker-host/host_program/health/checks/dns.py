@@ -46,12 +46,12 @@ def check(facts: Facts) -> Iterator[Finding]:
             f"Consul's DNS does not answer at {built_in.address}:{port}",
             'fix "consul" first' if facts.consul.is_left_alone else again,
         )
+    elif facts.cache.stale:
+        yield _stale(facts)
     elif not reply.is_known:
         yield warn(f"Consul's DNS answers at port {port}, but does not know {facts.consul_name}", nameless(facts))
     else:
-        yield from [*_stale(facts), *_truncation(facts), *_recursors(facts)] or [
-            ok(f"Consul's DNS answers at port {port}")
-        ]
+        yield from [*_truncation(facts), *_recursors(facts)] or [ok(f"Consul's DNS answers at port {port}")]
 
 
 def settings_of(facts: Facts) -> dict[str, Any]:
@@ -60,12 +60,11 @@ def settings_of(facts: Facts) -> dict[str, Any]:
     return values | {"domain": re.sub(r"^.*?\.(service|node)\.", "", facts.consul_name)}
 
 
-def _stale(facts: Facts) -> Iterator[Finding]:
-    if names := shorten(", ".join(facts.cache.stale)):
-        yield warn(
-            f"since an outage, Consul's cache gives outdated answers or none for: {names}",
-            restart_unless_watched(facts, is_watched=facts.cache.is_watched),
-        )
+def _stale(facts: Facts) -> Finding:
+    return warn(
+        f"since an outage, Consul's cache gives outdated answers or none for: {shorten(', '.join(facts.cache.stale))}",
+        restart_unless_watched(facts, is_watched=facts.cache.is_watched),
+    )
 
 
 def _truncation(facts: Facts) -> Iterator[Finding]:
@@ -127,6 +126,8 @@ def _elsewhere(facts: Facts) -> Finding:
 
 def nameless(facts: Facts) -> str:
     """Return the remedy if Consul does not answer for its own name."""
+    if facts.cache.stale:
+        return 'fix "dns" first'
     host, effective = facts.host, facts.consul.effective
     policy = str(effective.get("acl.default_policy") or "") if effective.get("acl.enabled") else ""
     token = next((key for key in ("acl.tokens.dns", "acl.tokens.default") if effective.get(key)), "")

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from host_program.health.probes.consul import Agent
 from host_program.settings import Host
 from host_program.system import dns_client
+from host_program.system.dns_client import Reply
 from host_program.system.output import Failure
 from host_program.system.process import run
 from host_program.system.systemd import Unit
@@ -26,8 +27,8 @@ NAMES_LIMIT = 16
 # The type, class, time to live and length of a record with an IPv4 address.
 ADDRESS = re.compile(rb"\0\x01\0\x01.{4}\0\x04(.{4})", re.DOTALL)
 IPV4 = re.compile(r"[0-9.]+")
-# It stands for all names that are not in the cache.
-NEW_NAMES = "new names"
+# These stand for all services that are not in the cache, and for the nodes, whose cache keeps an error for a while.
+NEW_NAMES, NODES = "new names", "nodes"
 
 
 class Cache(NamedTuple):
@@ -47,10 +48,16 @@ def look(host: Host, agent: Agent, unit: Unit, port: int) -> Cache:
         return Cache()
     from host_program.consul.outage import lookout  # noqa: PLC0415 - a sound host does not need it
 
-    is_stale = partial(_is_stale, host, port, agent.itself.text("DebugConfig", "DNSDomain"))
+    domain = agent.itself.text("DebugConfig", "DNSDomain")
+    is_stale = partial(_is_stale, host, port, domain)
     probes = {name: Future(partial(is_stale, name)) for name in sorted(names)}
     probes[NEW_NAMES] = Future(partial(is_stale, f"check-{os.urandom(4).hex()}"))
+    probes[NODES] = Future(lambda: _is_failure(dns_client.ask(host.built_in.address, port, f"consul.node.{domain}")))
     return Cache(tuple(name for name, probe in probes.items() if probe.get()), lookout.is_watched(host))
+
+
+def _is_failure(reply: Reply | None) -> bool:
+    return reply is None or reply.code == dns_client.SERVER_FAILURE
 
 
 def _is_stale(host: Host, port: int, domain: str, name: str) -> bool:
@@ -66,7 +73,7 @@ def _differs(host: Host, port: int, domain: str, name: str) -> bool:
     except (Failure, KeyError, TypeError, AttributeError):
         return False
     reply = dns_client.ask(host.built_in.address, port, f"{name}.service.{domain}")
-    if reply is None or reply.code == dns_client.SERVER_FAILURE:
+    if reply is None or _is_failure(reply):
         return True
     # An instance may have a host name, or an IPv6 address.
     if not all(IPV4.fullmatch(each.address) for each in instances):
