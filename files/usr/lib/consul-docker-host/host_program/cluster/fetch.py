@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program.cluster import acl, manage, reach
-from host_program.cluster.join_token import BEFORE_ROTATION, NEW_ONE, JoinToken
+from host_program.cluster.join_token import JoinToken
 from host_program.consul import admin_agent, advertise, api
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
@@ -113,11 +113,11 @@ def _wait(host: Host, token: JoinToken, directory: str, process: Any) -> None:
         return
     lines = read_text(log).splitlines()
     if any(map(ROTATED.search, lines)):
-        raise Failure(BEFORE_ROTATION)
+        raise Failure(token.before_rotation)
     if any(NO_SUCH_TOKEN in line for line in lines):
         if 0 < token.expires <= time.time():
-            raise Failure(f"the join token expired at {reach.shown_time(token.expires)}; {NEW_ONE}")
-        raise Failure(f"the join token was revoked; {NEW_ONE}")
+            raise Failure(f"the join token expired at {reach.shown_time(token.expires)}; {token.new_one}")
+        raise Failure(f"the join token was revoked; {token.new_one}")
     complaints = [line.partition("] ")[2] or line for line in lines if "rror" in line]
     reason = shorten(complaints[-1] if complaints else "they are silent")
     ports = f"TCP and UDP {token.ports.split()[1]} must be open"
@@ -160,5 +160,5 @@ def read_files(host: Host, token: JoinToken, at: str | None = None) -> dict[str,
             secrets = json.loads(acl.find_query(read("query"), acl.SERVER_SECRETS)["Token"])
             files.update({name: secrets[name] for name in acl.SERVER_FILES})
     except (KeyError, TypeError, ValueError):
-        raise Failure(f"the cluster no longer has the secrets for this token; {NEW_ONE}") from None
+        raise Failure(f"the cluster no longer has the secrets for this token; {token.new_one}") from None
     return files

@@ -35,6 +35,20 @@ class JoinToken(NamedTuple):
     secret: str
     expires: int
 
+    @property
+    def new_one(self) -> str:
+        """How to get another token for the same role."""
+        return _new_one(self.role)
+
+    @property
+    def before_rotation(self) -> str:
+        """Why a rotation has made this token useless, and how to get another."""
+        return BEFORE_ROTATION.replace(NEW_ONE, self.new_one)
+
+
+def _new_one(role: str) -> str:
+    return f"print a new token on a server: {PROGRAM} token{' --server' if role == 'server' else ''}"
+
 
 def encode(token: JoinToken) -> str:
     """Return the token as one word."""
@@ -65,4 +79,4 @@ def parse(content: bytes) -> JoinToken:
             return token
     except (ValueError, KeyError, TypeError, zlib.error):
         pass
-    raise ValueError(f"is a damaged or incomplete join token; copy all of it, or {NEW_ONE}")
+    raise ValueError(f"is a damaged or incomplete join token; copy all of it, or {_new_one(role)}")

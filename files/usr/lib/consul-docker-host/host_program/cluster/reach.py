@@ -8,7 +8,8 @@ import time
 from functools import partial
 from typing import NamedTuple
 
-from host_program.cluster.join_token import NEW_ONE, JoinToken
+from host_program.cluster.join_token import JoinToken
+from host_program.settings import SET
 from host_program.system.output import Failure, shorten
 from host_program.system.process import timeout_factor
 from host_program.system.threads import Future
@@ -55,10 +56,13 @@ def failure(token: JoinToken, probes: list[Probe]) -> Failure:
             )
     for each in probes:
         if each.code:
-            return Failure(f"the server at {each.server} belongs to another cluster than this token; {NEW_ONE}")
+            return Failure(f"the server at {each.server} belongs to another cluster than this token; {token.new_one}")
     server, gossip, _ = token.ports.split()
     faults = ", ".join(f"{each.server}: {each.fault}" for each in probes)
-    return Failure(f"no server answers ({faults}); start one, or open TCP {server}, and TCP and UDP {gossip}, to it")
+    return Failure(
+        f"no server answers ({faults}); start one, or open TCP {server}, and TCP and UDP {gossip}, to it;"
+        f" if the servers were replaced, {token.new_one}; or name them here, and repeat: {SET} RETRY_JOIN=ADDRESSES"
+    )
 
 
 def shown_time(seconds: float | None = None) -> str:

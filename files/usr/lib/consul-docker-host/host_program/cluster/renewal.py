@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from urllib.parse import quote
 
 from host_program.cluster import acl, activate, fetch, manage, peers, store
-from host_program.cluster.join_token import BEFORE_ROTATION, JoinToken
+from host_program.cluster.join_token import JoinToken
 from host_program.consul import api
 from host_program.consul.config import effective
 from host_program.consul.rendering import member
@@ -25,7 +25,7 @@ def follow(host: Host, token: JoinToken | None) -> None:
     if token:
         known = api.ask(host, "acl/token/self", token=token.secret)
         if known.text("Description") == acl.RETIRED:
-            raise Failure(BEFORE_ROTATION)
+            raise Failure(token.before_rotation)
         key = {membership.GOSSIP_KEY: f"{token.gossip_key}\n"}
         if token.gossip_key != _own(host, membership.GOSSIP_KEY):
             if known.is_ok and _sends_with(host, token.gossip_key):
