@@ -7,15 +7,21 @@ from collections.abc import Iterator
 
 import pytest
 
+from consul_docker_host.testbed.consul import consul_package
 from consul_docker_host.testbed.distributions import Distribution
 from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.images import put_file
 from consul_docker_host.testbed.lab import Lab
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
-from tests.support.packages import ADDRESS, BLOCKS, DIG, NAME, NEXT, Installer
+from tests.support.packages import ADDRESS, DIG, NAME, NEXT, NO_DOCKER, Installer
 
 # What apt-get prints is judged; test_rpm tells it of rpm.
 pytestmark = [pytest.mark.family("deb"), pytest.mark.sequence]
+NO_CONSUL = (
+    f"{NAME}: Consul is not installed;"
+    " install it by https://developer.hashicorp.com/consul/install, and it starts by itself"
+)
 APT_UTILS = "debconf: delaying package configuration, since apt-utils is not installed"
 
 
@@ -29,13 +35,13 @@ def host(
         yield host
 
 
-def test_the_install_prints_only_what_is_next(host: Host, installer: Installer) -> None:
+def test_the_install_prints_only_what_is_missing_and_next(host: Host, installer: Installer) -> None:
     result = installer.install(host)
     # debhelper's own snippet says which links it made; apt itself says that it asks no questions.
     # dpkg's terminal ends some lines with two carriage returns, which are no empty line to a reader.
     own = result.stdout.replace("\r", "").partition(f"Setting up {NAME}")[2].splitlines()[1:]
     words = ("Created symlink", "Processing triggers")
-    assert [line for line in own if not line.startswith(words)] == [BLOCKS, NEXT]
+    assert [line for line in own if not line.startswith(words)] == [NO_CONSUL, NO_DOCKER, NEXT]
     assert result.stderr.replace(APT_UTILS, "").strip() == ""
 
 
@@ -71,6 +77,18 @@ def test_the_check_says_what_is_missing(host: Host) -> None:
     assert {links[name]["state"] for name in ("link", "address", "guard")} == {"ok"}
 
 
+@pytest.mark.parametrize("command", ["init", "services", "services --all", "status", "plan", "docker-bind on"])
+def test_no_command_speaks_as_if_consul_were_there(host: Host, command: str) -> None:
+    output = host.run(f"{NAME} {command}", check=False).output
+    assert "Consul is not installed" in output
+    assert not any(words in output for words in ("Consul blocks", "Consul does not answer")), output
+
+
+def test_docker_dns_names_no_restart_of_a_docker_that_is_not_there(host: Host) -> None:
+    assert host.output([NAME, "docker-dns", "on"]) == "docker-dns: on; takes effect when Docker is installed"
+    host.run([NAME, "docker-dns", "off"])
+
+
 def test_the_program_runs_no_code_of_other_python_packages(host: Host) -> None:
     """Python runs the lines of .pth files at each start, as root, and a broken package would end the check."""
     folder = host.output("python3 -c 'import site; print(site.getsitepackages()[-1])'")
@@ -78,3 +96,17 @@ def test_the_program_runs_no_code_of_other_python_packages(host: Host) -> None:
     host.run("consul-docker-host check", check=False)
     host.run("test ! -e /run/stranger")
     host.run("python3 -c '' && test -e /run/stranger")
+
+
+def test_consuls_program_alone_is_said_to_lack_its_unit(host: Host) -> None:
+    put_file(host.container, "/var/tmp/consul.deb", consul_package())
+    host.run("dpkg --extract /var/tmp/consul.deb /root/consul && mv /root/consul/usr/bin/consul /usr/local/bin/")
+    outputs = [host.run([NAME, command], check=False).output for command in ("plan", "init")]
+    host.run("rm /usr/local/bin/consul")
+    assert all("there is no consul.service; install" in each or "-> install Consul's" in each for each in outputs)
+
+
+def test_a_consul_that_is_installed_later_starts_by_itself(host: Host) -> None:
+    host.run("dpkg --install /var/tmp/consul.deb", seconds=180)
+    host.wait_until(f"curl --silent --fail http://{ADDRESS}:8500/v1/agent/self", 40)
+    assert host.run([NAME, "services"], check=False).stderr.strip() == NO_DOCKER

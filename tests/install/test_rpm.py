@@ -15,7 +15,7 @@ from tests.install.kit import ENVIRONMENT, STARTED, assert_late_writers_leave_no
 from tests.install.rpm_kit import Rpm, is_settled
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
-from tests.support.packages import ADDRESS, BLOCKS, DIG, NAME, NEXT, Installer, wait_for_consul
+from tests.support.packages import ADDRESS, BLOCKS, DIG, NAME, NEXT, NO_DOCKER, Installer, wait_for_consul
 from tests.support.variants import build_variant
 
 pytestmark = pytest.mark.family("rpm")
@@ -49,7 +49,7 @@ def test_the_file_has_no_digest_that_fips_refuses(host: Host, installer: Install
 
 def test_an_install_prints_only_what_is_next_and_settles(host: Host, before: tree.Tree, installer: Installer) -> None:
     result = Rpm(host).run("--upgrade", installer.target)
-    assert result.output.strip().splitlines() == [BLOCKS, NEXT]
+    assert result.output.strip().splitlines() == [NO_DOCKER, BLOCKS, NEXT]
     host.wait_until(lambda: is_settled(host), 30)
     assert host.failed_units() == ""
 

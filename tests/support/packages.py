@@ -24,6 +24,10 @@ BLOCKS = (
     "consul-docker-host: Consul blocks 21 API endpoints (snapshot, keyring, leave, service mesh);"
     " to lift that, set CONSUL_ACCESS=full in /etc/default/consul-docker-host"
 )
+NO_DOCKER = (
+    "consul-docker-host: Docker is not installed, so no container is published;"
+    " install it by https://docs.docker.com/engine/install/"
+)
 # The last line of a first installation.
 NEXT = "consul-docker-host: next: consul-docker-host check"
 INSTALL_SECONDS = 180.0

@@ -11,6 +11,7 @@ from collections.abc import Callable
 import pytest
 
 from host_program.cli import status
+from host_program.state import OTHER_AGENT
 from tests.host.faults_cluster import versions
 from tests.host.healthy import ADDRESS, HealthyHost, in_process, units
 
@@ -93,6 +94,8 @@ def test_what_does_not_answer_is_reported(healthy: HealthyHost, rows: Rows) -> N
     for port in ("53", "8600"):
         for question in ("own", "name"):
             healthy.set_answer(f"dns-{port}-{question}", "")
+    assert rows()["cluster"] == "Consul is not started, because there is no consul.service"
+    healthy.host.write(OTHER_AGENT[1:], "")
     shown = rows()
     assert shown["cluster"] == f"Consul does not answer at http://{ADDRESS}:8500"
     assert shown["address"] == f"{ADDRESS} is not on dummy0"

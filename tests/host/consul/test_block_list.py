@@ -88,8 +88,12 @@ def test_the_list_follows_the_acls_that_take_effect(host: FakeHost, case: str) -
     ],
 )
 def test_the_installation_names_the_list_and_its_setting(host: FakeHost, files: dict[str, str], line: str) -> None:
-    write(host, files)
+    write(host, {UNIT: unit(""), **files})
     assert host.call(COMMAND, "block-list").stdout == (f"consul-docker-host: {line}\n" if line else "")
+
+
+def test_the_installation_names_no_list_on_a_host_without_consul(host: FakeHost) -> None:
+    assert host.call(COMMAND, "block-list").stdout == ""
 
 
 def test_status_describes_the_running_agent(host: FakeHost) -> None:

@@ -42,9 +42,9 @@ def as_text(plan: Adoption, changes: Sequence[Change] | None = ()) -> list[str]:
     """Return the plan for people."""
     lines = ["Found:", *(_line(item) for item in plan.found), "", "Added:"]
     lines += [f"{_line(item)}{'' if item.is_done else '  (not yet)'}" for item in plan.added]
-    if plan.unchanged:
-        lines += ["", "Not changed:"]
-        for item in plan.unchanged:
+    for heading, items in (("Not changed:", plan.unchanged), ("Missing:", plan.missing)):
+        lines += ["", heading] if items else []
+        for item in items:
             lines.append(_line(item))
             if item.remedy:
                 lines.append(f"{'':14}-> {output.clean(item.remedy)}")
@@ -61,7 +61,13 @@ def _line(item: Item | Change) -> str:
 
 
 def as_brief(plan: Adoption) -> list[str]:
-    """Return a few lines for the output of a package manager; none where nothing was there before."""
+    """Return a few lines for the output of a package manager."""
+    lines = [*_of_existing(plan), *(f"{item.text}; {item.remedy}" for item in plan.missing)]
+    return [f"consul-docker-host: {output.clean(line)}" for line in lines]
+
+
+def _of_existing(plan: Adoption) -> list[str]:
+    """Return what becomes of the programs that were there before."""
     owners = [item.text for item in plan.found if item.subject == "port 53"]
     # dnsmasq is what this package depends on.
     is_bare = all(text == "nothing listens" or text.endswith(f"({DNSMASQ})") for text in owners)
@@ -78,7 +84,7 @@ def as_brief(plan: Adoption) -> list[str]:
     ]
     if next_command(plan) and plan.unchanged:
         lines.append(f"see: consul-docker-host plan; to go on: {APPLY}")
-    return [f"consul-docker-host: {output.clean(line)}" for line in lines]
+    return lines
 
 
 def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None = None) -> dict[str, object]:
@@ -116,6 +122,7 @@ def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None = Non
         "bridges": [{"name": name, "is_let_in": name not in facts.blocked} for name in facts.bridges],
         "added": [{"subject": each.subject, "text": each.text, "is_done": each.is_done} for each in plan.added],
         "not_changed": [{"subject": each.subject, "text": each.text, "remedy": each.remedy} for each in plan.unchanged],
+        "missing": [{"subject": each.subject, "text": each.text, "remedy": each.remedy} for each in plan.missing],
         "changes": changes and [{"subject": each.subject, "text": each.text} for each in changes],
         "next": next_command(plan, changes),
     }

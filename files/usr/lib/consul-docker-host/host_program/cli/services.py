@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from host_program.cli import USAGE
+from host_program.consul import missing
 from host_program.consul.admin.instances import Instance, Reader
 from host_program.settings import Host
 from host_program.system.http import with_port
@@ -21,6 +22,14 @@ def main(host: Host, arguments: list[str]) -> int:
     if wrong:
         takes = f"{JSON}, and {ALL} with at most one name"
         raise Failure(f'services takes {takes}, not "{wrong[0]}"; see {PROGRAM} services --help', USAGE)
+    try:
+        return _show(host, arguments, names)
+    except Failure as failure:
+        lacking = missing.consul(host) or (None if ALL in arguments else missing.engine())
+        raise (Failure(str(lacking)) if lacking else failure) from None
+
+
+def _show(host: Host, arguments: list[str], names: list[str]) -> int:
     if ALL not in arguments:
         from host_program.containers.registrar import services  # noqa: PLC0415 - importing it takes time
 

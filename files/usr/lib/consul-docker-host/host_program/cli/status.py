@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program.consul import api as agent_api
-from host_program.consul import disposable, mixed
+from host_program.consul import disposable, missing, mixed
 from host_program.consul.admin import block_list
 from host_program.consul.api import Answer
 from host_program.containers import docker_dns, podman_dns
@@ -58,7 +58,9 @@ def node(host: Host, itself: Answer) -> Rows:
     if not itself.is_ok:
         name = host.values["NODE_NAME"] or os.uname().nodename
         yield "node", f"{name}, {host.values['ROLE']} in {host.values['DATACENTER']} (from {FILE})"
-        yield "cluster", f"Consul does not answer at http://{built_in.address}:{built_in.http_port}"
+        lacking = missing.consul(host)
+        silent = f"Consul does not answer at http://{built_in.address}:{built_in.http_port}"
+        yield "cluster", lacking.text if lacking else silent
         return
     role = "server" if itself.pick("Config", "Server") else "client"
     name, datacenter, version = (itself.text("Config", key) for key in ("NodeName", "Datacenter", "Version"))

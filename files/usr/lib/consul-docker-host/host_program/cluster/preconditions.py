@@ -6,7 +6,7 @@ import re
 
 from host_program import state
 from host_program.cluster import manage
-from host_program.consul import admin_agent, advertise, releases, version
+from host_program.consul import admin_agent, advertise, missing, releases, version
 from host_program.consul.config import effective
 from host_program.consul.config.effective import Effective
 from host_program.consul.credentials import TOKEN_KEYS
@@ -33,7 +33,7 @@ def require_free(host: Host, member: Member) -> None:
     advertise.required(host)
     config = effective.read(host)
     if not config.has_ours or state.OTHER_AGENT.exists(host):
-        raise Failure(f"this host's Consul does not read {FILE}; see {PROGRAM} check")
+        raise Failure(str(missing.consul(host) or f"this host's Consul does not read {FILE}; see {PROGRAM} check"))
     if directory := other_data(host, config):
         raise Failure(
             f"{directory} has the data of another cluster, and this host is unchanged; to give that cluster up here:"
@@ -89,7 +89,7 @@ def require_running(host: Host) -> None:
         raise Failure(f"systemd does not run here; in an image, set JOIN_TOKEN_FILE or JOIN_TOKEN_COMMAND in {FILE}")
     program = admin_agent.program(host)[0]
     if not have(program):
-        raise Failure(f"{program} is not installed; install it first")
+        raise Failure(str(missing.CONSUL if program == "consul" else missing.AGENTS_DOCKER))
 
 
 def require_server(host: Host) -> None:

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program import state
+from host_program.consul import missing
 from host_program.firewall.trace.result import Blocked
 from host_program.settings import Host
 from host_program.system import docker, json_files, systemd
@@ -55,7 +56,7 @@ def main(host: Host, arguments: list[str]) -> int:
             lost = f"new containers may get {address}, where nothing answers, until Docker is restarted"
             say(f"docker-dns: off; {lost}: {RESTARTS[file]}")
         elif action == "off":
-            say(f"docker-dns: off; {_note(file)}" if file else "docker-dns: already off")
+            say(f"docker-dns: off; {_note(host, file)}" if file else "docker-dns: already off")
         consequence = f"keep using {address} until they are recreated"
         if action == "remove":
             consequence = f"still use {address}, where nothing answers any more; recreate them without it"
@@ -156,7 +157,7 @@ def turn_on(host: Host) -> str:
         # After a failure none of the files may look as if we had written Docker's file.
         _forget(host)
         raise
-    return f"on; {_note(file)}"
+    return f"on; {_note(host, file)}"
 
 
 def turn_off(host: Host) -> str:
@@ -183,7 +184,9 @@ def turn_off(host: Host) -> str:
     return file
 
 
-def _note(file: str) -> str:
+def _note(host: Host, file: str) -> str:
+    if not host.root and missing.engine():
+        return "takes effect when Docker is installed"
     return f"takes effect when Docker is restarted: {RESTARTS[file]}"
 
 

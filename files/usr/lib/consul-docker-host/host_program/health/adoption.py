@@ -51,11 +51,12 @@ class Item(NamedTuple):
 
 
 class Adoption(NamedTuple):
-    """What is found, what is added, and what is not changed."""
+    """What is found, what is added, what is not changed, and which programs the host lacks."""
 
     found: tuple[Item, ...]
     added: tuple[Item, ...]
     unchanged: tuple[Item, ...]
+    missing: tuple[Item, ...] = ()
 
 
 def make(facts: Facts) -> Adoption:
@@ -64,6 +65,7 @@ def make(facts: Facts) -> Adoption:
         found=(*_found_consul(facts), *_found_dns(facts), *_found_network(facts)),
         added=(*_added_consul(facts), *_added_others(facts)),
         unchanged=(*_unchanged_consul(facts), *_unchanged_others(facts)),
+        missing=tuple(Item(*each) for each in facts.missing),
     )
 
 
@@ -100,7 +102,7 @@ def _state(facts: Facts) -> str:
         return "runs; it requires a token for more (ACL)"
     if facts.processes:
         return "runs, but its API does not answer"
-    return facts.consul_unit.active or "not running"
+    return "not running" if facts.consul_unit.is_missing else facts.consul_unit.active or "not running"
 
 
 def _found_dns(facts: Facts) -> Iterator[Item]:
@@ -165,7 +167,7 @@ def _added_others(facts: Facts) -> Iterator[Item]:
     host, built_in = facts.host, facts.host.built_in
     is_there = built_in.interface in facts.network.holders
     yield Item("address", f"{built_in.address} on {built_in.interface}", is_done=is_there)
-    if not _dnsmasq_blocker(facts):
+    if facts.has_dnsmasq and not _dnsmasq_blocker(facts):
         text = f"answers at {built_in.address}:53, Consul's names and the others"
         yield Item("dnsmasq", text, is_done=_is_answering(facts))
     if built_in.guard:

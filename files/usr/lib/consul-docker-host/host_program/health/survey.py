@@ -5,10 +5,11 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import api
+from host_program.consul import api, missing
 from host_program.consul.api import Answer
 from host_program.consul.config import effective
 from host_program.consul.config.effective import Effective
+from host_program.consul.missing import Missing
 from host_program.dns import mode
 from host_program.dns import plan as dns_plan
 from host_program.firewall import plan as firewall_plan
@@ -49,6 +50,7 @@ class Facts(NamedTuple):
     has_other_agent: bool
     other_registrar: str
     blockers: dict[str, str]
+    missing: tuple[Missing, ...] = ()
 
     @property
     def consul_unit(self) -> Unit:
@@ -101,6 +103,7 @@ def look(host: Host) -> Facts:
         has_other_agent=state.OTHER_AGENT.exists(host),
         other_registrar=state.OTHER_REGISTRAR.read(host).strip(),
         blockers=names.limits(host),
+        missing=missing.programs(host),
     )
 
 

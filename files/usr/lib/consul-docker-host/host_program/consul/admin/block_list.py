@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from host_program.consul import access, private_api
+from host_program.consul import access, missing, private_api
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config
 from host_program.consul.rendering import layers
@@ -34,6 +34,8 @@ def main(host: Host, arguments: list[str]) -> int:
 
 def describe(host: Host, itself: Answer) -> str:
     """Return the line for the running agent, or else for its next start; empty if nothing is blocked."""
+    if not itself.status and missing.consul(host):
+        return ""
     theirs = agent_config.read(host)
     lists = _of_package(host, theirs)
     ours, extra, own = lists.get("access", []), lists.get("extra", []), theirs.texts(access.LIST)
