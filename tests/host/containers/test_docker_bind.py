@@ -44,6 +44,15 @@ def test_it_follows_a_new_address_and_outlasts_docker_dns(private):
     assert private.read(FILE).count("10.0.0.6") == 2
 
 
+@pytest.mark.parametrize("action", ["on", "off"])
+def test_with_live_restore_the_containers_are_stopped_for_the_restart(private, action):
+    private.replace("docker", "exit 1")
+    private.replace("systemctl", "exit 1")
+    private.write(FILE, '{"live-restore": true}')
+    private.call(COMMAND, "docker-bind", "on")
+    assert "docker stop $ids; systemctl restart docker" in private.call(COMMAND, "docker-bind", action).stdout
+
+
 def test_an_old_docker_gets_no_key_that_would_stop_it(private):
     private.replace("dockerd", "echo --ip")
     assert "Docker before 24" in private.call(COMMAND, "docker-bind", "on").stderr

@@ -9,8 +9,9 @@ import os
 import re
 from typing import Any
 
-from host_program.consul import advertise, api
+from host_program.consul import advertise, api, missing
 from host_program.containers import docker_dns
+from host_program.containers.registrar import stops
 from host_program.settings import SET, Host, is_ipv4
 from host_program.system import docker, json_files
 from host_program.system.files import replace_file
@@ -46,11 +47,29 @@ def address(host: Host) -> str:
         return ""
 
 
+def restart(host: Host) -> str:
+    """Return how Docker is restarted so that its default bridge follows its file.
+
+    Docker keeps that bridge as it is if a container has outlived the restart: initNetworkController in
+    https://github.com/moby/moby/blob/master/daemon/daemon_unix.go
+    """
+    command = docker_dns.RESTARTS[docker_dns.find_file(host)]
+    if not stops.has_live_restore(host, is_running=docker.may_ask()):
+        return f"Docker is restarted: {command}"
+    stopped = f"ids=$(docker ps -q); docker stop $ids; {command}; docker start $ids"
+    return f"Docker starts while no container runs, because it has live-restore; reboot, or: {stopped}"
+
+
+def _effect(host: Host) -> str:
+    return f"takes effect when {'Docker is installed' if not host.root and missing.engine() else restart(host)}"
+
+
 def _turn_on(host: Host) -> str:
     file, settings = docker_dns.find_file(host), _read(host)
     wanted = advertise.required(host) or api.ask(host, "agent/self").text("Member", "Addr")
     if not is_ipv4(wanted):
-        raise Failure(f"Consul advertises no IPv4 address; start it, or: {SET} HOST_INTERFACE=NAME")
+        reason = missing.consul(host) or "Consul advertises no IPv4 address; start it"
+        raise Failure(f"{reason}; or: {SET} HOST_INTERFACE=NAME")
     bridge = _bridge_options(file, settings)
     theirs = {settings.get("ip"), bridge.get(BINDING)} - {None, wanted, address(host)}
     if theirs:
@@ -71,7 +90,7 @@ def _turn_on(host: Host) -> str:
     if not host.root:
         _allow_early_bind()
     _name_other_networks(host, wanted)
-    return f"on, at {wanted}; takes effect when Docker is restarted: {docker_dns.RESTARTS[file]}"
+    return f"on, at {wanted}; {_effect(host)}"
 
 
 def _allow_early_bind() -> None:
@@ -95,7 +114,7 @@ def _turn_off(host: Host) -> str:
         os.unlink(host.path(file))
     os.unlink(host.path(SYSCTL))
     _name_other_networks(host, "")
-    return f"off; takes effect when Docker is restarted: {docker_dns.RESTARTS[file]}"
+    return f"off; {_effect(host)}"
 
 
 def _read(host: Host) -> dict[str, Any]:

@@ -29,13 +29,19 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield ok(f"{text}, as HOST_IP sets") if facts.host.fixed_address == at else warn(text, remedy)
     by_default, chosen = _ports(facts, public)
     if by_default:
-        recreate = "restart Docker, and recreate their networks: docker compose down && docker compose up -d"
         yield warn(
             f"services are open at a public address, past ufw and firewalld: {shorten(', '.join(by_default))}",
-            recreate if bound else f"{docker_bind.ON}; or name the address of a port that is meant to be public",
+            _pending(facts) if bound else f"{docker_bind.ON}; or name the address of a port that is meant to be public",
         )
     if chosen:
         yield ok(f"published at a public address on purpose: {shorten(', '.join(chosen))}")
+
+
+def _pending(facts: Facts) -> str:
+    return (
+        f"docker-bind takes effect when {docker_bind.restart(facts.host)}; then recreate your own networks:"
+        " docker compose down && docker compose up -d"
+    )
 
 
 def _ports(facts: Facts, public: list[str]) -> tuple[list[str], list[str]]:
