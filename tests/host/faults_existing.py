@@ -312,8 +312,8 @@ FAULTS = {
         item="settings",
         state="warn",
         text="has no effect on Consul: the command in /etc/systemd/system/consul.service.d/zz-own.conf:3 does not read",
-        remedy="mv /etc/systemd/system/consul.service.d/zz-own.conf /etc/systemd/system/consul.service.d/override.conf"
-        " && systemctl daemon-reload && systemctl restart consul.service",
+        remedy="mv /etc/systemd/system/consul.service.d/zz-own.conf /etc/systemd/system/consul.service.d/"
+        "z-zz-own.conf && systemctl daemon-reload && systemctl restart consul.service",
         files=(
             *existing(""),
             (

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
 from typing import NamedTuple
@@ -108,7 +109,9 @@ class Unit(NamedTuple):
     @property
     def is_failing(self) -> bool:
         """Whether its program has failed, finally or until systemd's next attempt."""
-        return self.active == "failed" or self.sub == "auto-restart"
+        # dnsmasq's unit pauses in ExecStopPost= between its attempts.
+        is_pausing = self.name == DNSMASQ and self.sub == "stop-post" and bool(self.restarts)
+        return self.active == "failed" or self.sub == "auto-restart" or is_pausing
 
 
 def is_booted(host: Prefixed) -> bool:
@@ -150,6 +153,23 @@ def report_ready() -> None:
     if path := os.environ.pop("NOTIFY_SOCKET", ""):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as link:
             link.sendto(b"READY=1", f"\0{path[1:]}" if path.startswith("@") else path)
+
+
+def extend_stop(name: str, seconds: int) -> None:
+    """Let a unit's ExecStop= command, if one runs, go on for so long; systemd keeps a timeout that ends later.
+
+    This is EXTEND_TIMEOUT_USEC of sd_pid_notify(3), sent for the main process, which alone may notify by default.
+    """
+    import socket  # noqa: PLC0415 - only a stop needs them
+    import struct  # noqa: PLC0415
+
+    shown = run("systemctl", "show", "--property=SubState,NotifyAccess,MainPID", name).out
+    values = dict(line.partition("=")[::2] for line in shown.splitlines())
+    if values.get("SubState") != "stop" or values.get("NotifyAccess") == "none":
+        return
+    sender = (socket.SOL_SOCKET, socket.SCM_CREDENTIALS, struct.pack("3i", _number(values.get("MainPID", "")), 0, 0))
+    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notifier:
+        notifier.sendmsg([f"EXTEND_TIMEOUT_USEC={seconds * 1_000_000}".encode()], [sender], 0, "/run/systemd/notify")
 
 
 def show(*names: str, seconds: float = 5.0) -> dict[str, Unit]:

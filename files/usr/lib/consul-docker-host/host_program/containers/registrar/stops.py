@@ -9,7 +9,7 @@ from host_program.consul import api
 from host_program.containers import docker_dns
 from host_program.containers.registrar import forget
 from host_program.settings import Host
-from host_program.system import docker
+from host_program.system import docker, systemd
 from host_program.system.files import read_text
 from host_program.system.output import say, warn
 from host_program.system.threads import for_each
@@ -26,6 +26,9 @@ def withdraw(host: Host, arguments: list[str]) -> int:
     if place and (names := forget.registered(host, token, place)):
         forget.deregister(host, names, token, place)
         warn(f"services withdrawn from DNS: {len(names)}; consumers get {host.values['DRAIN_SECONDS']} s")
+        if not host.root:
+            # Docker's own timeout is 90 s, and 45 s on Fedora.
+            systemd.extend_stop(systemd.DOCKER, int(host.values["DRAIN_SECONDS"]) + 10)
         say(host.values["DRAIN_SECONDS"])
     return 0
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.consul.rendering import recursors
+from host_program.dns.port53 import ENGINES
 from host_program.health import dnsmasq_effects
 from host_program.health.checks import reasons
 from host_program.health.checks.dns import nameless, settings_of
@@ -70,6 +71,10 @@ def _replaced(facts: Facts, finding: Finding) -> Finding:
 def _held(facts: Facts) -> Finding:
     """Return the finding that another program answers at our address, of which only the unit is known."""
     address, text = facts.host.built_in.address, facts.dnsmasq.limits["held"]
+    if text.partition(" ")[0] in ENGINES.values():
+        # dnsmasq leaves the address to a container that has had it, because that may only be being replaced.
+        remedy = f"if no container needs port 53 at every address any more: {APPLY}"
+        return broken(f"does not answer at {address}:53: {text}, or did in the last ten minutes", remedy)
     leave = reasons.LEAVE_ADDRESS.get(text.partition(".service ")[0], "limit it to other addresses than {address}")
     remedy = f"{leave.format(address=address)}, then restart it; dnsmasq then answers by itself"
     return broken(f"does not answer at {address}:53: {text}", remedy)

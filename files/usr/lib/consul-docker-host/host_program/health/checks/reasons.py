@@ -6,7 +6,7 @@ from host_program.health.finding import Finding, broken, starting, stopping
 from host_program.health.probes import Facts
 from host_program.health.probes.outage import Outage
 from host_program.health.probes.ports import Holder
-from host_program.settings import Host
+from host_program.settings import APPLY, Host
 from host_program.system.systemd import Unit
 
 TAKE = "consul-docker-host join -"
@@ -50,7 +50,8 @@ def held_dns(holder: Holder, address: str) -> Finding:
     if holder.program == "docker-proxy":
         # It belongs to Docker's unit, whose restart would end other containers and change nothing.
         recreate = "recreate it with its port at single addresses, such as -p 127.0.0.1:53:53"
-        remedy = f"docker ps --filter publish=53 names the container; {recreate}; dnsmasq then starts by itself"
+        # By itself dnsmasq would leave the address to such a container for ten minutes.
+        remedy = f"docker ps --filter publish=53 names the container; {recreate}, then: {APPLY}"
         return broken(_holding(holder, 53), remedy)
     leave = LEAVE_ADDRESS.get(holder.program)
     if leave is None and holder.address == address:

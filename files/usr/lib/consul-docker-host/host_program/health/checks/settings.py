@@ -79,7 +79,8 @@ def _without_effect(facts: Facts) -> Finding | None:
     again = f"systemctl daemon-reload && systemctl restart {command.unit}"
     path = command.place.rpartition(":")[0]
     if os.path.dirname(path).endswith(".d") and os.path.basename(path) > GENERATED:
-        again = f"mv {path} {os.path.dirname(path)}/override.conf && {again}"
+        # This name comes before ours, and after override.conf, which the administrator may have as well.
+        again = f"mv {path} {os.path.dirname(path)}/z-{os.path.basename(path)} && {again}"
     return warn(f"has no effect on Consul: the command in {command.place} does not read it", again)
 
 
