@@ -232,6 +232,21 @@ def test_systemctl_stops_it_and_apply_starts_it_again(site):
     site.host.wait_until(site.in_dns, 5)
 
 
+@pytest.mark.parametrize(
+    ("damage", "state", "text"),
+    [
+        ("docker rm --force shop-web-1", "broken", "web"),
+        (f"systemctl mask {UNIT}", "broken", "is masked"),
+        (f"echo DELAY=0 >>{SECRETS}", "warn", "have changed since its start"),
+    ],
+)
+def test_the_remedy_of_check_makes_it_serve(site, damage, state, text):
+    site.host.run(damage)
+    site.host.run(site.wait_for(state, text)["remedy"], seconds=120)
+    site.wait_for("ok")
+    site.host.wait_until(site.in_dns, 5)
+
+
 @pytest.mark.parametrize("event", ["docker", "boot"])
 def test_it_returns_also_without_a_restart_policy(site, event):
     if event == "boot":

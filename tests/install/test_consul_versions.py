@@ -1,6 +1,7 @@
 """Scenario: a cluster of `init` whose client has another Consul than its server, and whose policies are of 0.2.0."""
 
 import json
+import time
 
 import pytest
 
@@ -51,6 +52,14 @@ def test_join_check_and_status_name_a_newer_client(hosts):
     for host in hosts:
         host.wait_until(lambda host=host: text in host.run([NAME, "check"], check=False).stdout, 30)
         assert f"mixed: {VERSION} on 1 server, {LATER} on 1 client" in host.output([NAME, "status"])
+
+
+def test_a_client_writes_again_after_ten_idle_seconds(hosts):
+    """Servers of Consul 2.0.4 close an idle stream, and a write is not repeated (hashicorp/consul#23923)."""
+    write = f"curl --silent --show-error -X PUT -d 1 http://{ADDRESS}:8500/v1/kv/idle"
+    assert hosts[1].output(write) == "true"
+    time.sleep(10)
+    assert hosts[1].output(write) == "true"
 
 
 def rules_after_upkeep(server, rules):
