@@ -73,6 +73,12 @@ def test_an_engine_without_iptables_needs_none_of_its_rules(healthy, found, info
     found("")
 
 
+def test_an_engine_with_nftables_needs_its_table(healthy, found):
+    healthy.host.write("proc/9/comm", "dockerd\n")
+    healthy.set_answer("info", engine_info("29.8.1", "nftables+firewalld"))
+    found("rules were flushed")
+
+
 @pytest.mark.parametrize(
     ("version", "is_server", "timeout", "is_losing"),
     [
