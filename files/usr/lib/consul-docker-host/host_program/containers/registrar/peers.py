@@ -8,8 +8,8 @@ from urllib.parse import quote
 from host_program.consul.api import Answer
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.contract import CLOSED, CONTAINER, Service, fold
+from host_program.system.http import SERVER_ERROR
 
-SERVER_ERROR = 500
 SERVES, UNKNOWN = "another instance serves", "the cluster does not say whether another instance serves"
 # With more containers than this, the list of all names comes first, and spares the requests for new ones.
 FEW = 2

@@ -46,7 +46,7 @@ class Readiness:
         """Return what a container publishes now. A port that is in DNS stays there until the container restarts."""
         was_pending = self._pending.pop(ident, None) is not None
         ports = {each.ident: each.tcp_port for each in published.services if each.tcp_port and not each.checks}
-        process = (container.get("State") or {}).get("Pid")
+        process = (container.get("State") or {}).get("Pid") or 0
         # The count is read before the table, so that a change between the two is noticed.
         sockets = listening.count_sockets(self._host, process) if ports and process else ""
         if not sockets:
@@ -86,7 +86,8 @@ class Readiness:
     def due(self, running: Container[str], most: int) -> list[str]:
         """Return the containers to review: all whose sockets have changed, and at ``most`` so many others."""
         self._pending = {ident: each for ident, each in self._pending.items() if ident in running}
-        now, found = time.monotonic(), []
+        now = time.monotonic()
+        found: list[str] = []
         for ident, each in self._pending.items():
             sockets = listening.count_sockets(self._host, each.process) if each.process else each.sockets
             if sockets != each.sockets or (each.due <= now and len(found) < most):
