@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from typing import Any, NamedTuple
-from urllib.parse import quote
 
 from host_program.consul import api
 from host_program.consul.admin.maintenance import OF_NODE
@@ -47,6 +46,8 @@ def look(host: Host, agent: Agent, unit: Unit, config: Effective) -> Unlisted:
 
 def _compare(host: Host, agent: Agent, services: list[str]) -> Unlisted:
     """Use one token for both sides, so that both hide the same. What cannot be read counts as listed."""
+    from urllib.parse import quote  # noqa: PLC0415 - importing it takes time, and only ACLs need it
+
     node = quote(agent.itself.text("Config", "NodeName"), safe="", errors="replace")
     local = api.ask(host, "agent/checks", at=agent.place).value
     own = _statuses(list(local.values()) if isinstance(local, dict) else None)
