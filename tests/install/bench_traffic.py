@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from datetime import datetime
+from functools import partial
 
 import pytest
 import yaml
@@ -31,7 +33,7 @@ from tests.install.traffic_kit import (
     bare_hosts,
     failed_of,
 )
-from tests.install.traffic_outages import OUTAGES
+from tests.install.traffic_outages import LONGEST, OUTAGES
 from tests.support import members
 from tests.support.containers import application
 from tests.support.containers.application import load_application, power_on, reboot
@@ -113,7 +115,7 @@ def events(installer, old):
 
 
 def measure(site, chosen, rounds):
-    """Return how many requests were sent, failed, and reached another service, by event and way; time the outages."""
+    """Return how many requests were sent, failed, and reached another service, by event and way."""
     sent, failed, wrong = Counter(), Counter(), Counter()
     site.start()
     for _ in counted(rounds, "events"):
@@ -129,10 +131,18 @@ def measure(site, chosen, rounds):
             say(f"{event}: {len(bad)} of {len(lines)} failed")
             for why, count in reasons.most_common(4):
                 say(f"  {count} {why}")
-    for outage, happen in OUTAGES.items():
-        site.delays[outage] = [happen(site)]
-        say(f"{outage}: DNS is right after {site.delays[outage][0]:.1f} s")
     return sent, failed, wrong
+
+
+def time_outages(network, who, site):
+    site.start()
+    for outage, happen in OUTAGES.items():
+        site.delays[outage] = [happen(site, network)]
+        say(f"{who}: {outage}: DNS is right after {as_seconds(site.delays[outage])}")
+
+
+def as_seconds(delays):
+    return f"{max(delays):.1f} s" if max(delays) < LONGEST else f"{LONGEST} s or more"
 
 
 def guide_compose():
@@ -192,7 +202,7 @@ def report(results, delays, names):
             ("answered by a wrong service, in all events", f"{wrong.total():,}", "0"),
             (f"{KILLED}: out of DNS after", f"{max(delays[who][KILLED]):.2f} s", "<= 0.5 s"),
             (f"{POWER}: out of DNS after", f"{max(delays[who][POWER]):.1f} s", "<= 10 s"),
-            *((f"{outage}: DNS is right after", f"{max(delays[who][outage]):.1f} s", "<= 30 s") for outage in OUTAGES),
+            *((f"{outage}: DNS is right after", as_seconds(delays[who][outage]), "<= 30 s") for outage in OUTAGES),
         )
         for what, value, goal in figures:
             tell(what + whose, value, goal if is_own else "")
@@ -201,10 +211,15 @@ def report(results, delays, names):
 def test_failed_requests(request, rounds, lab, installer):
     fixture = request.getfixturevalue
     chosen = events(installer, fixture("old"))
-    results, delays = {}, {}
-    with stage(OWN), own_site(lab, fixture("upstream"), fixture("settled"), installer) as site:
-        results[OWN], delays[OWN] = measure(site, chosen, rounds), site.delays
-    with stage(PEER), peer_site(lab, fixture("ready"), installer, fixture("registrator")) as site:
-        without_package = {event: steps for event, steps in chosen.items() if "package" not in event}
-        results[PEER], delays[PEER] = measure(site, without_package, rounds), site.delays
-    report(results, delays, chosen)
+    without_package = {event: steps for event, steps in chosen.items() if "package" not in event}
+    results = {}
+    with own_site(lab, fixture("upstream"), fixture("settled"), installer) as own:
+        with peer_site(lab, fixture("ready"), installer, fixture("registrator")) as peer:
+            # The hosts are idle in an outage, so both set-ups wait together.
+            with stage("outages"), ThreadPoolExecutor(2) as pool:
+                list(pool.map(partial(time_outages, lab.network), (OWN, PEER), (own, peer)))
+            with stage(PEER):
+                results[PEER] = measure(peer, without_package, rounds)
+        with stage(OWN):
+            results = {OWN: measure(own, chosen, rounds), **results}
+    report(results, {OWN: own.delays, PEER: peer.delays}, chosen)

@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.support.containers.application import power_on, reboot
+from tests.support.containers.application import power_on, shut_down
 from tests.support.packages import ADDRESS
 
 SECONDS = 180
-# Consul's pauses are at most about twice as long as the outage.
-LONGEST = 600
+# A result of this many seconds means that DNS was still wrong.
+LONGEST = 120
 CUT = """nft -f - <<END
 table inet cut {
     chain input { type filter hook input priority -500; iifname eth0 drop; }
@@ -30,12 +30,12 @@ def is_gone(service):
 
 
 def moment(host, condition):
-    """Return the time at which a condition first holds on a host."""
-    host.put("/root/until.sh", f"until {condition}; do sleep 0.2; done; date +%s.%N\n")
-    return float(host.output(f"timeout {LONGEST} sh /root/until.sh", seconds=2 * LONGEST))
+    """Return the time at which a condition first holds on a host, or at which the wait for it has ended."""
+    host.put("/root/until.sh", f"until {condition}; do sleep 0.2; done\n")
+    return float(host.output(f"timeout {LONGEST + 30} sh /root/until.sh; date +%s.%N", seconds=2 * LONGEST))
 
 
-def cut_network(site):
+def cut_network(site, _):
     """Drop the consumer's packets. Meanwhile one service ends and another starts, and it looks up both."""
     start = "docker run --detach --rm --publish 80 --name {0} --env SERVICE_NAME={0} app"
     old, new = (f"{name}-{int(time.time())}" for name in ("old", "new"))
@@ -49,14 +49,20 @@ def cut_network(site):
     begin = float(site.consumer.output("nft delete table inet cut && date +%s.%N"))
     seconds = moment(site.consumer, f"{resolves(new)} && {is_gone(old)}") - begin
     site.client.run(f"docker rm --force {new}")
-    return seconds
+    return min(seconds, LONGEST)
 
 
-def boot_without_servers(site):
+def boot_without_servers(site, network):
     """Cut the servers' power, and reboot the consumer. The outage ends when they have a leader again."""
+    addresses = [(host, host.address()) for host in (*site.servers, site.consumer)]
     for host in site.servers:
         host.container.kill()
-    reboot(site.consumer)
+    shut_down(site.consumer)
+    # Docker would give a host that starts the lowest free address, which was another one's.
+    for host, address in addresses:
+        network.disconnect(host.container)
+        network.connect(host.container, ipv4_address=address)
+    power_on(site.consumer)
     time.sleep(SECONDS)
     with ThreadPoolExecutor(len(site.servers) + 1) as pool:
         right = pool.submit(moment, site.consumer, resolves("shop"))
@@ -66,7 +72,7 @@ def boot_without_servers(site):
             return moment(host, HAS_LEADER)
 
         leader = min(pool.map(start, site.servers))
-        return max(right.result() - leader, 0.0)
+        return min(max(right.result() - leader, 0.0), LONGEST)
 
 
 OUTAGES = {
