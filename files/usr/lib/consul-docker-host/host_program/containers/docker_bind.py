@@ -11,7 +11,6 @@ from typing import Any
 
 from host_program.consul import advertise, api, missing
 from host_program.containers import docker_dns
-from host_program.containers.registrar import stops
 from host_program.settings import SET, Host, is_ipv4
 from host_program.system import docker, json_files
 from host_program.system.files import replace_file
@@ -53,6 +52,8 @@ def restart(host: Host) -> str:
     Docker keeps that bridge as it is if a container has outlived the restart: initNetworkController in
     https://github.com/moby/moby/blob/master/daemon/daemon_unix.go
     """
+    from host_program.containers.registrar import stops  # noqa: PLC0415 - it would slow the start of `check`
+
     command = docker_dns.RESTARTS[docker_dns.find_file(host)]
     if not stops.has_live_restore(host, is_running=docker.may_ask()):
         return f"Docker is restarted: {command}"
