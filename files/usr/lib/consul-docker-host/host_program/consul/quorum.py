@@ -53,7 +53,7 @@ def is_listening(address: str) -> bool:
     try:
         with socket.create_connection((name.strip("[]"), int(port)), timeout=2 * timeout_factor()):
             return True
-    except (OSError, ValueError):
+    except (OSError, ValueError, OverflowError):
         return False
 
 

@@ -21,6 +21,7 @@ from host_program.system.process import timeout_factor
 
 if TYPE_CHECKING:
     import socket
+    import ssl
 
 ANSWER_LIMIT = 16 * 1024 * 1024
 OK, BAD_REQUEST, NOT_FOUND, SERVER_ERROR = 200, 400, 404, 500
@@ -182,21 +183,26 @@ def _owner(link: socket.socket, target: tuple[str, int] | str, seconds: float) -
 
 def _encrypt(link: socket.socket, at: Secure) -> socket.socket:
     """Return the connection with TLS; raise OSError if the endpoint has a CA that has not signed its certificate."""
-    import ssl  # noqa: PLC0415 - only an agent without HTTP needs it, and importing it takes time
+    return tls_context(at.ca_file, at.ca_path, at.cert_file, at.key_file).wrap_socket(link)
+
+
+def tls_context(ca_file: str, ca_path: str, cert_file: str, key_file: str) -> ssl.SSLContext:
+    """Return TLS for a connection to an agent, with those of Consul's files that are set; raise OSError if one is bad."""
+    import ssl  # noqa: PLC0415 - few commands need it, and importing it takes time
 
     # Consul's user may have replaced a file by a pipe.
-    if not all(os.path.isfile(each) for each in (at.ca_file, at.cert_file, at.key_file) if each):
+    if not all(os.path.isfile(each) for each in (ca_file, cert_file, key_file) if each):
         raise FileNotFoundError(errno.ENOENT, "a certificate or key is missing")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    # The address is of this host, and an agent's certificate names its datacenter, not the address.
+    # An agent's certificate names its datacenter, not its address.
     context.check_hostname = False
-    if at.ca_file or at.ca_path:
-        context.load_verify_locations(at.ca_file or None, at.ca_path or None)
+    if ca_file or ca_path:
+        context.load_verify_locations(ca_file or None, ca_path or None)
     else:
         context.verify_mode = ssl.CERT_NONE
-    if at.cert_file and at.key_file:
-        context.load_cert_chain(at.cert_file, at.key_file, password="")
-    return context.wrap_socket(link)
+    if cert_file and key_file:
+        context.load_cert_chain(cert_file, key_file, password="")
+    return context
 
 
 def _is_complete(answer: bytearray) -> bool:

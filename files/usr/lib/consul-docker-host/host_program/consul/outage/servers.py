@@ -9,15 +9,16 @@ from __future__ import annotations
 import contextlib
 import re
 import socket
-import ssl
 from collections.abc import Iterable
 from functools import partial
 from typing import NamedTuple
 
 from host_program.consul.advertise import join_addresses
 from host_program.consul.config.effective import Effective
+from host_program.consul.quorum import is_listening
 from host_program.consul.rendering.autojoin import PROVIDER
 from host_program.settings import Host, membership
+from host_program.system.http import tls_context, with_port
 from host_program.system.process import timeout_factor
 from host_program.system.threads import Future
 
@@ -51,7 +52,7 @@ def entries(host: Host, config: Effective) -> list[str]:
 def with_leader(host: Host, config: Effective, more: Iterable[str] = ()) -> list[str]:
     """Return the addresses of the servers that answer now and have a leader; names are resolved again."""
     access = _access(host, config)
-    names = dict.fromkeys(_split(each)[0] for each in (*entries(host, config), *more) if PROVIDER not in each)
+    names = dict.fromkeys(split_port(each)[0] for each in (*entries(host, config), *more) if PROVIDER not in each)
     resolved = [Future(partial(_resolve, name)) for name in names]
     addresses = dict.fromkeys(address for each in resolved for address in each.get())
     probes = {address: Future(partial(has_leader, access, address)) for address in addresses}
@@ -67,7 +68,8 @@ def has_leader(access: Access, address: str) -> bool:
         link = stack.enter_context(socket.create_connection((address, access.port), CONNECT_SECONDS * timeout_factor()))
         link.sendall(access.kind)
         if access.kind != CALLS:
-            link = stack.enter_context(_context(access).wrap_socket(link))
+            context = tls_context(access.ca_file, access.ca_path, access.cert_file, access.key_file)
+            link = stack.enter_context(context.wrap_socket(link))
         link.settimeout(ANSWER_SECONDS)
         link.sendall(CALLS + call if access.kind == WITH_TLS else call)
         return expected.search(link.recv(4096)) is not None
@@ -76,12 +78,8 @@ def has_leader(access: Access, address: str) -> bool:
 
 def accepts_gossip(host: Host, config: Effective, address: str) -> bool:
     """Return whether an agent could join at the address."""
-    ports = {_split(each)[1] for each in entries(host, config) if PROVIDER not in each} - {0}
-    for port in (config.get("ports.serf_lan"), *ports):
-        with contextlib.suppress(OSError, OverflowError):
-            socket.create_connection((address, port), CONNECT_SECONDS * timeout_factor()).close()
-            return True
-    return False
+    ports = {split_port(each)[1] for each in entries(host, config) if PROVIDER not in each} - {0}
+    return any(is_listening(with_port(address, port)) for port in (config.get("ports.serf_lan"), *ports))
 
 
 def _access(host: Host, config: Effective) -> Access:
@@ -103,19 +101,7 @@ def _access(host: Host, config: Effective) -> Access:
     )
 
 
-def _context(access: Access) -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    if access.ca_file or access.ca_path:
-        context.load_verify_locations(access.ca_file or None, access.ca_path or None)
-    else:
-        context.verify_mode = ssl.CERT_NONE
-    if access.cert_file and access.key_file:
-        context.load_cert_chain(access.cert_file, access.key_file, password="")
-    return context
-
-
-def _split(entry: str) -> tuple[str, int]:
+def split_port(entry: str) -> tuple[str, int]:
     """Return the name or address of an entry, and its port of gossip; 0 without one."""
     found = re.fullmatch(r"(\[.*\]|[^:]*):([0-9]+)", entry)
     return (found[1].strip("[]"), int(found[2])) if found else (entry.strip("[]"), 0)

@@ -52,7 +52,8 @@ class Readiness:
         if not sockets:
             # A container that has just ended must not appear for a moment.
             return Published() if ports and was_pending and not self._is_registered(published) else published
-        new = [each for each in published.services if each.ident in ports and (is_restarted or not self._has(each))]
+        has = self._catalogue.has_container_of
+        new = [each for each in published.services if each.ident in ports and (is_restarted or not has(each))]
         causes = {each.ident: cause for each in new if (cause := peers.cause_to_wait(each))}
         age = time.time() - engine.nanoseconds(container["State"].get("StartedAt") or "") / 1e9
         is_late = age >= GRACE_SECONDS
@@ -77,11 +78,8 @@ class Readiness:
             ),
         )
 
-    def _has(self, service: Service) -> bool:
-        return self._catalogue.has_container_of(service)
-
     def _is_registered(self, published: Published) -> bool:
-        return any(map(self._has, published.services))
+        return any(map(self._catalogue.has_container_of, published.services))
 
     def due(self, running: Container[str], most: int) -> list[str]:
         """Return the containers to review: all whose sockets have changed, and at ``most`` so many others."""

@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 from host_program import state
 from host_program.consul.config.effective import Effective
-from host_program.health.probes.node import HAS_PORT
 from host_program.settings import Host
 from host_program.system.http import with_port
 from host_program.system.threads import Future
@@ -35,7 +34,7 @@ def look(host: Host, config: Effective) -> Outage | None:
 
     # What a cloud or a template yields is not known here.
     entries = [each for each in servers.entries(host, config) if "provider=" not in each and "{{" not in each]
-    addresses = [(each.rpartition(":")[0] if HAS_PORT.fullmatch(each) else each).strip("[]") for each in entries]
+    addresses = [servers.split_port(each)[0] for each in entries]
     if host.root or not addresses:
         return None
     port = config.config.number("ports.server", 8300)
