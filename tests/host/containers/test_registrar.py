@@ -444,6 +444,18 @@ def test_a_killed_container_leaves_before_the_engine_describes_it(host, agent, m
     assert (agent.services, docker.asked) == ({}, set())
 
 
+@pytest.mark.parametrize(("later", "looked_at"), [((), []), (("die",), ["web"]), (("die", "start"), ["web"])])
+def test_no_other_kill_waits_for_the_description_of_a_killed_container(host, agent, monkeypatch, later, looked_at):
+    Engine(monkeypatch, "web")
+    registrar, hints = look(host), Hints()
+    for event in (Event("web", "kill", "9", 2**62), *(Event("web", action) for action in later)):
+        hints.add(event)
+    assert list(registrar.withdraw_killed(hints.take(0)[1])) == looked_at
+    registrar.look({}, is_everything=True)
+    registrar.correct()
+    assert agent.services == {}
+
+
 def test_a_service_that_consul_has_removed_for_its_failures_comes_back_as_critical(
     host: FakeHost, agent: Agent, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -57,6 +57,8 @@ class Hints:
             former = self._containers.get(event.ident)
             if event.signal or not former or not former.signal:
                 self._containers[event.ident] = event
+            elif former.is_kill:
+                self._containers[event.ident] = former._replace(action=event.action)
             self._changed.notify()
 
     def put_back(self, containers: dict[str, engine.Event]) -> None:
@@ -112,8 +114,11 @@ class Registrar:
             self._missed += self.catalogue.corrected - self.catalogue.expected - before
         self._report(refused)
 
-    def withdraw_killed(self, hints: dict[str, engine.Event]) -> None:
-        """Deregister the containers that were killed: the engine describes one only when its network is gone."""
+    def withdraw_killed(self, hints: dict[str, engine.Event]) -> dict[str, engine.Event]:
+        """Deregister the containers that were killed; return the hints without those whose end is still to come.
+
+        The engine describes such a container only when its network is gone, and other events would wait for that.
+        """
         killed = {
             ident: Seen("", seen.name, seen.started, Published())
             for ident, event in hints.items()
@@ -121,9 +126,12 @@ class Registrar:
         }
         if killed:
             self.seen.update(killed)
+            for ident, seen in killed.items():
+                self._stopping.add(ident, {"State": {"StartedAt": seen.started}})
             # Only the look that follows finds a Consul again that was silent.
             with contextlib.suppress(UnansweredError):
                 self.correct()
+        return {ident: event for ident, event in hints.items() if ident not in killed or event.action != "kill"}
 
     def waiting(self) -> dict[str, engine.Event]:
         """Return a hint for each container that waits for something of which the engine sends no event."""
@@ -289,7 +297,7 @@ def main(host: Host, arguments: list[str]) -> int:
             continue
         try:
             former = registrar.unknown
-            registrar.withdraw_killed(containers)
+            containers = registrar.withdraw_killed(containers)
             registrar.look(containers, is_everything=is_due)
             registrar.correct(is_announced=is_everything or bool(containers))
             if is_due:
