@@ -41,6 +41,7 @@ class Cluster:
     caught_up_at: float = 0
     # Of the own server, after its restart.
     back_at: float = 0
+    knows_tokens_at: float = 0
 
     def __post_init__(self):
         self.now, self.expires, self.owner, self.nodes, self.restarts = 0.0, {}, "", [], []
@@ -53,6 +54,8 @@ class Cluster:
         """Answer as the agent."""
         if not self.has_rights and not path.startswith(("agent", "status")):
             return 403, b"Permission denied"
+        if self.restarts and self.now < self.knows_tokens_at:
+            return 403, b"ACL not found"
         name, _, session = path.replace("?acquire=", "/").rpartition("/")
         is_valid = self.expires.get(session, -1) >= self.now
         if path == "session/create":
@@ -138,6 +141,12 @@ def test_an_upgrade_waits_longer_than_the_ttl_and_restarts_with_the_lock(host, s
     assert cluster.restarts == [(100, True)]
     assert list(cluster.expires.values()) == [-1], "one session, which is destroyed"
     assert not (host.root / state.CONSUL_RESTART[1:]).exists()
+
+
+def test_the_lock_is_released_although_the_restarted_agent_refuses_its_token_at_first(host, start):
+    cluster = start(knows_tokens_at=5)
+    upgrade(host)
+    assert list(cluster.expires.values()) == [-1]
 
 
 def test_an_agent_that_has_started_with_the_new_files_meanwhile_is_not_restarted(host, start):

@@ -151,6 +151,9 @@ class Turn:
     def is_back(self) -> bool:
         """Return whether the restarted agent answers; if it holds the lock, as a voter with the latest writes."""
         agent = self._ask("agent/self")
+        # With ACLs, an agent refuses every token until it reaches a leader, and could not release the lock either.
+        if self.lock.session and not agent.is_ok:
+            return False
         if not (self.lock.session and agent.pick("Config", "Server")):
             return bool(agent.status)
         with contextlib.suppress(RefusedError, NoRightsError):
