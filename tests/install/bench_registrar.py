@@ -30,7 +30,7 @@ from tests.support.programs.registrator import World, running_world
 pytestmark = pytest.mark.timeout(3600)
 BARE = "bare API calls"
 RATES, RATE_SECONDS, FEWEST = (1, 10, 20, 50), 3, 7
-BURST = 1000
+BURST, SAMPLES = 1000, 20
 # As many requests as the package's registrar sends at once, and the interval of Registrator's full sync.
 AT_ONCE, RESYNC_SECONDS = 8, 30
 POLL_SECONDS, WAIT_SECONDS = 0.005, 120
@@ -55,12 +55,18 @@ class Api:
 
 
 @contextlib.contextmanager
-def listener():
-    """Give the ID of a process that listens at port 80 in a network of its own, as a container does."""
-    program = "import socket, sys; server = socket.create_server(('', 80)); print(flush=True); sys.stdin.read()"
-    with subprocess.Popen(["unshare", "--net", sys.executable, "-c", program], stdin=PIPE, stdout=PIPE) as process:
+def container():
+    """Give the ID of a process in a network of its own, and a function after which it listens at port 80."""
+    program = "import socket, sys; print(); input(); server = socket.create_server(('', 80)); print(); sys.stdin.read()"
+    with subprocess.Popen(["unshare", "--net", sys.executable, "-uc", program], stdin=PIPE, stdout=PIPE) as process:
+
+        def listen():
+            process.stdin.write(b"\n")
+            process.stdin.flush()
+            assert process.stdout.readline()
+
         assert process.stdout.readline()
-        yield process.pid
+        yield process.pid, listen
 
 
 @contextlib.contextmanager
@@ -68,7 +74,8 @@ def registrar(cluster, folder, engine=NATIVE, program=Path()):
     """Give a Docker whose containers a registrar publishes."""
     folder.mkdir()
     world = World()
-    with running_world(world, folder) as (link, _), listener() as world.process:
+    with running_world(world, folder) as (link, _), container() as (world.process, listen):
+        listen()
         options = {"socket": link, "consul": f"{STOCK}:8500", "resync": RESYNC_SECONDS}
         argv, variables = engine_command(engine, program, folder, **options)
         if engine == NATIVE:
@@ -129,6 +136,36 @@ def delays(cluster, source, rate):
     return list(taken.values())
 
 
+def delay_after_listening(cluster, world, number):
+    """Return the seconds from a second instance's listening until the other host resolves it."""
+    (name,), usual = new_names(1), world.process
+    cluster.api("agent/service/register", {"Name": name, "Address": "192.0.2.1", "Port": 80}, at=STOCK)
+    wait_for_catalogue(cluster, 1)
+    with cluster.inside(lambda: socket.socket(socket.AF_INET, socket.SOCK_DGRAM)) as link, container() as (pid, listen):
+        link.settimeout(10)
+        link.connect(PORT_53)
+
+        def instances():
+            link.send(dns_question(f"{name}.service.consul"))
+            return link.recv(512)[7]
+
+        world.process = pid
+        world.start(name)
+        world.process = usual
+        # Each sample meets another moment of the registrar's poll.
+        time.sleep(0.5 + 0.013 * number)
+        assert instances() == 1
+        listen()
+        begin = time.monotonic()
+        while instances() < 2:
+            assert time.monotonic() - begin < WAIT_SECONDS, "the second instance does not resolve"
+            time.sleep(POLL_SECONDS)
+        seconds = time.monotonic() - begin
+    cluster.api(f"agent/service/deregister/{name}", at=STOCK)
+    stop_all(cluster, world, [name])
+    return seconds
+
+
 def report_delays(cluster, sources, rounds):
     taken = {(name, rate): [] for rate in RATES for name in sources}
     for _ in counted(rounds, f"{RATES[0]} to {RATES[-1]} starts a second"):
@@ -151,6 +188,8 @@ def test_from_a_container_to_its_name(request, rounds, tmp_path):
         with registrar(cluster, tmp_path / "own") as docker:
             sources = {OWN: docker, BARE: Api(cluster, pool)}
             report_delays(cluster, sources, rounds)
+            slowest = max(delay_after_listening(cluster, docker, number) for number in range(SAMPLES))
+            tell(f"a second instance resolves after it listens, slowest of {SAMPLES}", f"{slowest:.2f} s", "<= 0.3 s")
             seconds = in_turn(rounds, "bursts", {name: partial(burst, cluster, sources[name]) for name in sources})
         if program := request.config.getoption("registrator"):
             with stage("Registrator"), registrar(cluster, tmp_path / "other", "image", Path(program)) as docker:
