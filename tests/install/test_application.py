@@ -267,9 +267,9 @@ def test_a_broken_client_is_repaired_before_the_server_with_the_last_instance(ho
 
 
 @pytest.mark.usefixtures("workstation")
-def test_a_restart_without_the_drain_does_lose_requests(hosts):
+def test_a_program_that_stops_serving_without_a_drain_does_lose_requests(hosts):
     with requests(hosts) as lost:
-        hosts["host-1"].run("docker restart shop-web-1")
+        hosts["host-1"].run("docker exec shop-web-1 busybox killall httpd && sleep 2 && docker restart shop-web-1")
     assert "by name" in {each["target"] for each in lost}
 
 

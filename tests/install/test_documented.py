@@ -106,7 +106,7 @@ def image(bases: Bases) -> str:
     return bases.docker_host()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def archive(lab: Lab, image: str) -> Iterator[ConsulArchive]:
     """Give the archive of Consul, at this machine's address in the network of the hosts."""
     with temporary_container(lab.client, image) as container:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from consul_docker_host.snippets.programs import SCRIPTS, consul_values, parts, programs_script
+from consul_docker_host.snippets.programs import SCRIPTS, consul_values, parts, programs_script, unused_parts
 from tests.deploy.test_managers import HOLD, SLEEP
 from tests.repository.consul_versions import MIRROR, SITE, Offered, offer
 from tests.unit.kit import copy_checkout, plan_of
@@ -74,7 +74,8 @@ def test_an_installed_consul_is_kept_and_pinned_only_to_its_own_series(host, ins
 def test_the_repository_s_installer_takes_the_version_from_that_repository(host):
     values = {"REPOSITORY": SITE, "REPO_ID": "hashicorp", "PACKAGES": "consul-docker-host"}
     values |= consul_values(f"{SITE}/unused", [], "1.22")
-    host.client.host.run(["sh", "-c", parts(SCRIPTS, "repository")], seconds=180, environment=values)
+    script = parts(SCRIPTS, "repository", without=unused_parts("1.22"))
+    host.client.host.run(["sh", "-c", script], seconds=180, environment=values)
     host.upgrade()
     assert host.version == "1.22.7"
 
