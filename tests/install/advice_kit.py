@@ -1,4 +1,4 @@
-"""Break a host, and do what `check` prints. A command is taken from that text, and only its placeholders are filled in."""
+"""Break a host, and do what `check` prints. Of a command in that text, only the placeholders are filled in."""
 
 from __future__ import annotations
 

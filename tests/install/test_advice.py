@@ -2,16 +2,42 @@
 
 from __future__ import annotations
 
-import json
-import re
 import time
 from dataclasses import dataclass
 
 import pytest
 
-from tests.install.advice_kit import ADD_LINK, ADD_PUBLIC, AGENT, DAEMON, FIRST, Fault, LISTENER, NO_LINK, OTHER, OWN, PUBLIC, RESTART_DOCKER, RUN, SECONDS, SETTINGS, THEN, UNBIND, UNITS, WATCH, advised_host, command_in, consul_with, drop_in, faults, follow, of_dnsmasq, restore, wait_for, wait_until_well, without
+from tests.install.advice_kit import (
+    ADD_LINK,
+    ADD_PUBLIC,
+    AGENT,
+    DAEMON,
+    FIRST,
+    LISTENER,
+    NO_LINK,
+    OTHER,
+    OWN,
+    PUBLIC,
+    RESTART_DOCKER,
+    RUN,
+    SECONDS,
+    SETTINGS,
+    THEN,
+    UNBIND,
+    UNITS,
+    WATCH,
+    Fault,
+    advised_host,
+    command_in,
+    consul_with,
+    drop_in,
+    follow,
+    of_dnsmasq,
+    restore,
+    wait_for,
+    without,
+)
 from tests.support import members
-from tests.support.containers import application
 from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
 
 pytestmark = pytest.mark.only_on("debian-13")

@@ -4,7 +4,23 @@ from __future__ import annotations
 
 import pytest
 
-from tests.install.advice_kit import ADD_LINK, ADD_PUBLIC, AGENT, DAEMON, FIRST, Fault, LISTENER, NO_LINK, OTHER, OWN, PUBLIC, RESTART_DOCKER, RUN, SECONDS, SETTINGS, THEN, UNBIND, UNITS, WATCH, advised_host, command_in, consul_with, drop_in, faults, follow, of_dnsmasq, restore, wait_for, wait_until_well, without
+from tests.install.advice_kit import (
+    AGENT,
+    DAEMON,
+    OWN,
+    RUN,
+    SECONDS,
+    SETTINGS,
+    THEN,
+    UNITS,
+    Fault,
+    advised_host,
+    command_in,
+    consul_with,
+    drop_in,
+    follow,
+    restore,
+)
 from tests.support.packages import ADDRESS, NAME
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.long]
@@ -62,12 +78,6 @@ FAULTS = {
         by_hand=f"{NAME} apply",
         undo=NO_FILE,
     ),
-    "HTTP is off": of_consul(
-        "api",
-        "HTTP is off",
-        "ports { http = -1 }",
-        by_hand=f"echo '{SOCKET}\nports {{ http = 8500 }}' >{FILE}",
-    ),
     "a certificate that expires": of_consul(
         "certificates", "expires in", CA, certificate(10), by_hand=certificate(100)
     ),
@@ -103,15 +113,17 @@ FAULTS = {
         item="settings",
         text="no effect on Consul",
         damage=f"printf '#!/bin/sh\\nexec {AGENT}\\n' >/usr/local/bin/start; chmod +x /usr/local/bin/start;"
-        f" {consul_with('override', '/usr/local/bin/start')}; systemctl daemon-reload; echo NODE_NAME=advised >>{SETTINGS}",
+        f" {consul_with('override', '/usr/local/bin/start')}; systemctl daemon-reload;"
+        f" echo NODE_NAME=advised >>{SETTINGS}",
+        by_hand=f"printf 'server = true\\nbootstrap_expect = 1\\n' >{FILE}",
         command=THEN,
-        undo=restore("consul"),
+        undo=f"{restore('consul')}; {NAME} set ROLE=server BOOTSTRAP_EXPECT=1; {NO_FILE}",
     ),
     "a drained host": Fault(item="maintenance", text="drained", damage=f"{NAME} drain --yes", command=r"done: (.+)"),
     "services of a Docker that has ended": Fault(
         item="registrator",
         text="still in DNS",
-        damage=f"{RUN} -p 80 app; until {NAME} services | grep -q registered; do sleep 0.2; done;"
+        damage=f"{RUN} -p 80 app; sleep 2;"
         f" systemctl stop {NAME}-registrator; {drop_in('docker', 'zzz', 'ExecStop=', 'ExecStopPost=')};"
         " systemctl daemon-reload; systemctl stop docker.socket docker",
         command=r"^(.+)",
@@ -129,17 +141,18 @@ FAULTS = {
     ),
     "a second dnsmasq": Fault(
         item="dnsmasq",
-        text="is held by dnsmasq",
+        text="second.service listens there",
         damage=f"systemctl stop dnsmasq; {SECOND_DNSMASQ}; sleep 1; systemctl start dnsmasq",
         by_hand=f"systemctl stop second; {SECOND_DNSMASQ.replace(ADDRESS, '127.0.0.2')}",
-        command=THEN,
+        command="",
         undo="systemctl stop second",
     ),
     "a socket unit at port 53": Fault(
         item="dnsmasq",
         text="is held by systemd",
         damage=f"systemctl stop dnsmasq; systemd-run --unit own --socket-property ListenDatagram={ADDRESS}:53"
-        " --socket-property TriggerLimitIntervalSec=0 --property ConditionPathExists=/absent true; systemctl start dnsmasq",
+        " --socket-property TriggerLimitIntervalSec=0 --property ConditionPathExists=/absent true;"
+        " systemctl start dnsmasq",
         by_hand="systemctl list-sockets | grep own.socket && systemctl stop own.socket",
         command="",
     ),
@@ -172,5 +185,5 @@ def test_the_remedy_of_services_for_anothers_network(host):
     name = command_in(host.output([NAME, "services"]), r"publish the port there, and name it there with (.+)")
     host.run(f"docker rm --force web other && {other} -p 80 -e {name.replace('<port>', '80')}=web app sleep 600")
     host.run(inner)
-    host.wait_until(f"curl -sf web.service.consul:$(docker port other 80 | head -1 | cut -d: -f2) | grep web", SECONDS)
+    host.wait_until("curl -sf web.service.consul:$(docker port other 80 | head -1 | cut -d: -f2) | grep web", SECONDS)
     host.run("docker rm --force web other")

@@ -187,7 +187,7 @@ def _encrypt(link: socket.socket, at: Secure) -> socket.socket:
 
 
 def tls_context(ca_file: str, ca_path: str, cert_file: str, key_file: str) -> ssl.SSLContext:
-    """Return TLS for a connection to an agent, with those of Consul's files that are set; raise OSError if one is bad."""
+    """Return TLS for a connection to an agent, with those of Consul's files that are set; OSError if one is bad."""
     import ssl  # noqa: PLC0415 - few commands need it, and importing it takes time
 
     # Consul's user may have replaced a file by a pipe.
