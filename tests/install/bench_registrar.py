@@ -33,7 +33,7 @@ RATES, RATE_SECONDS, FEWEST = (1, 10, 20, 50), 3, 7
 BURST, SAMPLES = 1000, 20
 # As many requests as the package's registrar sends at once, and the interval of Registrator's full sync.
 AT_ONCE, RESYNC_SECONDS = 8, 30
-POLL_SECONDS, WAIT_SECONDS = 0.005, 120
+POLL_SECONDS, RESOLVE_SECONDS, WAIT_SECONDS = 0.005, 30, 120
 # No name is used twice, so that none is in a cache.
 NUMBERS = itertools.count()
 
@@ -115,6 +115,16 @@ def burst(cluster, source, count=BURST):
     return seconds
 
 
+def describe(cluster, names):
+    """Say how far the names have come that do not resolve."""
+    agent, catalogue = (
+        cluster.api("agent/services", method="GET", at=STOCK),
+        cluster.api("catalog/services", method="GET"),
+    )
+    held = {each["Service"] for each in agent.values()}
+    return f"of {names} the agent has {names & held}, and the catalogue {names & set(catalogue)}"
+
+
 def delays(cluster, source, rate):
     """Start containers at a steady rate; return the milliseconds until the other host resolves each."""
     names = new_names(max(FEWEST, rate * RATE_SECONDS))
@@ -123,7 +133,7 @@ def delays(cluster, source, rate):
         link.settimeout(10)
         link.connect(PORT_53)
         while len(taken) < len(names):
-            assert time.monotonic() - begin < WAIT_SECONDS, "not all names resolve"
+            assert time.monotonic() - begin < RESOLVE_SECONDS, describe(cluster, started.keys() - taken.keys())
             for name in names[len(started) : int((time.monotonic() - begin) * rate) + 1]:
                 started[name] = time.monotonic()
                 source.start(name)
