@@ -1,4 +1,4 @@
-"""A reader follows "Deploy an application" while another machine sends requests; then brings other Compose files.
+"""A reader follows "Deploy an application" while another machine sends requests.
 
 No registry can be asked: `nginx` is busybox, which ends at once at a signal, and `traefik` has only the real program.
 """
@@ -27,16 +27,12 @@ from tests.support.documented import is_shown, replaced, steps
 from tests.support.inventory import new_key
 from tests.support.machines.hosts import image_tar
 from tests.support.packages import NAME
-from tests.support.programs import conda
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
-# At each of $PORTS it answers with $APP and that port.
 SERVER = b"""#!/bin/sh
 trap exit TERM
 [ ! -e /slow ] || sleep 4
-for port in ${PORTS:-80}; do
-    mkdir -p /www/$port && echo "${APP:-web}:$port" >/www/$port/index.html && httpd -p $port -h /www/$port
-done
+mkdir -p /www && echo web:80 >/www/index.html && httpd -h /www
 sleep 3600 &
 wait
 """
@@ -50,7 +46,14 @@ SSH_CONFIG = "User root\nIdentityFile {0}/key\nUserKnownHostsFile {0}/known_host
 DEPLOY = "cdh deploy --inventory fleet.py"
 # The package keeps its version, so only its content differs.
 BREAK = """echo '    command: [/bin/sh, -c, "echo no database; exit 3"]' >>shop/compose.yaml; cdh build"""
-PROJECTS = Path(__file__).with_name("labelled.yaml")
+MANY = """services:
+  one: {image: "nginx:1.28", ports: ["80"]}
+  slow:
+    image: nginx:1.28
+    ports: ["80"]
+    labels: {SERVICE_NAME: slow, SERVICE_CHECK_STARTING: critical}
+    healthcheck: {test: [CMD, test, -e, /ready], interval: 1s, start_period: 20m}
+"""
 RANDOM_PORT = re.compile(r":3\d{4}\b")
 
 
@@ -65,24 +68,15 @@ def hosts(lab, settled, upstream, installer):
         for host in (first, second):
             for version in ("1.28", "1.29"):
                 load_server(host, version)
-        # This build needs no library, but the system's loader.
-        program = conda.TRAEFIK.path().read_bytes()
-        loader = re.search(rb"/lib[\w/]*/ld-linux[\w.-]+", program)[0].decode()
-        files = {"traefik": program, loader[1:]: Path(loader).read_bytes()}
-        load(first, "traefik:v3.7", image_tar(files), '["/traefik"]')
+        application.load_traefik(first)
         yield {host.name: host for host in (first, second, visitor)}
-
-
-def load(host, tag, content, command):
-    host.put("/var/tmp/image.tar", content)
-    host.run(["docker", "import", "--change", f"CMD {command}", "/var/tmp/image.tar", tag], seconds=120)
 
 
 def load_server(host, version, *marks):
     files = {"bin/busybox": Path(str(shutil.which("busybox"))).read_bytes(), "bin/app": SERVER}
     files |= dict.fromkeys(("version", *marks), version.encode())
     links = {f"bin/{name}": "busybox" for name in ("httpd", "mkdir", "sh", "sleep", "test")}
-    load(host, f"nginx:{version}", image_tar(files, links=links), '["/bin/sh", "/bin/app"]')
+    application.load(host, f"nginx:{version}", image_tar(files, links=links), '["/bin/sh", "/bin/app"]')
 
 
 def addresses_of(hosts):
@@ -291,51 +285,13 @@ def test_a_host_never_starts_an_application_that_its_inventory_excludes(hosts, w
 
 @pytest.fixture(scope="module")
 def projects(hosts):
-    """Give a function that asks Traefik, after labelled.yaml has started on the other host."""
-    first, second = hosts["host-1"], hosts["host-2"]
-    first.run("""sed -i 's/^entryPoints:/&\\n  ssh: {address: ":2222"}/' /root/traefik.yml && docker restart traefik""")
-    second.put("/root/many/compose.yaml", PROJECTS.read_bytes())
-    second.run("docker compose --project-directory /root/many up --detach", seconds=180)
-
-    def ask(site, options=""):
-        line = f"curl -s -H 'Host: {site}.example' -w ' %{{http_code}}' {options} http://{first.address()}/"
-        return " ".join(hosts["visitor"].run(line, check=False).stdout.split())
-
-    first.wait_until(lambda: all(ask(site).endswith(" 200") for site in ("one", "two", "git", "s3", "cloud")), 60)
-    return ask
-
-
-@pytest.mark.parametrize(
-    ("site", "answer"),
-    [
-        ("one", "one:80 200"),
-        ("two", "two:80 200"),
-        ("git", "git:3000 200"),
-        ("s3", "store:9000 200"),
-        ("console", "store:9001 200"),
-        ("cloud", "cloud:80 200"),
-        ("admin", "404 page not found 404"),
-        ("inner", "404 page not found 404"),
-    ],
-)
-def test_files_for_a_local_traefik_work_with_one_on_another_host(projects, site, answer):
-    assert {projects(site) for _ in range(4)} == {answer}
-
-
-def test_middlewares_and_tcp_routers_arrive_whole(hosts, projects):
-    assert "X-Robots-Tag: noindex, nofollow" in projects("cloud", "--head")
-    address = hosts["host-1"].output("docker inspect --format {{.NetworkSettings.IPAddress}} traefik")
-    assert hosts["host-1"].output(f"curl -s http://{address}:2222/") == "git:22"
+    hosts["host-2"].put("/root/many/compose.yaml", MANY)
+    hosts["host-2"].run("docker compose --project-directory /root/many up --detach", seconds=180)
 
 
 @pytest.mark.usefixtures("projects")
-def test_services_says_what_is_withheld_unreachable_or_shared(hosts):
-    printed = hosts["host-2"].output([NAME, "services"])
-    assert "many-admin-1: the middleware gate is withheld" in printed
-    assert 'many-inner-1: Traefik cannot reach port 8080, which is not published; add ports: ["8080"]' in printed
-    assert "host-2:many-git-1:3000" in printed
-    assert "apr1" not in hosts["host-1"].output("curl -s 169.254.1.1:8500/v1/catalog/services")
-    assert "several projects" not in printed
+def test_services_says_which_name_several_projects_share(hosts):
+    assert "several projects" not in hosts["host-2"].output([NAME, "services"])
     first = hosts["host-1"]
     first.put("/root/blog/compose.yaml", 'services: {front: {image: "nginx:1.28", ports: ["80"]}}\n')
     first.run("docker compose --project-directory /root/blog up --detach")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from host_program.containers.registrar.contract import Publisher, describe
+from host_program.containers.registrar.labels import IGNORED
 from tests.install.native import ADDRESS
 from tests.install.registrator_kinds import HOSTNAME, PUBLISHED, TWO, UDP, container
 
@@ -13,19 +14,23 @@ PASSING = PLAIN._replace(tag_labels=("traefik.", "urlprefix-"))
 RULE = "Host(`a.example`,`b.example`) && PathPrefix(`/{{x}}`)"
 ROUTER = {"traefik.enable": "true", "traefik.http.routers.a.rule": RULE}
 PORT = "traefik.http.services.{}.loadbalancer.server.port"
+OFF = {"traefik.Enable": "false"}
 HIDDEN = "made-up-value"
 
 
 def published(labels, *environment, ports=PUBLISHED, publisher=PASSING):
     """Return the tags by service, each as the labels that Traefik makes of them, and the reasons."""
     found = describe(container(*environment, labels=labels, ports=ports), publisher)
-    tags = {each.name: dict(tag.partition("=")[::2] for tag in each.tags) for each in found.services}
-    return tags, found.reasons
+    return by_name(found), found.reasons
+
+
+def by_name(found):
+    return {each.name: dict(tag.partition("=")[::2] for tag in each.tags) for each in found.services}
 
 
 def test_the_port_label_selects_a_port_and_gets_that_of_the_host():
     tags, reasons = published({**ROUTER, PORT.format("a"): "443", "other": "1"}, ports=TWO)
-    assert (tags, reasons) == ({"nginx-80": {}, "nginx-443": {**ROUTER, PORT.format("a"): "32769"}}, ())
+    assert (tags, reasons) == ({"nginx-80": OFF, "nginx-443": {**ROUTER, PORT.format("a"): "32769"}}, ())
 
 
 def test_several_services_stay_together_at_the_lowest_port():
@@ -33,12 +38,12 @@ def test_several_services_stay_together_at_the_lowest_port():
     other = "traefik.http.services.b.loadBalancer.Server.Port"
     tags, _ = published({**ROUTER, **routers, PORT.format("a"): "443", other: "80"}, ports=TWO)
     translated = {PORT.format("a"): "32769", other: "32768", "traefik.http.routers.b.service": "b@consulcatalog"}
-    assert tags == {"nginx-80": {**ROUTER, **routers, **translated}, "nginx-443": {}}
+    assert tags == {"nginx-80": {**ROUTER, **routers, **translated}, "nginx-443": OFF}
 
 
 def test_a_router_without_a_service_does_not_share_that_of_the_image():
     tags, _ = published(ROUTER, "SERVICE_80_ALSO=second", ports=TWO)
-    assert tags == {"nginx-80": {**ROUTER, PORT.format("a-containers"): "32768"}, "second": {}, "nginx-443": {}}
+    assert tags == {"nginx-80": {**ROUTER, PORT.format("a-containers"): "32768"}, "second": OFF, "nginx-443": OFF}
 
 
 def test_a_service_of_udp_gets_the_port_of_udp():
@@ -59,7 +64,7 @@ def test_a_service_of_udp_gets_the_port_of_udp():
 )
 def test_no_route_leads_to_a_port_that_is_not_published(labels, ports, fix):
     tags, reasons = published({**ROUTER, **labels}, ports=ports)
-    assert not any(tags.values())
+    assert [each for each in tags.values() if each != OFF] == []
     assert [each for each in reasons if fix in each]
 
 
@@ -95,7 +100,7 @@ def test_a_middleware_with_a_secret_is_withheld_whole(option, value):
 
 def test_a_secret_in_a_rule_withholds_all_because_traefik_would_use_its_default_rule():
     tags, (reason,) = published({**ROUTER, "traefik.http.routers.a.rule": f"Header(`X-Token`, `{HIDDEN}`)"})
-    assert (tags, HIDDEN in reason, "traefik.http.routers.a.rule" in reason) == ({"nginx": {}}, False, True)
+    assert (tags, HIDDEN in reason, "traefik.http.routers.a.rule" in reason) == ({"nginx": OFF}, False, True)
 
 
 @pytest.mark.parametrize(
@@ -107,7 +112,7 @@ def test_a_secret_in_a_rule_withholds_all_because_traefik_would_use_its_default_
         ("services.a.loadbalancer.sticky.cookie", "true"),
         ("services.a.loadbalancer.sticky.cookie.name", "id"),
         ("middlewares.password.basicauth.usersfile", "/etc/users"),
-        ("middlewares.sso.forwardauth.address", "http://sso:9091/api/verify?rd=https://sso.example"),
+        ("middlewares.sso.forwardauth.address", "http://sso.service.consul:9091/api/verify?rd=https://sso.example"),
         ("middlewares.sso.forwardauth.authResponseHeaders", "Remote-User,Remote-Groups"),
         ("middlewares.cors.headers.accessControlAllowCredentials", "true"),
     ],
@@ -133,11 +138,31 @@ def test_unused_labels_are_named_with_the_command():
     assert reason.endswith("consul-docker-host set TAG_LABELS=traefik.")
 
 
-@pytest.mark.parametrize("publisher", [PLAIN, PASSING])
-@pytest.mark.parametrize("label", [{"traefik.enable": "false"}, {"SERVICE_IGNORE": "1"}])
-def test_a_container_that_opts_out_has_no_tags_and_no_reasons(publisher, label):
-    tags, reasons = published({**ROUTER, **label}, publisher=publisher)
-    assert (any(tags.values()), reasons) == (False, ())
+@pytest.mark.parametrize("value", ["false", "False", "FALSE", "f", "F", "0"])
+def test_every_service_of_a_disabled_container_is_disabled(value):
+    labels = {**ROUTER, "traefik.enable": value}
+    assert published(labels, ports=TWO) == ({"nginx-80": OFF, "nginx-443": OFF}, ())
+    assert published(labels, publisher=PLAIN) == ({"nginx": {}}, ())
+
+
+@pytest.mark.parametrize("label", ["traefik.enable", "traefik.ENABLE"])
+@pytest.mark.parametrize("value", ["True", "TRUE", "t", "T", "1"])
+def test_an_enabled_container_has_the_tag_that_traefik_asks_for(label, value):
+    tags, reasons = published({label: value, "traefik.http.routers.a.rule": RULE})
+    assert (tags, reasons) == ({"nginx": {**ROUTER, PORT.format("a-containers"): "32768"}}, ())
+
+
+@pytest.mark.parametrize(
+    "label", [*({"traefik.enable": each} for each in ("yes", "tRue", " true", "")), {"Traefik.http.routers.a.tls": "1"}]
+)
+def test_a_container_that_the_docker_provider_skips_is_disabled(label):
+    tags, (reason,) = published({**ROUTER, **label})
+    assert (tags, reason.startswith("Traefik refuses")) == ({"nginx": OFF}, True)
+
+
+def test_an_ignored_container_has_no_tags_and_says_so_if_labels_are_passed():
+    labels = {**ROUTER, "SERVICE_IGNORE": "1"}
+    assert (published(labels), published(labels, publisher=PLAIN)) == (({}, (IGNORED,)), ({}, ()))
 
 
 def test_a_container_is_not_enabled_in_its_place():

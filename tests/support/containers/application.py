@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import time
 from dataclasses import replace
@@ -17,6 +18,7 @@ from consul_docker_host.testbed.with_docker import with_engine
 from tests.support.containers.publishing import LIMITS
 from tests.support.containers.settled import ready_image, settled_image
 from tests.support.machines.hosts import image_tar
+from tests.support.programs import conda
 
 (DEBIAN,) = select("debian-13")
 RECIPES = {
@@ -101,6 +103,18 @@ def load_application(host, engine="docker", tag="app", version="1"):
     links = {f"bin/{name}": "busybox" for name in ("httpd", "mkdir", "sh", "sleep", "wget")}
     host.put("/var/tmp/app.tar", image_tar(files, links=links))
     host.run([engine, "import", "--change", 'CMD ["/bin/sh", "/bin/app"]', "/var/tmp/app.tar", tag])
+
+
+def load(host, tag, content, command):
+    host.put("/var/tmp/image.tar", content)
+    host.run(["docker", "import", "--change", f"CMD {command}", "/var/tmp/image.tar", tag], seconds=120)
+
+
+def load_traefik(host):
+    """Give Docker an image with the real program, which needs no library, but the system's loader."""
+    program = conda.TRAEFIK.path().read_bytes()
+    loader = re.search(rb"/lib[\w/]*/ld-linux[\w.-]+", program)[0].decode()
+    load(host, "traefik:v3.7", image_tar({"traefik": program, loader[1:]: Path(loader).read_bytes()}), '["/traefik"]')
 
 
 def shut_down(host):

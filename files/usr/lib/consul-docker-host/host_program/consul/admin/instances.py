@@ -30,6 +30,7 @@ class Instance(NamedTuple):
     port: int
     meta: dict[str, str]
     failing: list[dict[str, Any]]
+    tags: tuple[str, ...] = ()
 
     @property
     def health(self) -> str:
@@ -52,6 +53,10 @@ class Reader:
             (_instance(each["Node"], each["Service"], _failing(each["Checks"] or ())) for each in entries or ()),
             key=_order,
         )
+
+    def tags(self) -> dict[str, list[str]]:
+        """Return the names of all services, each with the tags of all its instances."""
+        return {name: tags or [] for name, tags in self._ask("catalog/services").items()}
 
     def everything(self) -> list[Instance]:
         """Return the instances of all services. Consul has no stable endpoint for that, so each node is asked for."""
@@ -105,9 +110,8 @@ def _failing(checks: Any) -> list[dict[str, Any]]:
 
 def _instance(node: dict[str, Any], service: dict[str, Any], failing: list[dict[str, Any]]) -> Instance:
     address = service.get("Address") or node["Address"]
-    return Instance(
-        service["Service"], node["Node"], service["ID"], address, service["Port"], service["Meta"] or {}, failing
-    )
+    meta, tags = service["Meta"] or {}, tuple(service.get("Tags") or ())
+    return Instance(service["Service"], node["Node"], service["ID"], address, service["Port"], meta, failing, tags)
 
 
 def _order(instance: Instance) -> tuple[str, str, str]:

@@ -9,22 +9,25 @@ import json
 import re
 import zlib
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from host_program.containers.registrar.checks import OFF, STATUSES, read_checks
+from host_program.containers.registrar.keys import IMAGE_ID as IMAGE_ID  # noqa: PLC0414 - a released name
 from host_program.containers.registrar.keys import (
     for_port,
     full_name,
+    image_name,
     read_labels,
     read_settings,
     withhold,
     without_port,
 )
-from host_program.containers.registrar.labels import Tags, translate
+from host_program.containers.registrar.labels import Tags, of_ignored, of_published
 from host_program.containers.registrar.options import Publisher
 from host_program.containers.registrar.ports import Port, explain, find_ports, own_address
 from host_program.containers.registrar.ports import split_ports as split_ports  # noqa: PLC0414 - a released name
 from host_program.containers.registrar.template import UNFILLED, Templates
+from host_program.containers.registrar.traefik.origin import normalize
 from host_program.settings import is_address
 
 # The mark of a service whose container does not listen: see readiness.py.
@@ -53,7 +56,8 @@ GROUPS = {
 # Nomad gives each container that it starts this label, and registers the services that its job names:
 # https://github.com/hashicorp/nomad/blob/main/drivers/docker/driver.go
 NOMAD = "com.hashicorp.nomad.alloc_id"
-IMAGE_ID = re.compile("[0-9a-f]{12,64}")
+# The end of the name and the ID of a service that only carries Traefik's tags.
+CARRIER = "labels"
 # Consul registers other names, but its DNS does not find them: it takes what comes before a dot for a tag.
 DNS_LABEL = re.compile("[A-Za-z0-9_-]{1,63}")
 TAG_SEPARATOR = re.compile(r"(?<!\\),|\n")
@@ -98,6 +102,11 @@ class Service(NamedTuple):
     def has_dns_name(self) -> bool:
         """Whether DNS can be asked for its name."""
         return DNS_LABEL.fullmatch(self.name) is not None
+
+    @property
+    def is_carrier(self) -> bool:
+        """Whether it only carries Traefik's tags, for a container that has no service at their port."""
+        return self.ident.endswith(f":{CARRIER}") and self.name.endswith(f"-{CARRIER}")
 
     @property
     def is_tagged_by_others(self) -> bool:
@@ -145,8 +154,8 @@ class Source(NamedTuple):
     templates: Templates
 
 
-def describe(container: dict[str, Any], publisher: Publisher) -> Published:
-    """Return what a container publishes, by Docker's description of it."""
+def describe(container: dict[str, Any], publisher: Publisher, owner: dict[str, Any] | None = None) -> Published:
+    """Return what a container publishes, by Docker's description of it and of the ``owner`` of its network."""
     state = container.get("State") or {}
     if not state.get("Running") or state.get("Restarting"):
         return Published()
@@ -163,15 +172,44 @@ def describe(container: dict[str, Any], publisher: Publisher) -> Published:
     reasons: list[str] = []
     chosen = list(_choose(publisher, ports, settings, reasons))
     is_ignored = not chosen and bool(settings.get("ignore") or (publisher.is_explicit and not settings))
-    tags = Tags() if is_ignored else translate(labels, publisher.tag_labels, [port for port, _, _ in chosen])
+    used = [port for port, _, _ in chosen]
+    tags = of_ignored(container, publisher) if is_ignored else of_published(container, owner, publisher, ports, used)
     services = _publish(source, chosen, tags, reasons)
-    reasons += tags.reasons
     if services:
         unused = without_port(settings, (port[:2] for port in ports[:PORTS_LIMIT]))
         reasons += [f"{name} has no effect: the container publishes no such port of its own" for name in unused]
-    if services or not is_ignored:
-        reasons += explain(container, settings, has_ports=bool(ports))
+    is_explained = bool(services) or not is_ignored
+    if tags.port and tags.port not in used:
+        services += _carrier(source, settings, tags, reasons, is_traefik=is_ignored)
+    reasons += tags.reasons
+    reasons += [
+        f"Traefik's default rule has the name {each.name} in place of {tags.default_name}; add a router with a rule"
+        for each in (services if tags.default_name else ())
+        if tags.traefik[0] in each.tags and normalize(each.name) != tags.default_name
+    ]
+    if is_explained:
+        # Traefik's labels need no other port.
+        reasons += explain(container, settings, has_ports=bool(ports) or bool(tags.port and not settings))
     return Published(tuple(services), (*_limited(reasons), *(withheld if services else ())))
+
+
+def _carrier(
+    source: Source, settings: dict[str, str], tags: Tags, reasons: list[str], *, is_traefik: bool
+) -> list[Service]:
+    """Return a service for Traefik's tags alone. It has a name of its own, so that no look-up of another finds it."""
+    port = cast("Port", tags.port)
+    name = settings.get("name") or _compose_name(source) or _default_name(source.container)
+    own = {key: value for key, value in settings.items() if key in {"check", "check_starting"}}
+    service, faults = _service(source, port, own, f"{name}-{CARRIER}")
+    reasons += faults
+    if service is None:
+        return []
+    if len(json.dumps(tags.traefik)) > SIZE_LIMIT:
+        reasons.append("its labels are not passed to Traefik: they are too many or too long")
+        return []
+    # Traefik need not listen at the ports of its own labels.
+    service = service._replace(address=port.address, tcp_port=0 if is_traefik else service.tcp_port)
+    return [service._replace(ident=f"{service.ident}:{CARRIER}", tags=(*service.tags, *tags.traefik), is_named=True)]
 
 
 def _publish(source: Source, chosen: list[Chosen], tags: Tags, reasons: list[str]) -> list[Service]:
@@ -186,8 +224,8 @@ def _publish(source: Source, chosen: list[Chosen], tags: Tags, reasons: list[str
             reasons.append(f"SERVICE_ID is the same for several ports, so port {port.number} has the ID {own['id']}")
         named, faults = _services(source, port, own, suffixes)
         # Traefik drops a router that two services define.
-        added = [(*tags.common, *(tags.traefik if port == tags.port and not at else ())) for at in range(len(named))]
-        named = [each._replace(tags=(*each.tags, *more)) for each, more in zip(named, added)]
+        added = [tags.traefik if port == tags.port and not at else tags.unrouted for at in range(len(named))]
+        named = [each._replace(tags=(*each.tags, *tags.common, *more)) for each, more in zip(named, added)]
         size += sum(len(json.dumps(service.definition)) for service in named)
         if position >= PORTS_LIMIT or size > SIZE_LIMIT:
             reasons.insert(0, f"port {port.number} and those after it are not published: they are too many or too long")
@@ -367,10 +405,7 @@ def _compose_name(source: Source) -> str:
 
 def _default_name(container: dict[str, Any]) -> str:
     """Return the last part of the image's name; an image that was given by its ID has none, so the container's."""
-    image = str((container.get("Config") or {}).get("Image") or "")
-    name = image.partition("@")[0].rpartition("/")[2].partition(":")[0]
-    is_named = name and not image.startswith("sha256:") and not IMAGE_ID.fullmatch(name)
-    return name if is_named else str(container.get("Name") or "").lstrip("/")
+    return image_name(container) or str(container.get("Name") or "").lstrip("/")
 
 
 def _split(text: str) -> list[str]:

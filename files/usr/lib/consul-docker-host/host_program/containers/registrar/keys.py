@@ -25,6 +25,7 @@ SECRET_VALUE = re.compile(r"://[^/\s:@]*:[^/\s]+@|(?i:password|pwd)=|PRIVATE KEY
 SEARCHED = 2048
 SECRET = "may be a secret; to publish it, use a label or SERVICE_META_*"  # noqa: S105 - a message
 NOT_ASKED = "not metadata without a key such as SERVICE_NAME; set one, or use a label"
+IMAGE_ID = re.compile("[0-9a-f]{12,64}")
 NAMES_PER_LINE = 4
 NAMES_LIMIT = 40
 
@@ -39,6 +40,13 @@ def read_variables(container: dict[str, Any]) -> dict[str, str]:
     """Return the container's environment variables."""
     lines = (str(line).partition("=") for line in (container.get("Config") or {}).get("Env") or ())
     return {name: value for name, sign, value in lines if sign}
+
+
+def image_name(container: dict[str, Any]) -> str:
+    """Return the last part of the image's name; empty if the image was given by its ID."""
+    image = str((container.get("Config") or {}).get("Image") or "")
+    name = image.partition("@")[0].rpartition("/")[2].partition(":")[0]
+    return "" if image.startswith("sha256:") or IMAGE_ID.fullmatch(name) else name
 
 
 def _keyed(pairs: dict[str, str]) -> dict[str, str]:

@@ -10,10 +10,13 @@ from typing import Any, NamedTuple
 from host_program.containers.registrar import UnansweredError, engine, forget, held, metrics, options
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.contract import Published, Service, describe, fold
+from host_program.containers.registrar.keys import read_labels
+from host_program.containers.registrar.labels import is_for_traefik
 from host_program.containers.registrar.metrics import Metrics
 from host_program.containers.registrar.options import parse_options as parse_options  # noqa: PLC0414 - a released name
 from host_program.containers.registrar.options import read_options
 from host_program.containers.registrar.peers import Peers
+from host_program.containers.registrar.ports import network_owner
 from host_program.containers.registrar.readiness import POLL, Readiness
 from host_program.containers.registrar.stopping import Stopping
 from host_program.settings import Host
@@ -95,6 +98,8 @@ class Registrar:
         self._asked_at = 0.0
         self._stopping = Stopping(host)
         self._readiness = Readiness(self.catalogue)
+        # The containers that are routed at the ports of others, with the IDs of those.
+        self._owners: dict[str, str] = {}
         # The names of containers that the engine has not described yet, by their IDs.
         self.unknown: dict[str, str] = {}
         # Whether the engine has not described a container that had an event.
@@ -165,6 +170,8 @@ class Registrar:
             self.catalogue.read()
             self._find_address(now)
             self._follow_name()
+        self._owners = {ident: owner for ident, owner in self._owners.items() if ident in self.seen}
+        hints = {**{ident: engine.Event(ident) for ident, owner in self._owners.items() if owner in hints}, **hints}
         # Docker does not describe a container that was paused during its health check, and all others would wait for
         # that. Its list shows a pause later than the event, so the event is enough.
         paused = {ident for ident, event in hints.items() if event.action == "pause" and ident in self.seen}
@@ -211,7 +218,7 @@ class Registrar:
             self._stopping.add(ident, container)
         is_stopping = self._stopping.has(ident, container)
         try:
-            published = describe(container, self._publisher)
+            published = describe(container, self._publisher, self._owner(ident, container))
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             published = Published(reasons=(f"cannot be read: {error}",))
         if is_stopping:
@@ -226,7 +233,16 @@ class Registrar:
             state.get("Running") and not is_stopping and not state.get("Restarting") and not state.get("Paused")
         )
         name = str(container.get("Name") or "").lstrip("/")
-        self.seen[ident] = Seen(line if is_settled else "", name, started, published)
+        self.seen[ident] = Seen(line if is_settled and ident not in self._owners else "", name, started, published)
+
+    def _owner(self, ident: str, container: dict[str, Any]) -> dict[str, Any] | None:
+        """Return the running container whose network it uses, if Traefik is to reach it there."""
+        named = network_owner(container)
+        if not named or not is_for_traefik(read_labels(container)):
+            return None
+        owner = engine.inspect(self.host, [named]).get(named)
+        self._owners[ident] = str(owner["Id"]) if owner else named
+        return owner if owner and (owner.get("State") or {}).get("Running") else None
 
     def _find_address(self, now: float) -> None:
         """Ask the agent for the address that it advertises: now and then, and when the host lacks the last one."""

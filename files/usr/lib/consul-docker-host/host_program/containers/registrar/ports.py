@@ -61,7 +61,7 @@ def explain(container: dict[str, Any], settings: dict[str, str], *, has_ports: b
         return
     if mode.startswith(SHARED):
         yield (
-            f"is not published: it uses the network of container {mode[len(SHARED) :][:12]}; "
+            f"is not published: it uses the network of container {network_owner(container)[:12]}; "
             "publish the port there, and name it there with SERVICE_<port>_NAME"
         )
     elif mode == "host":
@@ -70,6 +70,20 @@ def explain(container: dict[str, Any], settings: dict[str, str], *, has_ports: b
         yield "is not published: it has no network"
     else:
         yield "is not published: it has no published port; use --publish, or set SERVICE_NETWORK"
+
+
+def network_owner(container: dict[str, Any]) -> str:
+    """Return the ID of the container whose network it uses; empty if it has its own, or the host's."""
+    mode = _mode(container)
+    return mode[len(SHARED) :] if mode.startswith(SHARED) else ""
+
+
+def open_address(container: dict[str, Any], settings: dict[str, str], publisher: Publisher) -> str:
+    """Return the address at which others reach every port of a container; empty if they reach only published ones."""
+    chosen = settings.get("network", "")
+    if _mode(container) == "host":
+        return publisher.address
+    return own_address(container, chosen) if chosen or publisher.is_internal else ""
 
 
 def _bindings(container: dict[str, Any]) -> dict[str, Any]:

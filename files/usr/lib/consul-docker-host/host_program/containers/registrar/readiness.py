@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from host_program.containers.registrar import engine, listening
 from host_program.containers.registrar.catalogue import Catalogue
-from host_program.containers.registrar.contract import Published, Service
+from host_program.containers.registrar.contract import Published
 from host_program.containers.registrar.peers import Peers
 
 GRACE_SECONDS = 10.0

@@ -156,7 +156,8 @@ def _left(facts: Facts) -> Finding:
 
 
 def _is_lost(ident: str, address: str) -> bool:
-    return ITS_ID.search(ident) is not None and address.startswith("127.")
+    # The service that carries the labels of Traefik's own container is there on purpose.
+    return ITS_ID.search(ident) is not None and address.startswith("127.") and not ident.endswith(":labels")
 
 
 def _missing(facts: Facts) -> Finding:

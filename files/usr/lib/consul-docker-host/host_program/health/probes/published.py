@@ -121,5 +121,6 @@ def _compare(host: Host) -> Published:
 
 def _targets(services: Iterable[Service]) -> tuple[Target, ...]:
     usable = [each for each in services if "udp" not in each.tags and MYSQL not in f"{each.ident}:{each.port}"]
+    usable = [each for each in usable if not each.is_carrier]
     usable.sort(key=lambda each: (not each.ident.endswith(WEB), each.ident))
     return tuple(Target(each.name, each.address, each.port) for each in usable)
