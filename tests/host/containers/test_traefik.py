@@ -5,11 +5,10 @@ from __future__ import annotations
 import pytest
 
 from host_program.consul import api
-from host_program.containers.registrar import engine
+from host_program.containers.registrar import engine, routes
 from host_program.containers.registrar.contract import describe
 from host_program.containers.registrar.engine import Event, Listed
 from host_program.containers.registrar.main import Registrar
-from host_program.containers.registrar.traefik import cluster
 from host_program.settings import load_host
 from tests.host.containers.test_labels import OFF, PASSING, PORT, ROUTER, by_name, published
 from tests.host.containers.test_registrar import Agent
@@ -163,5 +162,5 @@ def test_services_reports_a_router_that_another_host_turns_off(host, monkeypatch
     answers = {"catalog/services?stale": {"other": tags, "consul": None}, "health/service/other?stale": [entry]}
     monkeypatch.setattr(api, "ask", lambda _, path, **__: api.Answer(200, answers[path]))
     (service,) = describe(container(labels={**ADMIN, PORT.format("a"): "80"}, ports=PUBLISHED), PASSING).services
-    found = [reason for _, reason in cluster.faults(load_host(str(host.root)), [("web", service)])]
+    found = [reason for _, reason in routes.faults(load_host(str(host.root)), [("web", service)])]
     assert [each.startswith("the router admin is off") and fault in each for each in found] == [True] * bool(fault)

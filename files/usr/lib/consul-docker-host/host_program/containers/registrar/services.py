@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from host_program.consul import api
-from host_program.containers.registrar import UnansweredError, engine, forget, options, sharing
+from host_program.containers.registrar import UnansweredError, engine, forget, options, routes, sharing
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.checks import join_port
 from host_program.containers.registrar.contract import Service
 from host_program.containers.registrar.main import Registrar, left_out, wanted
 from host_program.containers.registrar.synced import Synced
-from host_program.containers.registrar.traefik import cluster
 from host_program.settings import Host
 from host_program.system.output import Failure, say, say_json, say_table, shorten
 
@@ -64,8 +63,8 @@ def main(host: Host, arguments: list[str]) -> int:
         for name, service, _ in published
         if catalogue.conflict(service)
     ]
-    routes = cluster.faults(host, [(name, service) for name, service, state in published if state == REGISTERED])
-    reasons = [{"container": name, "reason": why} for name, why in (*left_out(registrar.seen), *conflicts, *routes)]
+    off = routes.faults(host, [(name, service) for name, service, state in published if state == REGISTERED])
+    reasons = [{"container": name, "reason": why} for name, why in (*left_out(registrar.seen), *conflicts, *off)]
     ghosts = sorted({*catalogue.services, *synced.entries}.difference(services))
     notes = [f"{state}: {note}" for state, note in NOTES.items() if any(row["state"] == state for row in rows)]
     notes += [
