@@ -139,7 +139,13 @@ def test_a_token_that_reads_everything_gets_no_secret_of_servers(cluster, policy
 
 
 @pytest.mark.parametrize(
-    ("name", "verdict"), [("localhost", "victim"), ("server.dc1.consul", "not authorized to sign for this name")]
+    ("name", "verdict"),
+    [
+        ("localhost", "victim"),
+        ("shop.api-gateway.consul", "victim"),
+        ("blog.api-gateway.dc1.consul", "victim"),
+        ("server.dc1.consul", "not authorized to sign for this name"),
+    ],
 )
 def test_a_clients_certificate_is_valid_unless_it_has_the_name_of_servers(cluster, name, verdict):
     client, unit = cluster.client, f"agent-{name.partition('.')[0]}"

@@ -33,8 +33,9 @@ def client_ca(host: Host, cluster_id: str) -> str:
     constraint makes a certificate for server.DATACENTER.DOMAIN invalid, so that no client can pose as a server.
     """
     domain = host.built_in.domain
-    # Besides localhost, the names of ingress gateways are allowed, and those that servers use for peering.
-    allowed = (f"ingress.{domain}", f"ingress.{host.values['DATACENTER']}.{domain}", f"{cluster_id}.consul")
+    # Besides localhost, the names of gateways are allowed, and those that servers use for peering.
+    domains = (domain, f"{host.values['DATACENTER']}.{domain}")
+    allowed = (*(f"{kind}.{each}" for kind in ("ingress", "api-gateway") for each in domains), f"{cluster_id}.consul")
     options = ("-name-constraint", "-domain=localhost", *(f"-additional-name-constraint={each}" for each in allowed))
     return "".join(_create(host, {}, "ca", "create", f"-days={CA_DAYS}", "-common-name=Consul Client CA", *options))
 
