@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from consul_docker_host.snippets.installer import pin_script
 from consul_docker_host.snippets.programs import SCRIPTS, parts
 from tests.repository.consul_versions import NEIGHBOURS, Offered, offer
 
@@ -34,6 +35,14 @@ def test_an_installation_takes_the_newest_release_of_the_pin(host, version, take
     pin(host, version)
     host.manage("install", "consul")
     assert host.version == taken
+
+
+def test_the_script_of_the_repositorys_page_pins_too(host):
+    # The simulated rpm system is a Debian root.
+    script = pin_script("2.0", SCRIPTS).replace("command -v apt-get", "true" if host.is_deb else "false")
+    host.client.host.run(["sh", "-c", script])
+    host.manage("install", "consul")
+    assert host.version == "2.0.10"
 
 
 @pytest.mark.parametrize("version", ["1.21", "2.0.30"])

@@ -21,6 +21,7 @@ from consul_docker_host.package.archive_sources import (
 from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.repository.catalogue import Item, is_consul
 from consul_docker_host.repository.signing import Key
+from consul_docker_host.snippets.installer import PIN
 from pyinfra_deploy.versions import version_key
 
 TEMPLATE = ROOT / "packaging" / "repository" / "index.html.j2"
@@ -98,5 +99,7 @@ def page(plan: RepositoryPlan, items: Mapping[str, Sequence[Item]], keys: Sequen
         apt_source_path=apt_source_path,
         yum_source_path=yum_source_path,
         has_applications=plan.has_applications,
+        consul_version=plan.consul_version,
+        pin_script=PIN,
         valid_days=plan.valid_days,
     )

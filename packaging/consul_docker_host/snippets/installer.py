@@ -12,7 +12,7 @@ from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan, RepositoryPlan
 from consul_docker_host.snippets.programs import assignments, consul_values, parts, unused_parts
 
-NAME = "install.sh"
+NAME, PIN = "install.sh", "pin-consul.sh"
 # Each is a URL scheme, and the part that reads such a bucket.
 BUCKETS = ("s3", "gs")
 
@@ -92,6 +92,13 @@ def repository_installer(plan: RepositoryPlan, scripts: Path, *, has_keyring: bo
         scripts, "install-repository", without=unused_parts(plan.consul_version, has_applications=plan.has_applications)
     )
     return _framed(scripts, f"{plan.package} from {plan.url}", body)
+
+
+def pin_script(version: str, scripts: Path) -> str:
+    """Return the script that pins Consul as install.sh does, for those who install step by step."""
+    deb, rpm = (parts(scripts, name) for name in ("pin-deb", "pin-rpm"))
+    choice = f"if command -v apt-get >/dev/null; then\n{deb}else\n{rpm}fi\n"
+    return f"#!/bin/sh\n# Keeps Consul at {version}.\nset -eu\n{choice}pin_consul {version}\n"
 
 
 def _framed(scripts: Path, what: str, body: str) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.repository import page
@@ -48,6 +49,12 @@ def test_a_page_of_thousands_shows_a_hundred_earlier_ones_and_says_so() -> None:
     assert text.count('<div class="row">') == 1 + page.EARLIER
     assert "Earlier versions (249)" in text
     assert "149 more are in the indices" in text
+
+
+def test_the_version_of_consul_is_pinned_before_consul_is_installed() -> None:
+    text = made(plan=replace(PLAN, consul_version="2.1"))
+    assert text.index("Consul 2.1") < text.index("site.example/pin-consul.sh | sudo sh") < text.index("install consul<")
+    assert "pin-consul" not in made()
 
 
 def test_the_page_is_one_file_that_loads_nothing() -> None:
