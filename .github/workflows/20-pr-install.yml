@@ -5,12 +5,14 @@ on:
   pull_request:
     paths: ["files/**", "packaging/**", "tests/install/**", "tests/support/**", ".github/workflows/20-pr-install.yml"]
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
 
+# When the release calls this workflow, github.workflow is the release's name.
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: install-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:

@@ -1,6 +1,7 @@
 # A tag, which `./inv release` pushes: the packages and the builder's wheel and sdist are built on two runners, compared
 # byte for byte, attested, and published with the notes of CHANGELOG.md. The packages are also signed into the repository
-# on GitHub Pages. CONTRIBUTING.md has what it needs.
+# on GitHub Pages, and installed from there. Nothing is published until the tests have passed with every Consul and on every
+# distribution. CONTRIBUTING.md has what it needs.
 name: release
 
 on:
@@ -18,6 +19,16 @@ env:
   PAGES_URL: https://${{ github.repository_owner }}.github.io/${{ github.event.repository.name }}
 
 jobs:
+  check:
+    uses: ./.github/workflows/10-pr-check.yml
+    permissions:
+      contents: read
+
+  distributions:
+    uses: ./.github/workflows/20-pr-install.yml
+    permissions:
+      contents: read
+
   build:
     name: build ${{ matrix.copy }}
     runs-on: ubuntu-24.04
@@ -37,6 +48,7 @@ jobs:
           path: ${{ matrix.copy }}
           persist-credentials: false
       - run: |
+          ./inv release.addresses
           set -- --set "repository.url=$PAGES_URL" --set repository.key_file=packaging/archive.asc
           ./inv build --backend nfpm "$@"
           ./inv release.sbom "$@"
@@ -57,6 +69,8 @@ jobs:
       id-token: write
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: dist-*
       - run: diff --recursive dist-one dist-another
       - run: sha256sum --check SHA256SUMS
         working-directory: dist-one
@@ -65,7 +79,7 @@ jobs:
           subject-path: dist-one/consul?docker?host*
 
   repository:
-    needs: compare
+    needs: [compare, check, distributions]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     environment: release
@@ -114,8 +128,20 @@ jobs:
       - id: deploy
         uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0
 
-  publish:
+  install:
     needs: pages
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: sudo .ci/install "$PAGES_URL" "${GITHUB_REF_NAME#v}"
+
+  publish:
+    needs: install
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

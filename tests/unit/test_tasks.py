@@ -60,7 +60,7 @@ def test_the_list_has_the_tasks_of_users_before_those_of_developers(capsys: pyte
     [
         *("build", "build.deb", "build.rpm", "build.cloud-init", "render", "test.unit", "verify"),
         *("repo", "repo.key", "consul", "bench.repo", "bench.deploy", "bench.image"),
-        *("release", "release.notes", "release.sbom"),
+        *("release", "release.addresses", "release.notes", "release.sbom"),
         *("image", "image.ami", "image.confext", "image.diff", "image.ignition"),
     ],
 )

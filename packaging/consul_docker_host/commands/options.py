@@ -142,6 +142,7 @@ GROUPS = {
     "lint": "test",
     "lock": "lock",
     "release": "test",
+    "release.addresses": "",
     "release.notes": "",
     "release.sbom": "image",
     "repo": "repo",

@@ -31,6 +31,13 @@ def release(*, version: str = "", dry: bool = False) -> None:
         say(f"pushed {publish(work, candidate, datetime.now(UTC).date())}: the release workflow publishes it")
 
 
+def check_addresses() -> None:
+    """Fail while the maintainer, the homepage or the repository's address is a placeholder."""
+    from consul_docker_host.maintainers.release import status
+
+    say(status.check_addresses(Workspace()))
+
+
 def print_notes(*, version: str = "") -> None:
     """Print a version's notes from CHANGELOG.md in Markdown, for its page on GitHub."""
     from consul_docker_host.maintainers.release.notes import notes_of

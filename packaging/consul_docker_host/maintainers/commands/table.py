@@ -34,6 +34,7 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "lint": test.lint,
     "lock": release.lock,
     "release": release.release,
+    "release.addresses": release.check_addresses,
     "release.notes": release.print_notes,
     "release.sbom": release.write_sbom,
     "setup.system": test.setup_system,

@@ -6,6 +6,7 @@ import re
 import sys
 import tempfile
 import time
+import tomllib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -29,7 +30,23 @@ from pyinfra_deploy.versions import version_key
 BRANCH = "main"
 # The public key of the repository that the release workflow signs; the secret one is a secret of the workflow.
 KEY_FILE = "packaging/archive.asc"
-SECRET_HINT = "its secret part becomes the secret ARCHIVE_KEY of the environment release on GitHub"  # noqa: S105 - names it
+SECRET_HINT = "gpg --homedir DIR --armor --export-secret-keys | gh secret set ARCHIVE_KEY --env release"  # noqa: S105
+# Attestations need a public repository. Only tags may use the two environments.
+NEW_ORIGIN = """gh repo create OWNER/REPOSITORY --public --source . --push
+api='repos/{owner}/{repo}' policy=deployment_branch_policy
+gh api --method POST "$api/pages" -f build_type=workflow
+for name in release github-pages; do
+  gh api --method PUT "$api/environments/$name" -F "$policy[protected_branches]=false" \\
+    -F "$policy[custom_branch_policies]=true"
+  gh api --method POST "$api/environments/$name/deployment-branch-policies" -f 'name=v*' -f type=tag
+done"""
+ADDRESSES = {
+    ("package", "maintainer"): "NAME <MAIL>",
+    ("package", "homepage"): "https://github.com/OWNER/REPOSITORY",
+    ("repository", "url"): "https://OWNER.github.io/REPOSITORY",
+}
+# The names of RFC 2606, at the end of a host's name.
+PLACEHOLDER = re.compile(r"[.@/](?:example(?:\.(?:com|net|org))?|invalid|localhost|test)(?:[/:>]|$)", re.IGNORECASE)
 PLAIN = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+")
 # The two copies differ in their path, its length, and the time zone.
 COPIES = {"one": "UTC", "another directory": "Pacific/Kiritimati"}
@@ -67,6 +84,7 @@ def examine(work: Workspace, candidate: Candidate) -> tuple[Row, ...]:
         "tests": lambda: check_tests(work),
         "reproducible": lambda: check_builds(work),
         "key": lambda: check_key(work),
+        "addresses": lambda: check_addresses(work),
         "images": lambda: check_images(work),
     }
     rows = []
@@ -127,6 +145,8 @@ def check_checkout(work: Workspace) -> str:
         changed = run(["git", "status", "--porcelain"], cwd=work.root).stdout.splitlines()
         names = ", ".join(line[3:] for line in changed[:SHOWN])
         raise BuildError(f"not committed: {names}", hint="commit or stash them")
+    if "origin" not in run(["git", "remote"], cwd=work.root).stdout.split():
+        raise BuildError("this clone has no origin", hint=NEW_ORIGIN)
     listing = run(
         ["git", "ls-remote", "origin", f"refs/heads/{BRANCH}"],
         cwd=work.root,
@@ -177,11 +197,30 @@ def build_copy(work: Workspace, copy: Path, zone: str) -> dict[str, str]:
     return {str(path.relative_to(copy / "dist")): file_digest(path) for path in built}
 
 
+def check_addresses(work: Workspace) -> str:
+    """Return the homepage; BuildError names the placeholders, which would stay in published packages for good."""
+    settings = tomllib.loads((work.packaging / "settings.toml").read_text(encoding="utf-8"))
+    wrong = [(section, key) for section, key in ADDRESSES if _is_placeholder(settings.get(section, {}).get(key, ""))]
+    if wrong:
+        edits = [
+            f"""sed -i 's|^{key} = .*|{key} = "{ADDRESSES[section, key]}"|' packaging/settings.toml"""
+            for section, key in wrong
+        ]
+        hint = "\n".join([*edits, "./inv docs && ./inv test.unit --args=--rewrite-golden"])
+        raise BuildError(f"packaging/settings.toml: placeholders in {', '.join(map('.'.join, wrong))}", hint=hint)
+    return str(settings["package"]["homepage"])
+
+
+def _is_placeholder(address: str) -> bool:
+    without_path = re.sub(r"(://[^/]*)/.*", r"\1", address)
+    return not address or PLACEHOLDER.search(without_path) is not None
+
+
 def check_images(work: Workspace) -> str:
     """Return how many container images the defaults have; BuildError names those whose tag can be moved."""
     images = list(IMAGE.finditer((work.packaging / "settings.toml").read_text(encoding="utf-8")))
     if movable := [f"{image['name']}:{image['tag']}" for image in images if "@" not in image[0]]:
-        hint = "./inv lock pins it, on a machine that reaches its registry"
+        hint = "./inv lock && ./inv docs && ./inv test.unit --args=--rewrite-golden  # where its registry is in reach"
         raise BuildError(f"packaging/settings.toml: no digest for {', '.join(movable)}", hint=hint)
     return f"pinned by their digests: {len(images)}"
 
@@ -189,7 +228,7 @@ def check_images(work: Workspace) -> str:
 def check_key(work: Workspace) -> str:
     """Return the key that signs the repository; BuildError without one that hosts accept for some time."""
     if not (work.root / KEY_FILE).exists():
-        hint = f"./inv repo.key --folder DIR makes a key: copy DIR/{KEY_NAME} there\n{SECRET_HINT}"
+        hint = f"./inv repo.key --folder DIR && cp DIR/{KEY_NAME} {KEY_FILE}\n{SECRET_HINT}"
         raise BuildError(f"{KEY_FILE}: is missing, so hosts could not verify the repository", hint=hint)
     try:
         keys = usable(read_keys(archive_key(work.root, KEY_FILE)), KEY_FILE)

@@ -68,6 +68,8 @@ def test_the_checkout_is_what_others_have(checkout: Workspace) -> None:
     run(["git", "switch", "--quiet", "main"], cwd=checkout.root)
     run(["git", "remote", "set-url", "origin", str(checkout.root / "nowhere")], cwd=checkout.root)
     assert fault(lambda: status.check_checkout(checkout)).startswith("origin does not answer: ")
+    run(["git", "remote", "remove", "origin"], cwd=checkout.root)
+    assert fault(lambda: status.check_checkout(checkout)) == "this clone has no origin"
 
 
 def test_the_tests_have_passed_on_this_very_commit(checkout: Workspace) -> None:
@@ -105,6 +107,21 @@ def test_the_repository_has_a_key_that_hosts_accept(checkout: Workspace, tmp_pat
     assert status.check_key(checkout) == f"{key.fingerprint}, in {status.KEY_FILE}"
 
 
+@pytest.mark.parametrize(
+    ("mail", "address", "wrong"),
+    [
+        ("a.example", "https://github.com/example/test", "package.maintainer"),
+        ("github.com", "https://www.example.com", "package.homepage, repository.url"),
+        ("example.org", "http://localhost:8080/a", "package.maintainer, package.homepage, repository.url"),
+        ("github.com", "", "package.homepage, repository.url"),
+    ],
+)
+def test_no_address_is_a_placeholder(checkout: Workspace, mail: str, address: str, wrong: str) -> None:
+    text = f'[package]\nmaintainer = "a <a@{mail}>"\nhomepage = "{address}"\n[repository]\nurl = "{address}"\n'
+    (checkout.packaging / "settings.toml").write_text(text)
+    assert fault(lambda: status.check_addresses(checkout)) == f"packaging/settings.toml: placeholders in {wrong}"
+
+
 def test_each_image_has_a_digest(checkout: Workspace) -> None:
     settings = checkout.packaging / "settings.toml"
     pinned = f'image = "a/one:1@sha256:{"0" * 64}"\n'
@@ -124,6 +141,7 @@ def test_the_table_has_every_condition_and_each_remedy(checkout: Workspace, monk
         ("tests", True),
         ("reproducible", False),
         ("key", True),
+        ("addresses", True),
         ("images", False),
     ]
     lines = list(as_table((Row(name="a", text="fine"), Row(name="long", text="bad", remedy="do this\nthen that"))))
