@@ -7,7 +7,6 @@ to start with, so there the test takes both out of the installed release. The ea
 from __future__ import annotations
 
 import json
-import os
 import time
 from collections import Counter
 
@@ -15,7 +14,7 @@ import pytest
 
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.distributions import Family
-from consul_docker_host.testbed.speed import slowness
+from consul_docker_host.testbed.speed import is_within
 from host_program.cluster.fetch import NODE_PREFIX
 from host_program.consul import releases as consul_releases
 from tests.install import init_kit
@@ -24,7 +23,7 @@ from tests.install.traffic_kit import NAMES, Site, bare_hosts, failed_of
 from tests.support import members
 from tests.support.containers.application import REQUEST_SECONDS
 from tests.support.packages import NAME
-from tests.support.releases import FIRST, SECOND, THIRD
+from tests.support.releases import FIRST, FOURTH, SECOND, THIRD
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.timeout(1800)]
 # The consumer's own look-ups wait while its dnsmasq and its Consul restart, which takes longer on a busy machine.
@@ -33,8 +32,8 @@ RENDER = f"/usr/lib/{NAME}/host_program/consul/render.py"
 WITHOUT_NEWER_KEYS = f"sed -i 's/in TOKENS.items():/in list(TOKENS.items())[:1]:/' {RENDER}"
 
 
-def form_by_commands(site):
-    if not consul_releases.has(VERSION, consul_releases.DNS_TOKEN):
+def form_by_commands(site, release):
+    if release == THIRD and not consul_releases.has(VERSION, consul_releases.DNS_TOKEN):
         print(f"Consul {VERSION}: {THIRD} runs without acl.tokens.dns and acl.tokens.config_file_service_registration")
         for name in NAMES:
             getattr(site, name).run(WITHOUT_NEWER_KEYS)
@@ -50,7 +49,7 @@ def form_by_settings(site):
         host.run([NAME, "apply"], seconds=members.SECONDS)
 
 
-@pytest.fixture(params=[*(pytest.param(each, marks=pytest.mark.long) for each in (FIRST, SECOND)), THIRD])
+@pytest.fixture(params=[*(pytest.param(each, marks=pytest.mark.long) for each in (FIRST, SECOND, THIRD)), FOURTH])
 def site(request, lab, ready, installer, upstream, registrator):
     with bare_hosts(lab, ready, installer, upstream.resolv_conf) as hosts:
         site = Site(*hosts)
@@ -58,7 +57,10 @@ def site(request, lab, ready, installer, upstream, registrator):
             load_former_image(host, registrator)
         for host in hosts:
             install_release(host, request.param, Family.DEB)
-        (form_by_commands if request.param == THIRD else form_by_settings)(site)
+        if request.param in {FIRST, SECOND}:
+            form_by_settings(site)
+        else:
+            form_by_commands(site, request.param)
         site.start()
         yield site
 
@@ -100,9 +102,7 @@ def test_no_request_fails_and_the_cluster_keeps_all_that_it_had(site, installer)
     print(site.consumer.output("journalctl --no-hostname --output=short-monotonic --lines=120"))
     assert len(reports) > 3000
     assert failed_of(reports) == []
-    # The hosts of other scenarios slow these down more than this process, by which the speed is measured.
-    load = os.getloadavg()[0] / os.cpu_count()
-    assert slowest["seconds"] <= REQUEST_SECONDS * max(slowness(), load), (slowest, load)
+    assert is_within(slowest["seconds"], REQUEST_SECONDS), slowest
     assert stored(site) == before
     for name in NAMES:
         host = getattr(site, name)

@@ -75,14 +75,14 @@ def consumer(hosts):
     return Consumer(hosts["consumer"], "5", "3600", *services_of(*ENGINES))
 
 
-def wait_for(consumer, services, *, is_in_dns=True):
+def wait_for(consumer, services, *, is_in_dns=True, seconds=90):
     def holds(seen):
         own = [each for each in seen if each["target"] in services]
         is_right = all(each["answers"] == [each["target"]] * is_in_dns and not each["error"] for each in own)
         return is_right and {each["target"] for each in own} == set(services)
 
     what = f"{' '.join(services)}: {'in' if is_in_dns else 'not in'} DNS"
-    consumer.wait_until(holds, 90 if is_in_dns else NOTICE_SECONDS + SYNC_SECONDS, what)
+    consumer.wait_until(holds, seconds, what)
 
 
 def command(line):
@@ -169,7 +169,9 @@ def test_dns_has_the_containers_that_serve(hosts, consumer, event, name):
     # Docker's unit allows three starts a minute, and a fast machine makes more.
     hosts[name].run("systemctl reset-failed docker", check=name in DOCKER)
     begin = time.monotonic()
-    happen(hosts[name], lambda: wait_for(consumer, own, is_in_dns=False))
+    is_late = (event, name) == ("loss of power", "server")
+    seconds = NOTICE_SECONDS + SYNC_SECONDS if is_late else 90
+    happen(hosts[name], lambda: wait_for(consumer, own, is_in_dns=False, seconds=seconds))
     wait_for(consumer, own)
     seen = [{**each, "at": round(each["at"] - begin, 1)} for each in consumer.since(begin)]
     assert [each for each in seen if each["error"] or set(each["answers"]) - {each["target"], ""}] == []
@@ -179,7 +181,7 @@ def test_dns_has_the_containers_that_serve(hosts, consumer, event, name):
         dead = [
             each for each in dead if each["target"] not in own or each["at"] > dead[0]["at"] + scaled(RULES_SECONDS)
         ]
-    limit = scaled(NOTICE_SECONDS) + SYNC_SECONDS * ((event, name) == ("loss of power", "server"))
+    limit = scaled(NOTICE_SECONDS) + SYNC_SECONDS * is_late
     assert [each for each in dead if fate != DIE or each["at"] > limit] == []
 
 

@@ -175,6 +175,19 @@ def test_actions_of_workflows_are_pinned_by_commit() -> None:
     assert not loose
 
 
+def test_no_fixture_of_one_file_keeps_running_beyond_it() -> None:
+    """It would hold its port or its hosts during the next files of the same worker."""
+    lasting = [
+        f"{name_of(path)}: {match[1]}"
+        for path in (ROOT / "tests").rglob("test_*.py")
+        for match in re.finditer(
+            r'(?ms)^@pytest.fixture\(scope="session".*?^def (\w+)(.*?)(?=^[@a-z]|\Z)', path.read_text()
+        )
+        if "yield" in match[2]
+    ]
+    assert lasting == []
+
+
 def test_pytest_finds_the_tests_of_every_folder(pytestconfig: pytest.Config) -> None:
     """It leaves out folders by their names, without a word."""
     folders = {path.parent for path in (ROOT / "tests").rglob("test_*.py")}

@@ -45,7 +45,9 @@ def scaled(seconds: float) -> float:
 
 def is_within(took: float, seconds: float) -> bool:
     """Return whether what took so long here keeps to ``seconds`` on the reference; the load may have come later."""
-    return took <= scaled(seconds) or took <= seconds * measure(0.3)
+    # The hosts of other scenarios slow a container down more than this process, by which the speed is measured.
+    load = min(MOST, os.getloadavg()[0] / (os.cpu_count() or 1))
+    return took <= max(scaled(seconds), seconds * load) or took <= seconds * measure(0.3)
 
 
 def header() -> str:
