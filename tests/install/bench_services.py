@@ -65,6 +65,6 @@ def test_all_services(rounds, lab, settled, upstream):
                 times[name].append(float(host.output(["python3", "-c", TIMED, *command])))
     bare = statistics.median(times.pop("curl"))
     tell("curl, one call after the other", f"{bare * 1000:.0f} ms")
-    tell("the start of any command, to curl", f"{statistics.median(times.pop('start')) / bare:.2f}")
+    tell("the start of any command", f"{statistics.median(times.pop('start')) * 1000:.0f} ms")
     for name, seconds in times.items():
         tell(f"`services --all`, {name}, to curl", f"{statistics.median(seconds) / bare:.2f}", "<= 2")

@@ -45,7 +45,7 @@ GUIDE = ROOT / "docs" / "operate" / "cluster.md"
 KEY = "/etc/consul-secrets/gossip.key"
 BOTH_ALIVE = f'[ "$(consul members -http-addr=http://{ADDRESS}:8500 | grep -c " alive ")" = 2 ]'
 NAME_SERVER = "10.0.0.53"
-SHOWN_CONSUL = "1.22.7"
+SHOWN_CONSUL = "1.14.11"
 PROMISED_SECONDS = 600.0
 # How long Consul may need to start, to join and to elect a leader.
 ANSWER_SECONDS = 60.0
