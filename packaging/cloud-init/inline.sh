@@ -4,7 +4,7 @@
 
 # A settings file that the user's own part has written is kept.
 [ -e /etc/default/consul-docker-host ] ||
-    cp /usr/lib/consul-docker-host/settings /etc/default/consul-docker-host
+    cp /usr/lib/consul-docker-host/templates/settings /etc/default/consul-docker-host
 systemctl daemon-reload
 systemctl enable consul-docker-host.target
 systemctl --no-block start consul-docker-host.target

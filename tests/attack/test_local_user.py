@@ -117,7 +117,7 @@ CONSUL_DOCKER_HOST_ROOT=/opt/consul/root
 PATH=/opt/consul/root:/usr/bin:/bin
 """
 TAKEN = "#!/bin/sh\nid -u >>/opt/consul/taken\n"
-PROGRAMS = ("sed", "cat", "mkdir", "python3", "flock", "systemctl", f"usr/lib/{NAME}/base.sh")
+PROGRAMS = ("sed", "cat", "mkdir", "python3", "flock", "systemctl", f"usr/lib/{NAME}/shell/base.sh")
 
 
 def test_consuls_user_runs_nothing_as_root_by_the_variables_of_its_unit(server: Host) -> None:

@@ -48,7 +48,7 @@ def render(target: Path, own: str = "") -> Path:
         path.chmod(rendered.mode)
     # As the maintainer scripts do.
     (target / "etc/default").mkdir(exist_ok=True)
-    shutil.copyfile(target / SCRIPTS / "settings", target / "etc/default/consul-docker-host")
+    shutil.copyfile(target / SCRIPTS / "templates/settings", target / "etc/default/consul-docker-host")
     compile_program(target)
     return target
 

@@ -81,7 +81,7 @@ def output(container: Container, command: str) -> str:
 
 def test_a_machine_starts_the_package_at_its_first_boot(image: Container) -> None:
     assert output(image, f"systemctl is-enabled {NAME}.target podman.socket") == "enabled\nenabled"
-    assert output(image, f"cmp /etc/default/{NAME} /usr/lib/{NAME}/settings && echo same") == "same"
+    assert output(image, f"cmp /etc/default/{NAME} /usr/lib/{NAME}/templates/settings && echo same") == "same"
     assert output(image, "cat /run/bootc") == "container lint"
 
 

@@ -358,7 +358,7 @@ def test_docker_bind_names_the_restart_that_works_with_live_restore(docker_host)
 @pytest.mark.parametrize(("timeout", "drain"), [(5, 8), (60, 1)])
 def test_the_drain_extends_dockers_timeout_and_never_shortens_it(docker_host, timeout, drain):
     """With the longer timeout, a command of the administrator's takes more time than the drain has asked for."""
-    slow = ["ExecStop=", f'ExecStop=/bin/sh -c "/usr/lib/{NAME}/stopping docker; sleep 13"'] * (timeout > drain)
+    slow = ["ExecStop=", f'ExecStop=/bin/sh -c "/usr/lib/{NAME}/before-stop docker; sleep 13"'] * (timeout > drain)
     docker_host.run(f"{drop_in('docker', '60-own', f'TimeoutStopSec={timeout}', *slow)}; systemctl daemon-reload")
     docker_host.run(
         f"{NAME} set DRAIN_SECONDS={drain}; systemctl reset-failed docker; {RUN} -e SERVICE_NAME=web -p 80 app"

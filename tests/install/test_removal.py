@@ -45,7 +45,7 @@ def test_an_install_keeps_foreign_lines_of_the_environment(host: Host, before: t
 
 def test_our_step_in_a_stop_of_consul_succeeds(host: Host) -> None:
     """A removal may take the drop-in that ignores its exit code while it runs, and would leave a failed unit."""
-    assert host.run([f"/usr/lib/{NAME}/stopping", "agent"], check=False).returncode == 0
+    assert host.run([f"/usr/lib/{NAME}/before-stop", "agent"], check=False).returncode == 0
 
 
 def test_a_removal_leaves_configuration_files_alone(host: Host, before: tree.Tree, installer: Installer) -> None:

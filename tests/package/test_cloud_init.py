@@ -399,7 +399,7 @@ def test_without_a_user_s_own_the_settings_are_the_commented_ones(
     merged = cloud_init.merge(tmp_path / "cloud", snippet(rich_builds, "inline.yaml").encode())
     assert first_boot(cloud_init, merged, tmp_path / "root") == "exit code 0"
     tree = rich_builds["nfpm"].build / "consul-docker-host/tree"
-    commented = (tree / "usr/lib/consul-docker-host/settings").read_bytes()
+    commented = (tree / "usr/lib/consul-docker-host/templates/settings").read_bytes()
     assert (tmp_path / "root" / SETTINGS.lstrip("/")).read_bytes() == commented
 
 

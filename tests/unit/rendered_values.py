@@ -15,7 +15,7 @@ from host_program.settings import load_host
 SOURCED = ("usr/lib/consul-docker-host/defaults",)
 # Each line of these is one directive.
 BY_LINE = ("etc/dnsmasq.d/", "etc/consul-docker-host/", "etc/profile.d/", "usr/lib/systemd/", "usr/lib/NetworkManager/")
-BY_LINE += ("usr/lib/consul-docker-host/settings", "usr/lib/consul-docker-host/dnsmasq.conf")
+BY_LINE += ("usr/lib/consul-docker-host/templates/settings", "usr/lib/consul-docker-host/templates/dnsmasq.conf")
 
 
 def leaves(value, place):
@@ -61,7 +61,7 @@ def host_answers(tree: Path, settings: Settings) -> dict[str, str]:
     The built-in values are blanked first, so that each must come from the file.
     """
     defaults = tree / "usr/lib/consul-docker-host/defaults"
-    text = (tree / "usr/lib/consul-docker-host/settings").read_text(encoding="utf-8")
+    text = (tree / "usr/lib/consul-docker-host/templates/settings").read_text(encoding="utf-8")
     keys = [key.name for key in read_host_keys()]
     for key in read_host_keys():
         empty = f"\n#{key.line('')}\n"

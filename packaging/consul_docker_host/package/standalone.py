@@ -93,7 +93,7 @@ def _templates(settings: Settings, *, prepares: bool) -> Iterator[tuple[str, str
     if settings.guard.enabled:
         yield f"etc/{NAME}/guard.nft", "guard.nft.j2"
     for name in ("agent", "client", *(("extra",) if settings.consul.extra else ())):
-        yield f"etc/{NAME}/{name}.json", f"{LIBRARY}/consul.d/{name}.json.j2"
+        yield f"etc/{NAME}/{name}.json", f"{LIBRARY}/templates/consul.d/{name}.json.j2"
     yield f"etc/{NAME}/host.json", "host.json.j2"
     if prepares:
         yield f"etc/{NAME}/prepare.sh", "prepare.sh.j2"

@@ -29,7 +29,7 @@ from pyinfra_deploy.sources import host_module
 
 SYSTEM_UNITS = "usr/lib/systemd/system/"
 CONSUL_FOLDER = "etc/consul.d/"
-SHIPPED_BELOW = "usr/lib/consul-docker-host/consul.d"
+SHIPPED_BELOW = "usr/lib/consul-docker-host/templates/consul.d"
 RENDERED_BELOW, RENDERED_ABOVE = "run/consul-docker-host/base.d", "run/consul-docker-host/consul.d"
 DNSMASQ_FOLDER = "etc/dnsmasq.d/"
 OWN = ("/usr/lib/consul-docker-host/", "/usr/bin/consul-docker-host")
@@ -270,7 +270,7 @@ def ask_nft(plan: Plan, program: Path, scratch: Path) -> Iterator[Finding]:
     argv = [python, "-ISB", str(library), "guard", "rules"]
     rules = run(argv, env={"CONSUL_DOCKER_HOST_ROOT": str(plan.tree)}, timeout=PARSER_TIMEOUT)
     text = scratch / "guard.nft"
-    text.write_text(rules.stdout + (library / "guard.nft").read_text(encoding="utf-8"))
+    text.write_text(rules.stdout + (library / "templates/guard.nft").read_text(encoding="utf-8"))
     result = check_rules(program, text)
     if result.returncode and _not_permitted(result):
         raise CannotValidate(_last_line(result))

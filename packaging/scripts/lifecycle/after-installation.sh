@@ -8,7 +8,7 @@ create_settings_file() {
     settings="$root/etc/default/consul-docker-host"
     [ ! -e "$settings" ] && [ ! -L "$settings" ] || return 0
     mkdir -p "$root/etc/default"
-    cp "$root/usr/lib/consul-docker-host/settings" "$settings"
+    cp "$root/usr/lib/consul-docker-host/templates/settings" "$settings"
 }
 
 # compile_program: translate our Python program once. Otherwise each command does so, which takes

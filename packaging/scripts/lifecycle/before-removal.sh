@@ -53,7 +53,7 @@ undo_everything() {
         consul-docker-host-guard.service consul-docker-host-link.service
     stop_consul
     stop consul-docker-host-away.service consul-docker-host-held.service
-    /usr/lib/consul-docker-host/away undo || true
+    /usr/lib/consul-docker-host/dns-gate undo || true
     systemctl unset-environment CONSUL_HTTP_ADDR CONSUL_RPC_ADDR >/dev/null 2>&1 || true
     /usr/lib/consul-docker-host/resolver undo || true
     /usr/lib/consul-docker-host/guard down || true

@@ -94,7 +94,7 @@ def test_what_nobody_reads_any_more_is_no_fault(host: FakeHost) -> None:
     assert subprocess.run(argv, env=environment, check=False, capture_output=True, text=True).stderr == ""
 
 
-@pytest.mark.parametrize("name", ["defaults", "defaults.json", "python.sh", "host_program/system/output.py"])
+@pytest.mark.parametrize("name", ["defaults", "defaults.json", "shell/python.sh", "host_program/system/output.py"])
 def test_an_incomplete_installation_is_one_line(host: FakeHost, name: str) -> None:
     (host.root / SCRIPTS / name).unlink()
     output = host.call(COMMAND, "docker-dns", "status", code=3).stderr

@@ -28,7 +28,7 @@ def write(host, path, text):
 
 def new_host(rendered, root, settings=""):
     """Return a host with Consul's package that is in no cluster."""
-    shutil.copytree(f"{rendered}{LIBRARY}/consul.d", f"{root}{LIBRARY}/consul.d")
+    shutil.copytree(f"{rendered}{LIBRARY}/templates/consul.d", f"{root}{LIBRARY}/templates/consul.d")
     shutil.copy(f"{rendered}{LIBRARY}/defaults.json", f"{root}{LIBRARY}")
     host = load_host(str(root))
     write(host, f"/{VENDOR}", unit(COMMAND))

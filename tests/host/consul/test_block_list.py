@@ -21,7 +21,7 @@ FILE = "/etc/default/consul-docker-host"
 LIFT = f"set CONSUL_ACCESS=full in {FILE}"
 USUAL = f"Consul blocks 21 API endpoints (snapshot, keyring, leave, service mesh); to lift that, {LIFT}"
 ALL, BOOTSTRAP = list(access.BLOCKED), ["/v1/acl/bootstrap"]
-BUILT_IN, EXTRA = f"{SCRIPTS}/consul.d/agent.json", f"{SCRIPTS}/consul.d/extra.json"
+BUILT_IN, EXTRA = f"{SCRIPTS}/templates/consul.d/agent.json", f"{SCRIPTS}/templates/consul.d/extra.json"
 SITE, LATER, LINES = "etc/consul.d/site.hcl", "etc/consul.d/zz.json", FILE[1:]
 UNIT = "etc/systemd/system/consul.service"
 EXISTING = state.EXISTING_CONSUL[1:]

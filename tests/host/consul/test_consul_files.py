@@ -17,6 +17,6 @@ def test_consul_accepts_the_rich_settings(tmp_path: Path) -> None:
     tree = render(tmp_path / "tree", RICH.read_text(encoding="utf-8"))
     folder = shutil.copytree(tree / "etc/consul.d", tmp_path / "consul.d")
     (folder / "consul.json").write_text(f'{{"data_dir": "{tmp_path}/data", "bind_addr": "127.0.0.1"}}')
-    shipped = tree / "usr/lib/consul-docker-host/consul.d"
+    shipped = tree / "usr/lib/consul-docker-host/templates/consul.d"
     output = run([str(program), "validate", str(shipped), str(folder)], check=False)
     assert output.returncode == 0, output.output

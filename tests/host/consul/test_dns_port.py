@@ -78,5 +78,5 @@ def test_both_start_and_containers_get_consuls_names(host: FakeHost, text: str) 
         assert reply, judge.log.read_text()
         assert reply.is_known, judge.log.read_text()
         # It would refuse Consul's names until Consul answers.
-        away = str(host.root / SCRIPTS / "away")
+        away = str(host.root / SCRIPTS / "dns-gate")
         host.run(["nsenter", f"--net={judge.network}", away, "wait"], seconds=5)

@@ -252,7 +252,7 @@ def test_only_what_reaches_the_engine_keeps_ours_off(
     for path, text in {"1/mountinfo": HOST_MOUNTS, "77/mountinfo": mounts, "77/status": status}.items():
         host.write(f"proc/{path}", text)
     os.chown(host.write("run/docker.sock", ""), 0, 990)
-    library = f"set -eu; . {host.root}/{SCRIPTS}/base.sh; . {host.root}/{SCRIPTS}/registrars.sh"
+    library = f"set -eu; . {host.root}/{SCRIPTS}/shell/base.sh; . {host.root}/{SCRIPTS}/shell/registrars.sh"
     found = host.run(f"{library}; other_registrar registrator nomad").stdout
     assert found == (f"{words[0]}\n" if is_rival else "")
     monkeypatch.setenv("CONSUL_DOCKER_HOST_ROOT", str(host.root))

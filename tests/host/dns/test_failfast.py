@@ -34,7 +34,7 @@ def away(host: FakeHost) -> Iterator[None]:
         lines = f"link set lo up\naddress add {OURS}/32 dev lo\n"
         subprocess.run(["ip", "-n", NETNS, "-batch", "-"], input=lines, text=True, check=True)
         environment = os.environ | {"CONSUL_DOCKER_HOST_ROOT": str(host.root)}
-        script = [*enter, str(host.root / SCRIPTS / "away"), "wait"]
+        script = [*enter, str(host.root / SCRIPTS / "dns-gate"), "wait"]
         with subprocess.Popen([*enter, *DNSMASQ]) as server, subprocess.Popen(script, env=environment) as waiting:
             try:
                 yield

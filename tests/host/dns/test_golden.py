@@ -14,7 +14,7 @@ from tests.host.dns.kit import apply, boot, explain, update
 from tests.host.dns.layouts import GROUPS, lay_out, recorded
 
 GOLDEN = Path(__file__).with_name("golden")
-SHIPPED = (f"{SCRIPTS}/defaults.json", f"{SCRIPTS}/dnsmasq.conf", "etc/dnsmasq.d/consul.conf")
+SHIPPED = (f"{SCRIPTS}/defaults.json", f"{SCRIPTS}/templates/dnsmasq.conf", "etc/dnsmasq.d/consul.conf")
 
 
 @pytest.mark.parametrize("group", GROUPS)

@@ -149,7 +149,7 @@ def test_a_word_in_a_name_opens_no_credentials(host: FakeHost, text: str) -> Non
 
 
 OWN_API = "tcp dport 8500 fib daddr type local meta skuid"
-OWN_FILE = ROOT / "tests/golden/default/usr/lib/consul-docker-host/consul.d/agent.json"
+OWN_FILE = ROOT / "tests/golden/default/usr/lib/consul-docker-host/templates/consul.d/agent.json"
 
 
 @pytest.mark.parametrize(

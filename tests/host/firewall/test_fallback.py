@@ -31,7 +31,7 @@ def test_a_boot_starts_no_python(host: FakeHost, network: Network, *, is_docker_
     python = host.replace("python3", "exit 1")
     if is_docker_first:
         host.write("etc/systemd/system/multi-user.target.wants/consul-docker-host.target", "")
-        host.call("usr/lib/consul-docker-host/early", netns=network.host)
+        host.call("usr/lib/consul-docker-host/preload-guard", netns=network.host)
     assert host.call(GUARD, "up", netns=network.host).output == ""
 
     assert not python.exists()

@@ -241,7 +241,7 @@ def test_what_somebody_does_to_the_table_is_undone(host: FakeHost, network: Netw
     assert not network.reaches(network.neighbour)
 
 
-EARLY = "usr/lib/consul-docker-host/early"
+EARLY = "usr/lib/consul-docker-host/preload-guard"
 
 
 @needs_root

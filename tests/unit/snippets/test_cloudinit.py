@@ -94,7 +94,7 @@ def test_a_snippet_is_ascii_whatever_the_settings_say(work: Workspace) -> None:
 def test_inline_snippet_omits_etc_default(plan: Plan) -> None:
     carried = files(cloudinit.inline_snippet(plan, SCRIPTS))
     assert "/etc/default/consul-docker-host" not in carried
-    assert "ROLE" in carried["/usr/lib/consul-docker-host/settings"]["content"]
+    assert "ROLE" in carried["/usr/lib/consul-docker-host/templates/settings"]["content"]
 
 
 def test_modes_are_texts_in_quotes(plan: Plan) -> None:
@@ -127,7 +127,7 @@ def test_a_template_of_terraform_s_leaves_the_small_snippets_alone(every_snippet
 def test_vendor_files_move_to_the_administrator_s_places() -> None:
     assert cloudinit.host_path("usr/lib/systemd/network/x.network") == "/etc/systemd/network/x.network"
     assert cloudinit.host_path("usr/lib/NetworkManager/conf.d/x.conf") == "/etc/NetworkManager/conf.d/x.conf"
-    assert cloudinit.host_path("usr/lib/consul-docker-host/base.sh") == "/usr/lib/consul-docker-host/base.sh"
+    assert cloudinit.host_path("usr/lib/consul-docker-host/shell/base.sh") == "/usr/lib/consul-docker-host/shell/base.sh"
     assert cloudinit.host_path("etc/consul.d/agent.json") == "/etc/consul.d/agent.json"
 
 

@@ -119,7 +119,7 @@ def test_shellcheck_sees_the_scripts_their_parts_and_those_of_the_package_manage
     assert [found.returncode for found in packages.shellcheck(plan)] == [1]
     names = {str(path.relative_to(plan.tree)) for path in seen if path.is_relative_to(plan.tree)}
     assert {entry.path for entry in plan.entries if entry.mode & 0o100} <= names
-    assert {"usr/lib/consul-docker-host/base.sh", "usr/lib/consul-docker-host/defaults"} <= names
+    assert {"usr/lib/consul-docker-host/shell/base.sh", "usr/lib/consul-docker-host/defaults"} <= names
     assert {"postinst", "post"} <= {path.name for path in seen}
 
 

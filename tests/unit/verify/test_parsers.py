@@ -125,7 +125,7 @@ def test_a_refusal_is_not_remembered(work: Workspace, tmp_path: Path, monkeypatc
     [
         ("systemd-analyze", "usr/lib/systemd/system/consul-docker-host-watch.service.j2"),
         ("dnsmasq", "etc/dnsmasq.d/consul.conf.j2"),
-        ("consul", "usr/lib/consul-docker-host/consul.d/client.json.j2"),
+        ("consul", "usr/lib/consul-docker-host/templates/consul.d/client.json.j2"),
         ("nft", "usr/lib/consul-docker-host/guard"),
     ],
 )

@@ -57,7 +57,7 @@ SERVICE = "[Unit]\nDescription=x\n\n[Service]\nExecStart=/bin/true\n"
         ("usr/lib/NetworkManager/conf.d/consul-docker-host.conf", "a\nb", "/usr/lib/NetworkManager/conf.d/consul-docker-host.conf:2: does not end with a line feed"),
         ("usr/lib/NetworkManager/conf.d/consul-docker-host.conf", b"a\n\xff\n", "/usr/lib/NetworkManager/conf.d/consul-docker-host.conf:2: is not UTF-8"),
         ("usr/lib/consul-docker-host/guard", "echo\n", "/usr/lib/consul-docker-host/guard: mode 0755: is executable but not a script"),
-        ("usr/lib/consul-docker-host/base.sh", "#!/bin/sh\n", "/usr/lib/consul-docker-host/base.sh: mode 0644: is a script without the executable bit"),
+        ("usr/lib/consul-docker-host/shell/base.sh", "#!/bin/sh\n", "/usr/lib/consul-docker-host/shell/base.sh: mode 0644: is a script without the executable bit"),
         ("opt/x", "x\n", "/opt/x: lies outside etc/, "),
     ],
 )  # fmt: skip

@@ -53,12 +53,12 @@ def test_the_faults_of_a_tree_and_the_parsers_findings_are_in_one_error(
 ) -> None:
     refused = answer(Verdict.refused, name="nft", findings=(Finding(path="etc/nft", line=7, reason="no"),))
     monkeypatch.setattr(verify, "PARSERS", [Failing(), Judge(refused)])
-    (work.files / "usr/lib/consul-docker-host/consul.d/agent.json.j2").write_text("{")
-    (work.files / "usr/lib/consul-docker-host/consul.d/client.json.j2").write_text("}")
+    (work.files / "usr/lib/consul-docker-host/templates/consul.d/agent.json.j2").write_text("{")
+    (work.files / "usr/lib/consul-docker-host/templates/consul.d/client.json.j2").write_text("}")
     with pytest.raises(BuildError) as caught:
         verify.validate_tree(plan_of(work))
-    assert "/usr/lib/consul-docker-host/consul.d/agent.json:" in caught.value.message
-    assert "/usr/lib/consul-docker-host/consul.d/client.json:" in caught.value.message
+    assert "/usr/lib/consul-docker-host/templates/consul.d/agent.json:" in caught.value.message
+    assert "/usr/lib/consul-docker-host/templates/consul.d/client.json:" in caught.value.message
     assert caught.value.message.endswith("\nnft: /etc/nft:7: no\nrender failed")
 
 

@@ -150,7 +150,7 @@ RESOLVED_RELOADED = _runtime("resolved-settings", "dns")  # uptime when resolved
 RESOLVED_RESTARTED = _runtime("resolved-stub", "dns")  # the same for its stub
 RESOLVER_MODE = _runtime("resolver.mode", "dns")  # how the host's resolver uses dnsmasq, for the shell scripts
 DNS_SAVED = _stored("dns", "dns")  # directory: copies of these files, for a start without Python
-CAUGHT_UP = _runtime("consul.caught-up", "dns")  # the last stop of Consul after which `away` has held queries back
+CAUGHT_UP = _runtime("consul.caught-up", "dns")  # the last stop of Consul after which queries were held back
 JOINED = _runtime("joined", "dns")  # written when the agent has joined, to end UPSTREAM_FALLBACK
 
 # Containers.

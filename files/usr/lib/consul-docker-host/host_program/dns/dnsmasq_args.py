@@ -72,7 +72,7 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
     own_files = [file for file in config.values("resolv-file") if file not in {DEBIAN_FILE, resolv_conf.FILE}]
     # Tools such as Puppet remove what they do not know from /etc/dnsmasq.d, and no package manager restores a conffile.
     is_purged = not os.path.exists(host.path(OUR_FILE)) and not _consul_servers(config)
-    ours = f"{LIBRARY}/dnsmasq.conf" if is_purged else OUR_FILE
+    ours = f"{LIBRARY}/templates/dnsmasq.conf" if is_purged else OUR_FILE
     profiles = read_text(host.path("/sys/kernel/security/apparmor/profiles"))
     test = ("dnsmasq", "--test", "--conf-file=/dev/null", _mapped(host))
     # A test that fails writes "FAILED to start up" into the journal, so none runs that is known to fail.

@@ -130,7 +130,7 @@ def _is_disposable(host: Host, facts: Facts) -> bool:
 
 
 def _shipped(host: Host, name: str) -> Document:
-    document: Document = json.loads(read_text(host.path(f"{LIBRARY}/consul.d/{name}.json")) or "{}")
+    document: Document = json.loads(read_text(host.path(f"{LIBRARY}/templates/consul.d/{name}.json")) or "{}")
     return document
 
 

@@ -1,4 +1,4 @@
-"""Wait until a restarted agent gives right answers; the script `away` holds DNS queries back until then.
+"""Wait until a restarted agent gives right answers; the script `dns-gate` holds DNS queries back until then.
 
 A server answers from its own copy of the catalogue as soon as it has heard of a leader, also before it has applied its
 log again. A client that knows no server yet answers SERVFAIL.

@@ -74,7 +74,7 @@ def _request(host: Host, *, is_server: bool) -> None:
     if is_server or unit != agent_config.PACKAGED_UNIT:
         done = systemd.request_restart(unit)
     else:
-        scripts.ask(host, "stopping", "agent", "--killed", seconds=20)
+        scripts.ask(host, "before-stop", "agent", "--killed", seconds=20)
         run("systemctl", "kill", "--kill-who=main", "--signal=KILL", unit)
         done = run("systemctl", "--no-block", "restart", unit)
     if not done.is_ok:

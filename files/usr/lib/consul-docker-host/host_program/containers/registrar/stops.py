@@ -1,4 +1,4 @@
-"""What the script `stopping` does with the containers' services before the host, Docker or Consul stops."""
+"""What the script `before-stop` does with the containers' services before the host, Docker or Consul stops."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 # Functions that keep DNS working without Python: they restore what host_program/dns/ has saved, and
 # follow the servers that DHCP gives. Needs base.sh.
 # shellcheck shell=sh disable=SC2154
-. "$LIB/files.sh"
+. "$LIB/shell/files.sh"
 
 FILE=$ROOT/etc/resolv.conf
 SAVED=$STATE/dns

@@ -1,6 +1,6 @@
 # Gives shell scripts the keys of /etc/default/consul-docker-host, which only Python parses.
 # shellcheck shell=sh
-. "$LIB/python.sh"
+. "$LIB/shell/python.sh"
 
 # load_config: override the built-in values by this host's own. The copy that `apply` has saved is
 # used while it is current, or if Python is broken.
