@@ -29,7 +29,11 @@ rm -rf /var/lib/consul-docker-host/rendered
 # What a boot falls back to is true of the build machine alone.
 rm -f /var/lib/consul-docker-host/consul.address /var/lib/consul-docker-host/settings.env \
     /var/lib/consul-docker-host/guard.nft /var/lib/consul-docker-host/identity.json
+rm -f /var/lib/consul-docker-host/quick-boot
+# The package in the image may be of an earlier release, which has these.
 rm -rf /var/lib/consul-docker-host/dns /var/lib/consul-docker-host/boot
+# dnsmasq starts with these arguments if Python is broken at the first boot.
+[ ! -d /usr/lib/consul-docker-host/shell ] || consul-docker-host dnsmasq --save
 # That of the agent in a container, which the test of the build machine has used.
 rm -rf /var/lib/consul-docker-host/consul/*
 rm -f /etc/passwd- /etc/shadow- /etc/group- /etc/gshadow-

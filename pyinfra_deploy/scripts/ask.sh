@@ -6,10 +6,7 @@
 lib=${CONSUL_DOCKER_HOST_ROOT:-}/usr/lib/consul-docker-host
 if [ -r "$lib/base.sh" ]; then
     . "$lib/base.sh"
-    for file in "$lib/settings.sh" "$lib/shell/settings.sh"; do
-        # shellcheck source=/dev/null
-        [ ! -r "$file" ] || . "$file"
-    done
+    [ ! -r "$lib/settings.sh" ] || . "$lib/settings.sh"
 elif [ -r "$lib/lib.sh" ]; then
     . "$lib/lib.sh"
 else

@@ -61,7 +61,7 @@ def test_an_apply_without_a_change_asks_systemd_for_nothing(host: FakeHost) -> N
 def test_shell_scripts_get_the_settings_as_python_reads_them(host: FakeHost) -> None:
     """With a broken Python they have those of the last apply."""
     library = host.root / SCRIPTS
-    show = f'. {library}/shell/base.sh; . {library}/shell/settings.sh; load_config; printf %s "$REGISTRATOR_OPTIONS|$HOST_IP"'
+    show = f'. {library}/shell/base.sh; load_config; printf %s "$REGISTRATOR_OPTIONS|$HOST_IP"'
     host.configure('REGISTRATOR_OPTIONS="-tags it\'s,a;b"\n')
     assert host.run(show).stdout == "-tags it's,a;b|"
     host.call(COMMAND, "apply")

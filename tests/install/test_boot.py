@@ -152,7 +152,7 @@ def test_a_new_address_is_advertised(host, lab):
     assert host.output(f"cat /var/lib/{NAME}/consul.address") == address
 
 
-def test_after_a_loss_of_power_everything_is_looked_at(host):
+def test_after_a_loss_of_power_everything_is_rendered(host):
     reboot(host)
     assert_works(host)
     assert early_starts(host) == []

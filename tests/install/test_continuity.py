@@ -101,7 +101,7 @@ def test_queries_wait_whichever_unit_restarts_dnsmasq(host, unit, seconds):
     host.run(f"mkdir -p {drop_in} && printf '[Service]\\nExecStartPre=+/bin/sleep {seconds}\\n' >{drop_in}/slow.conf")
     host.run(f"systemctl daemon-reload && echo '#' >>/etc/dnsmasq.d/changed.conf && systemctl stop {NAME}-{unit}")
     if unit == "boot":
-        host.run(f"install -D /dev/null /var/lib/{NAME}/boot/files")
+        host.run(f"install -D /dev/null /var/lib/{NAME}/quick-boot")
     script = f"""former=$({process})
 systemctl --no-block start {NAME}-{unit}
 until [ "$({process})" != "$former" ] && systemctl --quiet is-active dnsmasq; do

@@ -24,7 +24,7 @@ from tests.install.release_kit import CONFIGURE, install_release, state_of, wait
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.packages import ADDRESS, NAME
 from tests.support.programs import dns_prober
-from tests.support.releases import SECOND
+from tests.support.releases import FOURTH, SECOND
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
 SERVICE = "web.service.eu-1.consul"
@@ -44,6 +44,7 @@ class Upgrade:
     """An upgraded host, what it had under the release, and what the observers have printed."""
 
     host: Host
+    release: str
     state: dict[str, object]
     starts: int
     stored: set[str]
@@ -54,10 +55,10 @@ def starts_of_consul(host):
     return int(host.output("journalctl --sync; journalctl --output=cat --unit=consul.service | grep -c ^Started"))
 
 
-@pytest.fixture(scope="module")
-def upgrade(lab, ready, upstream, distribution, installer):
+@pytest.fixture(scope="module", params=[pytest.param(SECOND, marks=pytest.mark.long), FOURTH])
+def upgrade(request, lab, ready, upstream, distribution, installer):
     with lab.host(ready, name="running-upgrade", resolv_conf=upstream.resolv_conf) as host:
-        install_release(host, SECOND, distribution.family)
+        install_release(host, request.param, distribution.family)
         host.run(CONFIGURE)
         connect(host)
         installer.become_server(host)
@@ -70,12 +71,12 @@ def upgrade(lab, ready, upstream, distribution, installer):
         installer.install(host)
         wait_for_upgrade(host)
         host.run("systemctl stop 'observer-*'")
-        yield Upgrade(host, *before, {name: host.file(f"/run/{name}.out").text for name in OBSERVERS})
+        yield Upgrade(host, request.param, *before, {name: host.file(f"/run/{name}.out").text for name in OBSERVERS})
 
 
-def test_consul_is_restarted_once(upgrade):
-    """Its configuration differs from the release's, for example in `recursors`."""
-    assert starts_of_consul(upgrade.host) == upgrade.starts + 1
+def test_consul_is_restarted_only_for_another_configuration(upgrade):
+    """That of 0.1.0 differs, for example in `recursors`."""
+    assert starts_of_consul(upgrade.host) == upgrade.starts + (upgrade.release == SECOND)
 
 
 @pytest.mark.parametrize("client", ["host", "container"])
@@ -98,7 +99,8 @@ def test_the_guard_is_never_absent(upgrade):
 
 def test_settings_data_and_stored_files_are_kept_and_the_check_passes(upgrade):
     host = upgrade.host
-    assert upgrade.stored - set(host.output(STORED).split()) == set()
+    merged = {f"/var/lib/{NAME}/dns"} if upgrade.release == FOURTH else set()
+    assert upgrade.stored - set(host.output(STORED).split()) == merged
     assert state_of(host) == upgrade.state
     assert_check_passes(host)
 

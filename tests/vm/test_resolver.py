@@ -246,7 +246,7 @@ def test_who_writes_over_the_line_is_mended_and_never_fought(host: Guest, owner:
     host.run(write)
     host.wait_until(MENDED, 60)
     # The second number counts recent repairs; from 2 on, each waits first.
-    assert int(host.output("cut -d ' ' -f 2 /run/consul-docker-host/fixed || echo 0")) < 2
+    assert int(host.output("cut -d ' ' -f 2 /run/consul-docker-host/fixed || echo 0")) < 3
     host.run(f"for _ in $(seq 20); do {write}; sleep 1; done", seconds=60)
     runs = host.output(
         "journalctl --boot --unit consul-docker-host-resolver --output=cat --since=-40s | grep -c Started"

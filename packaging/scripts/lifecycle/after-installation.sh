@@ -20,6 +20,19 @@ compile_program() {
         /usr/lib/consul-docker-host >/dev/null 2>&1 || true
 }
 
+# update_saved_copy: releases 0.2 and 0.3 saved dnsmasq's files apart from Consul's, and 0.3 a third
+# set for the next boot. An image gets dnsmasq's arguments, for a first boot without Python.
+update_saved_copy() {
+    state="$root/var/lib/consul-docker-host"
+    for file in "$state"/dns/*; do
+        [ -f "$file" ] || continue
+        mkdir -p "$state/rendered" && mv -f "$file" "$state/rendered/" || return 0
+    done
+    rm -rf "$state/dns" "${state:?}/boot"
+    [ -n "$root" ] || [ -s "$state/rendered/dnsmasq.env" ] ||
+        consul-docker-host dnsmasq --save 2>/dev/null || true
+}
+
 # extend_policy: add what SELinux's policy does not know about this package, before anything of ours
 # starts. It takes seconds, so it is done once for each text, and only where the host has a policy.
 extend_policy() {

@@ -46,8 +46,8 @@ remove_leftovers() {
     rm -rf "$root/var/lib/consul-docker-host/rendered" \
         "$root/var/lib/consul-docker-host/settings.env"
     # The next installation finds out again how dnsmasq runs without us.
-    rm -rf "$root/var/lib/consul-docker-host/dns" "$root/var/lib/consul-docker-host/boot"
     rm -f "$root/var/lib/consul-docker-host/dnsmasq-off" \
+        "$root/var/lib/consul-docker-host/quick-boot" \
         "$root/var/lib/consul-docker-host/consul.address" \
         "$root/var/lib/consul-docker-host/consul.servers" \
         "$root/var/lib/consul-docker-host/consul.version" \

@@ -32,15 +32,10 @@ undo_everything() {
         mkdir -p /run/consul-docker-host
         : >/run/consul-docker-host/removed
         remove_applications
-        # The units that would restore the others are stopped first.
-        stop consul-docker-host-join.service consul-docker-host-upkeep.timer \
-            consul-docker-host-upkeep.service consul-docker-host-backup.timer \
-            consul-docker-host-backup.service consul-docker-host-metrics.timer \
-            consul-docker-host-metrics.service
-        stop consul-docker-host-resolver.path consul-docker-host-resolver.service \
-            consul-docker-host-late.path consul-docker-host-late.service \
-            consul-docker-host-watch.service consul-docker-host-registrator.service \
-            consul-docker-host-boot.service
+        # What would restore the rest is stopped first.
+        stop 'consul-docker-host-*.timer' 'consul-docker-host-*.path'
+        # shellcheck disable=SC2046
+        stop $(our_services | grep -vE -e '-(agent|away|guard|link|restart)[.]')
         # The registrations are removed while Consul still has the address.
         consul-docker-host forget || true
         [ ! -d /etc/consul-docker-host/cluster ] || consul-docker-host discard-keyring || true
@@ -49,10 +44,10 @@ undo_everything() {
     undo_engine_dns
     is_running_system || return 0
 
-    stop consul-docker-host.target consul-docker-host-agent.service \
-        consul-docker-host-guard.service consul-docker-host-link.service
+    stop consul-docker-host.target
     stop_consul
-    stop consul-docker-host-away.service consul-docker-host-held.service
+    # shellcheck disable=SC2046
+    stop $(our_services | grep -v -e '-restart[.]')
     /usr/lib/consul-docker-host/dns-gate undo || true
     systemctl unset-environment CONSUL_HTTP_ADDR CONSUL_RPC_ADDR >/dev/null 2>&1 || true
     /usr/lib/consul-docker-host/resolver undo || true
@@ -77,6 +72,11 @@ remove_applications() {
 }
 
 stop() { systemctl stop "$@" >/dev/null 2>&1 || true; }
+
+our_services() {
+    systemctl list-units --plain --no-legend 'consul-docker-host-*.service' 2>/dev/null |
+        awk '{ print $1 }'
+}
 
 # stop_consul: stop a Consul that only our target starts. A server stops at once and exits with 1,
 # which our drop-in declares a success. A client takes 5 s to leave its cluster, and nothing waits

@@ -83,6 +83,16 @@ def test_the_agent_keeps_its_address_while_the_host_has_it(host, listed, wanted)
     assert f" -bind={wanted} " in docker_runs(calls)[1]
 
 
+@pytest.mark.parametrize(("lines", "wanted"), [("", "10.1.2.3"), ("HOST_IP=10.9.9.9\n", "10.9.9.9")])
+def test_without_python_the_agent_has_its_last_address(host, lines, wanted):
+    calls = host.fake("docker")
+    host.configure(lines)
+    host.script("agent", "run")
+    host.replace("python3", "exit 1")
+    host.script("agent", "run")
+    assert f" -bind={wanted} " in docker_runs(calls)[1]
+
+
 def test_the_agents_user_is_made_once(host: FakeHost) -> None:
     host.fake("docker")
     record = host.fake("useradd")

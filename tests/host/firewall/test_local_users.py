@@ -64,7 +64,7 @@ def test_a_secret_in_retry_join_is_in_no_list_of_processes(host: FakeHost) -> No
     auto_join = f"provider=aws tag_key=consul secret_access_key={PRIVATE}"
     host.configure(f'RETRY_JOIN="{auto_join}"\nHOST_IP=10.0.0.5\n')
     host.script("render", "consul", "--render")
-    assert PRIVATE in host.run(f". {SCRIPTS}/shell/base.sh; . {SCRIPTS}/shell/settings.sh; load_config; echo $RETRY_JOIN").stdout
+    assert PRIVATE in host.run(f". {SCRIPTS}/shell/base.sh; load_config; echo $RETRY_JOIN").stdout
     assert PRIVATE not in "".join(path.read_text() for path in calls if path.exists())
 
 

@@ -223,3 +223,18 @@ def test_the_guard_does_not_wait_for_a_firewall_that_may_itself_wait_for_dnsmasq
     host.write("usr/lib/systemd/system/nftables.service", EARLY)
     host.write("etc/systemd/system/nftables.service", LATE)
     assert FIREWALL not in generate(host, folder)
+
+
+@pytest.mark.parametrize(
+    ("files", "is_left_alone"),
+    [
+        ((), False),
+        (("var/lib/{}/dnsmasq-everywhere",), True),
+        (("var/lib/{}/dnsmasq-everywhere", "var/lib/{}/rendered/dnsmasq.env"), False),
+        (("var/lib/{}/dnsmasq-everywhere", "run/{}/dnsmasq.env"), False),
+    ],
+)
+def test_an_existing_dnsmasq_keeps_its_command_until_ours_is_rendered(host, folder, files, is_left_alone):
+    for name in files:
+        host.write(name.format("consul-docker-host"), "text")
+    assert ("early/dnsmasq.service.d/50-consul-docker-host.conf" in generate(host, folder)) is is_left_alone

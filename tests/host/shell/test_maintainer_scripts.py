@@ -225,3 +225,15 @@ def test_a_repeated_removal_still_disables_a_dnsmasq_in_another_name_servers_way
     for steps in ("remove_leftovers", "remove_leftovers; stop_dnsmasq remedy"):
         run(["sh", "-euc", f". {SCRIPTS}/lifecycle/after-removal.sh; {steps}"], env=environment)
     assert (root / "calls").read_text().splitlines()[-1] == "disable --now dnsmasq.service"
+
+
+def test_an_upgrade_merges_the_saved_copies_of_earlier_releases(root: Path) -> None:
+    state = root / "var/lib/consul-docker-host"
+    former = ("rendered/whole", "dns/dnsmasq.env", "dns/resolver.mode", "boot/files", "boot/dnsmasq/dnsmasq.env")
+    for name in former:
+        (state / name).parent.mkdir(parents=True, exist_ok=True)
+        (state / name).write_text(name)
+    for _ in range(2):
+        call(root, "lifecycle/after-installation.sh", "update_saved_copy")
+        assert sorted(path.read_text() for path in (state / "rendered").iterdir()) == sorted(former[:3])
+        assert sorted(path.name for path in state.iterdir()) == ["before", "rendered"]

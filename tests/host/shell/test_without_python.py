@@ -94,28 +94,22 @@ def test_apply_starts_the_units_which_fall_back_and_names_python_in_one_line(
     host: FakeHost, take_python: Take, kind: str
 ) -> None:
     path = take_python(kind)
-    host.write("etc/resolv.conf", "nameserver 192.0.2.1\n")
     record = host.fake("systemctl", "case $1 in is-active) echo inactive; exit 3 ;; esac")
     steps = f"""
 export PATH={path}
 /{COMMAND} apply || echo exit $?
 set -e
 cd /{SCRIPTS}
-{{ ./link check; ./guard up; ./dnsmasq; }} 2>/dev/null
+{{ ./link check; ./guard up; }} 2>/dev/null
 nft list table ip consul_docker_host
-cat /etc/environment /run/consul-docker-host/dnsmasq.env /run/consul-docker-host/resolv.conf
+cat /etc/environment
 """
     done = run_in_place(host, steps)
     (line,) = done.stderr.splitlines()
     assert line.startswith("consul-docker-host: python3 ")
     assert line.endswith("; until then changed settings are not applied")
     assert done.stdout.startswith("exit 1\n")
-    for text in (
-        'iifname "docker0"',
-        "CONSUL_HTTP_ADDR=169.254.1.1:8500\n",
-        "--listen-address=169.254.1.1",
-        "192.0.2.1",
-    ):
+    for text in ('iifname "docker0"', "CONSUL_HTTP_ADDR=169.254.1.1:8500\n"):
         assert text in done.stdout
     assert "--no-block start consul-docker-host.target" in record.read_text()
 

@@ -33,3 +33,18 @@ def test_the_tables_give_the_same_user_where_the_kernel_does_not_answer(connecti
     assert sockets.acceptor(client, server.getsockname(), 0) is None
     with server.accept()[0]:
         assert sockets.acceptor(client, server.getsockname(), 0) == os.geteuid()
+
+
+@pytest.mark.parametrize(("family", "address"), [(socket.AF_INET, "127.0.0.2"), (socket.AF_INET6, "::1")])
+def test_the_kernel_lists_a_listener_as_its_tables_do(family, address):
+    with socket.create_server((address, 0), family=family) as server:
+        listener = (address, server.getsockname()[1], os.geteuid())
+        assert listener in socket_diag.listeners()
+        assert listener in sockets.read(process=os.getpid())
+    assert listener not in socket_diag.listeners()
+
+
+def test_the_tables_list_the_listeners_where_the_kernel_refuses(connection, monkeypatch):
+    monkeypatch.setattr(socket_diag, "SOCK_DIAG_BY_FAMILY", 99)
+    assert socket_diag.listeners() is None
+    assert sockets.owner(connection[0].getsockname()) == os.geteuid()

@@ -1,4 +1,4 @@
-"""Save at a shutdown what the next boot needs to start Consul and dnsmasq without Python; boot.sh is the other half.
+"""Prepare at a shutdown that Consul and dnsmasq start from the saved copy; shell/saved.sh is the other half.
 
 That is done only if a start would change no file now, and would do nothing besides writing these files.
 """
@@ -19,6 +19,7 @@ from host_program.consul.stored import data, identity, keyring
 from host_program.dns import dnsmasq_conf, resolv_conf
 from host_program.dns import plan as dns_plan
 from host_program.dns.backends import resolved
+from host_program.dns.files import saved_path
 from host_program.dns.mode import Mode
 from host_program.firewall import monitor
 from host_program.settings import FILE, LIBRARY, Host, membership, shell
@@ -42,6 +43,7 @@ OF_SYSTEM = (
     *("/etc/passwd", "/etc/group", "/etc/sysctl.conf", "/etc/sysctl.d", "/etc/default/dnsmasq"),
     *("/etc/apparmor.d/usr.sbin.dnsmasq", "/etc/systemd/resolved.conf", "/etc/systemd/resolved.conf.d"),
 )
+INTERFACES = "/sys/class/net/"
 # The host changes these as it runs, and no start reads them.
 CHANGING = (state.NEXT_BOOT, state.GUARD_RULES_SAVED, state.CONSUL_DATA)
 
@@ -56,21 +58,20 @@ def main(host: Host, arguments: list[str]) -> int:
         say(f"the next boot renders the files again, because {reason}")
         return 0
 
-    os.makedirs(host.path(state.NEXT_BOOT), mode=0o700)
     started = (restarts.consul(host), restarts.consul_ours(host), restarts.consul_reloaded(host))
-    _save(host, "consul", OF_CONSUL, started)
-    _save(host, "dnsmasq", OF_DNSMASQ, (restarts.DNSMASQ,))
+    _complete_copy(host, (*started, restarts.DNSMASQ))
     network, upstreams = advertise.Network(host), dnsmasq.observed.names.upstreams.path
     variables = {
         "uplink": network.default_interface,
         "address": identity.observe(host, config, network).address,
         "data": host.path(data.directory(host, config)),
+        "interfaces": " ".join(_interfaces(host)),
         "upstreams": host.path(upstreams) if upstreams and upstreams != state.UPSTREAM_SERVERS else "",
     }
     lines = [f"{name}={shlex.quote(value)}" for name, value in variables.items()]
     lines.append(f"set -- {shlex.join(host.path(path) for path in inputs(host, config))}\n")
     text = "\n".join(lines).encode(errors="surrogateescape")
-    write_private(host.path(f"{state.NEXT_BOOT}/inputs"), text, group=-1, mode=0o600)
+    write_private(host.path(state.NEXT_BOOT), text, group=-1, mode=0o600)
     return 0
 
 
@@ -137,14 +138,20 @@ def _unit_inputs(host: Host, name: str) -> Iterator[str]:
         yield entry.value.lstrip("-").strip("\"'")
 
 
-def _save(host: Host, service: str, files: Iterable[str], started: Iterable[restarts.Inputs]) -> None:
-    """Copy a service's small files below /run, with the records that its start would write."""
-    directory = host.path(f"{state.NEXT_BOOT}/{service}")
-    os.mkdir(directory)
-    for path in files:
-        if (content := read_bytes(host.path(path))) is not None:
-            mode = os.stat(host.path(path)).st_mode & 0o777
-            write_private(f"{directory}/{os.path.basename(path)}", content, group=-1, mode=mode)
-    for each in started:
-        content = restarts.fingerprint(host, each).encode()
-        write_private(f"{directory}/{os.path.basename(each.record)}", content, group=-1, mode=0o600)
+def _interfaces(host: Host) -> list[str]:
+    """Return the interfaces and the ports of bridges without those of containers; the script "watch" compares them."""
+    paths = matching(host, f"{INTERFACES}*", f"{INTERFACES}*/brif/*")
+    return [path.removeprefix(INTERFACES) for path in paths if not os.path.basename(path).startswith("veth")]
+
+
+def _complete_copy(host: Host, started: Iterable[restarts.Inputs]) -> None:
+    """Add the small files that a start writes below /run to the saved copy, and the records of that start."""
+    contents = {path: read_bytes(host.path(path)) for path in (*OF_CONSUL, *OF_DNSMASQ)}
+    records = {each.record: restarts.fingerprint(host, each).encode() for each in started}
+    for path, content in {**contents, **records}.items():
+        saved = state.StateFile(saved_path(path))
+        if content is None:
+            saved.remove(host)
+        else:
+            mode = 0o600 if path in records else os.stat(host.path(path)).st_mode & 0o777
+            write_private(host.path(saved), content, group=-1, mode=mode)

@@ -9,6 +9,7 @@ import contextlib
 import enum
 import io
 from collections.abc import Iterator
+from functools import cached_property
 
 from host_program import restarts, state
 from host_program.applications import plan as applications_plan
@@ -21,7 +22,7 @@ from host_program.dns import plan as dns_plan
 from host_program.firewall import firewall_block
 from host_program.firewall import plan as firewall_plan
 from host_program.settings import Host, load_host, shell
-from host_program.system import changes, process_table, scripts, systemd
+from host_program.system import changes, process_table, scripts, systemd, unit_files
 from host_program.system.changes import Change
 from host_program.system.files import locked, read_text
 from host_program.system.output import PROGRAM, say
@@ -29,17 +30,6 @@ from host_program.system.process import have, run
 
 TARGET = f"{PROGRAM}.target"
 SHUTDOWN = f"{PROGRAM}-shutdown.service"
-# Our units that stay active, beside Consul, dnsmasq and those for containers.
-OWN_UNITS = (
-    TARGET,
-    f"{PROGRAM}-boot.service",
-    f"{PROGRAM}-clock.timer",
-    f"{PROGRAM}-late.path",
-    f"{PROGRAM}-resolver.path",
-    f"{PROGRAM}-link.service",
-    f"{PROGRAM}-watch.service",
-    systemd.GUARD,
-)
 RELOAD = changes.command("systemd", "reload systemd's units", "systemctl", "daemon-reload", seconds=120)
 
 
@@ -96,7 +86,7 @@ class Reconciliation:
         with self._locked(state.DNSMASQ_LOCK):
             dnsmasq = dns_plan.dnsmasq(self.host, consul_servers=consul.dns_servers, forget_servers=clear_stale_markers)
             if self.mode is Mode.RENDER:
-                yield from (change for change in dnsmasq.changes if not change.path.startswith(state.DNS_SAVED))
+                yield from (change for change in dnsmasq.changes if not change.path.startswith(state.SAVED))
                 return
             yield from dnsmasq.changes
         yield from shell.save(self.host)
@@ -182,20 +172,25 @@ class Reconciliation:
             yield RELOAD
 
     def _show_units(self) -> dict[str, systemd.Unit]:
-        return systemd.show(
-            *OWN_UNITS, self.host.built_in.consul_unit, systemd.DNSMASQ, systemd.REGISTRATOR, SHUTDOWN, seconds=30
-        )
+        return systemd.show(*self._lasting_units, seconds=30)
+
+    @cached_property
+    def _lasting_units(self) -> list[str]:
+        """The target, and what stays active of the units that it wants; applications have a plan of their own."""
+        target = unit_files.load(self.host, TARGET)
+        wanted = (name for entry in target.all("Wants", "Unit") for name in entry.value.split()) if target else ()
+        lasting = (name for name in wanted if "@" not in name and _is_lasting(self.host, name))
+        return list(dict.fromkeys((TARGET, *lasting, self.host.built_in.consul_unit, systemd.DNSMASQ)))
 
     def _stopped(self, units: dict[str, systemd.Unit]) -> list[str]:
         """Return the units that the target would start."""
         host, consul = self.host, self.host.built_in.consul_unit
         has_engine = have("docker") or have("podman")
         wanted = {
-            **dict.fromkeys(OWN_UNITS, True),
+            **dict.fromkeys(self._lasting_units, True),
             consul: not state.OTHER_AGENT.exists(host) and (consul == "consul.service" or has_engine),
             systemd.DNSMASQ: not state.DNSMASQ_OFF.exists(host),
             systemd.REGISTRATOR: has_engine and not state.OTHER_REGISTRAR.exists(host),
-            SHUTDOWN: True,
         }
         shown = (units.get(name) or systemd.Unit(name) for name, is_wanted in wanted.items() if is_wanted)
         return [unit.name for unit in shown if not (unit.is_missing or unit.is_masked or unit.active in systemd.UP)]
@@ -234,6 +229,11 @@ class Reconciliation:
 
     def _script(self, subject: str, text: str, *argv: str) -> Change:
         return Change(subject, text, lambda: scripts.execute(self.host, *argv))
+
+
+def _is_lasting(host: Host, name: str) -> bool:
+    unit = unit_files.load(host, name) if name.endswith(".service") else None
+    return unit is None or unit.last("RemainAfterExit") == "yes" or unit.last("Restart") == "always"
 
 
 def _is_up(units: dict[str, systemd.Unit], name: str) -> bool:

@@ -1,7 +1,7 @@
 """List every state file of a host, with who writes it and what it says.
 
-Files below /var/lib outlive a boot and an upgrade, so their names and formats never change. Those below /run last until
-the next boot, but an upgrade finds them too. Shell scripts and units test some of both directly.
+Files below /var/lib outlive a boot and an upgrade, so a new name or format needs a migration. Those below /run last
+until the next boot, but an upgrade finds them too. Shell scripts and units test some of both directly.
 """
 
 from __future__ import annotations
@@ -86,8 +86,12 @@ CONSUL_RELOADED = _runtime("consul-reload.started", "restarts")  # the same of w
 DNSMASQ_STARTED = _runtime("dnsmasq.started", "restarts")
 REGISTRAR_STARTED = _runtime("registrator.started", "restarts")
 
-# A boot without Python.
-NEXT_BOOT = _stored("boot", "boot")  # directory: files for /run, and the checksums of what they depend on
+# A start without Python.
+SAVED = _stored("rendered", "boot")  # directory: a copy of Consul's and dnsmasq's files below /run
+CONSUL_SAVED = DNS_SAVED = SAVED
+FORMER_DNS_SAVED = _stored("dns", "package")  # directory of 0.2 and 0.3, which an upgrade moves into SAVED
+FORMER_NEXT_BOOT = _stored("boot", "package")  # directory of 0.3, which an upgrade removes
+NEXT_BOOT = _stored("quick-boot", "boot")  # what that copy depends on, with checksums, for shell/saved.sh
 BOOTED = _runtime("booted", "boot")  # marker: multi-user.target was reached
 
 # Consul.
@@ -95,7 +99,6 @@ CONSUL_BELOW = _runtime("base.d", "consul")  # directory: what the administrator
 CONSUL_ABOVE = _runtime("consul.d", "consul")  # directory: what overrides them
 CONSUL_TLS = _runtime("tls", "consul")  # directory: copies of the certificates
 CONSUL_COMPLETE = _runtime("consul.whole", "consul")  # marker: these three are complete
-CONSUL_SAVED = _stored("rendered", "consul")  # directory: a copy of them, for a start without Python
 CONSUL_LOCK = _runtime("render.lock", "consul")
 CONSUL_SERVERS = _runtime("consul.servers", "consul")  # dnsmasq's lines for Consul's domains, where they are unusual
 CONSUL_SERVERS_SAVED = _stored("consul.servers", "consul")
@@ -149,7 +152,6 @@ NETBIRD_INSISTS = _runtime("netbird", "dns")  # marker: NetBird does so
 RESOLVED_RELOADED = _runtime("resolved-settings", "dns")  # uptime when resolved was last restarted for our server
 RESOLVED_RESTARTED = _runtime("resolved-stub", "dns")  # the same for its stub
 RESOLVER_MODE = _runtime("resolver.mode", "dns")  # how the host's resolver uses dnsmasq, for the shell scripts
-DNS_SAVED = _stored("dns", "dns")  # directory: copies of these files, for a start without Python
 CAUGHT_UP = _runtime("consul.caught-up", "dns")  # the last stop of Consul after which queries were held back
 JOINED = _runtime("joined", "dns")  # written when the agent has joined, to end UPSTREAM_FALLBACK
 

@@ -18,6 +18,7 @@ umask 022
 
 # shellcheck source=/dev/null
 . "$LIB/defaults"
+. "$LIB/shell/python.sh"
 
 # The administrator has an interface of the usual name ("link place").
 [ ! -e "$STATE/other-link" ] || read -r INTERFACE <"$STATE/other-link" || :
@@ -33,12 +34,8 @@ have() { command -v "$1" >/dev/null 2>&1; }
 is_systemd() { [ -z "$ROOT" ] && [ -d /run/systemd/system ] && have systemctl; }
 is_active() { is_systemd && systemctl --quiet is-active "$1" 2>/dev/null; }
 
-# texts FILE...: print the files. Other programs and users write some of the directories that are
-# read, and a pipe or a device would never end; no file of settings is larger than 16 MB.
-texts() { run_on_regular_files cat "$@" || :; }
-
-# run_on_regular_files COMMAND FILE...: return 1 without a fork if there are none. The owner of a
-# directory may replace a file by a pipe after the test, so the command has a timeout.
+# run_on_regular_files COMMAND FILE...: skip pipes, devices and files above 16 MB, which others may
+# have put there. They may do so after the test as well, so the command has a timeout.
 run_on_regular_files() {
     run_command=$1
     shift
@@ -63,10 +60,18 @@ is_address_up() {
     esac
 }
 
-# set_now: set $now to the seconds since the boot, because the clock may be set back
-set_now() {
+# read_counter NAME: set $count to the number in a file below /run; to 0 if that is 10 s old
+read_counter() {
+    last=-10 count=0
+    [ ! -r "$RUN/$1" ] || read -r last count <"$RUN/$1" || :
     read -r now _ </proc/uptime
-    now=${now%.*}
+    [ $((${now%.*} - last)) -lt 10 ] || count=0
+}
+
+# write_counter NAME NUMBER: write it with the uptime, because the clock may be set back
+write_counter() {
+    read -r now _ </proc/uptime
+    mkdir -p "$RUN" && say "${now%.*} $2" >"$RUN/$1"
 }
 
 die() {

@@ -30,12 +30,9 @@ has_image() {
     [ "$image" = "$1" ] || docker tag "${image%:*}@${1##*@}" "$image"
 }
 
-# wait_for COMMAND...: repeat the command until it succeeds, with growing pauses
-wait_for() { wait_long_for 8 "$@"; }
-
-# wait_long_for SECONDS COMMAND...: the same, with pauses of up to that length. A registry may be
-# unreachable for hours.
-wait_long_for() {
+# wait_for SECONDS COMMAND...: repeat the command until it succeeds, with pauses that grow to that
+# length. A registry may be unreachable for hours.
+wait_for() {
     longest=$1
     shift
     pause=2

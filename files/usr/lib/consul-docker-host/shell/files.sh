@@ -27,11 +27,9 @@ install_as() (
     # The name contains the PID, because an apply and a start may write at the same time.
     new=$file.consul-docker-host-$$
     trap 'rm -f "$new" "$new-old"' EXIT
-    if reason=$({ copy_of "$file" "$new" && "$@" >"$new"; } 2>&1); then
+    if reason=$({ { [ ! -e "$file" ] || cp -p "$file" "$new"; } && "$@" >"$new"; } 2>&1); then
         [ ! -e "$file" ] || ! cmp -s "$file" "$new" || exit 1
-        if have restorecon; then
-            restorecon "$new" 2>/dev/null || :
-        fi
+        ! have restorecon || restorecon "$new" 2>/dev/null || :
         if reason=$(mv -f "$new" "$file" 2>&1); then
             trap - EXIT
             exit 0
@@ -65,9 +63,6 @@ open_above() (
 
 # label_like FILE COPY: give the copy the SELinux label of the file, if this host has labels
 label_like() { [ ! -d /sys/fs/selinux ] || chcon --reference="$1" "$2" 2>/dev/null || :; }
-
-# copy_of FILE NEW: if FILE exists, copy it to NEW with its mode and owner
-copy_of() { [ ! -e "$1" ] || cp -p "$1" "$2"; }
 
 # overwrite FILE NEW: write NEW's content into FILE if there is enough space; otherwise print the
 # reason and leave FILE unchanged

@@ -1,5 +1,5 @@
 # Functions to run the Python program from shell scripts.
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2154
 
 # program ARGUMENT...: run it with a time limit, because a start of Consul waits for it; a caller
 # that may wait longer sets $limit (s)
@@ -26,14 +26,25 @@ attempt() {
     return 1
 }
 
+# load_config: override the built-in values by this host's own, which only Python parses. The copy
+# that `apply` has saved is used while it is current, or if Python is broken.
+load_config() {
+    config=$ROOT/etc/default/consul-docker-host
+    saved=$STATE/settings.env
+    [ -e "$config" ] || return 0
+    # shellcheck disable=SC3013 # every shell of the supported systems has -nt
+    if ! [ "$saved" -nt "$config" ] && assignments=$(program shell-settings 2>/dev/null); then
+        eval "$assignments"
+    elif [ -r "$saved" ]; then
+        # shellcheck source=/dev/null
+        . "$saved"
+    fi
+}
+
 # python_fault: print why Python does not run, and the remedy; exit with 1 if it runs
 python_fault() (
-    install='dnf install'
-    reinstall='dnf reinstall'
-    if command -v apt-get >/dev/null 2>&1; then
-        install='apt-get install'
-        reinstall='apt-get install --reinstall'
-    fi
+    install='apt-get install' reinstall='apt-get install --reinstall'
+    command -v apt-get >/dev/null 2>&1 || install='dnf install' reinstall='dnf reinstall'
     if ! command -v python3 >/dev/null 2>&1; then
         printf '%s\n' "python3 is missing: $install python3"
         exit

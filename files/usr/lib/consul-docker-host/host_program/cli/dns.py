@@ -19,7 +19,12 @@ POLL_SECONDS = 2
 
 
 def dnsmasq(host: Host, arguments: list[str]) -> int:
-    """Write dnsmasq's arguments: before its start, --now, or with --retry once our address is free; or its --hosts."""
+    """Write dnsmasq's arguments: before its start, --now, or with --retry once our address is free.
+
+    --hosts writes only its copy of /etc/hosts, and --save only the arguments for a first boot without Python.
+    """
+    if arguments == ["--save"]:
+        return 0 if execute(plan.first_arguments(host)) else REPORTED
     if arguments == ["--hosts"]:
         return 0 if execute(plan.hosts_copy(host, hosts.observe(host)[0])) else REPORTED
     if arguments == ["--retry"]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from host_program import restarts
 from host_program.settings import Host
 from host_program.settings.shell import as_assignments
-from host_program.system.output import say
+from host_program.system.changes import REPORTED
+from host_program.system.output import Failure, say, warn
 
 
 def print_advertised_address(host: Host, arguments: list[str]) -> int:
@@ -21,16 +22,20 @@ def print_advertised_address(host: Host, arguments: list[str]) -> int:
 
 
 def print_selected_address(host: Host, arguments: list[str]) -> int:
-    """Print the address that the settings choose, if they do; exit with 1 while the host does not have it."""
+    """Print the address for an agent in a container, or report that the host does not have it yet."""
     del arguments
-    from host_program.consul.advertise import required  # noqa: PLC0415 - importing it takes most of the time of a start
+    from host_program.consul import advertise  # noqa: PLC0415 - importing it takes most of the time of a start
 
-    say(required(host))
+    try:
+        say(advertise.of_container(host))
+    except Failure as failure:
+        warn(str(failure))
+        return REPORTED
     return 0
 
 
 def print_settings(host: Host, arguments: list[str]) -> int:
-    """Print the host's own settings for settings.sh."""
+    """Print the host's own settings for shell/python.sh."""
     del arguments
     say(*as_assignments(host))
     return 0

@@ -103,6 +103,13 @@ VALUES: dict[str, dict[str, object]] = {
     },
     "facts.ports": {"USER": re.compile(r'\("(.{1,15})",pid=(\d+),fd=\d+\)(?=,\("|\)\s*$)')},
     "links.joined": {"APPLY": "then: consul-docker-host apply"},
+    "reconcile": {
+        "OWN_UNITS": (
+            "consul-docker-host.target",
+            *(f"consul-docker-host-{name}" for name in ("boot.service", "clock.timer", "late.path", "resolver.path")),
+            *(f"consul-docker-host-{name}.service" for name in ("link", "watch", "guard")),
+        )
+    },
     "registrar.main": {"GRACE": 10.0},
     "restart_consul": {"LOCK_SECONDS": 300},
     "root_agent": {

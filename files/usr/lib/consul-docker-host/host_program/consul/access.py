@@ -8,6 +8,7 @@ endpoint: there the agent's default token has the rights of the level (member.py
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from typing import Any
 
@@ -76,7 +77,7 @@ def is_found_closed(host: Host, theirs: AgentConfig) -> bool:
     Only the first rendering decides: later changes of the administrator's files do not say what containers were used
     to. The package's installation finds the same by the usual ports, if Consul runs at that moment.
     """
-    if agent_config.is_unknown(host, theirs) or state.CONSUL_SAVED.exists(host):
+    if agent_config.is_unknown(host, theirs) or os.path.exists(host.path(f"{state.SAVED}/consul.d")):
         return False
     served = [each for each in endpoints.apis(host, Effective(theirs, theirs, has_ours=False)) if each.places]
     return bool(served) and all(each.is_local for each in served)

@@ -130,6 +130,16 @@ def required(host: Host) -> str:
     raise Failure("; ".join(private_network.absence(host)))
 
 
+def of_container(host: Host) -> str:
+    """Return the address for an agent in a container; raise Failure while the host has none."""
+    if address := required(host):
+        return address
+    last = state.CONSUL_ADDRESS.read(host).strip()
+    if address := last if Network(host).has(last) else _source("-4", "192.0.2.1"):
+        return address
+    raise Failure("Consul waits for a default route; without one, set HOST_IP")
+
+
 def _of_running_agent(host: Host) -> dict[str, str]:
     """Return the notes for the address of a running agent that this release of the package has not started."""
     files = []

@@ -23,7 +23,7 @@ from host_program.system.process import run
 # Debian's resolvconf writes the servers of the network into this file.
 DEBIAN_FILE = "/run/dnsmasq/resolv.conf"
 PRIVATE = r"10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|100\.|169\.254\.|127\.|f[cde]"
-# Stands for the upstream servers in the saved command line; dns-fallback.sh puts those of the day in its place.
+# Stands for the upstream servers in the saved command line; shell/dns.sh puts those of the day in its place.
 PLACEHOLDER = "@SERVERS@"
 # dnsmasq repeats a query that a restarting Consul has missed, sooner than the client would after 5 s.
 RETRY = "--fast-dns-retry=250"

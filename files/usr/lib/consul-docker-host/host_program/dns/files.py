@@ -38,10 +38,17 @@ def put_in_place(host: Host, path: str, text: str) -> Iterator[Change]:
 
 
 def save(host: Host, path: str, text: str | None) -> Iterator[Change]:
-    """Yield the change of a file's copy, which the shell scripts use while Python is broken (dns-fallback.sh)."""
+    """Yield the change of a file's saved copy, which the shell scripts use without Python (shell/dns.sh)."""
+    # Only root and Consul may enter it, and `plan` of another user would report each file.
+    is_closed = state.SAVED.exists(host) and not os.access(host.path(state.SAVED), os.X_OK)
     # An image under construction would get the servers of the build machine.
-    if systemd.is_booted(host) and not state.REMOVED.exists(host):
-        yield from optional(put(host, f"{state.DNS_SAVED}/{os.path.basename(path)}", text))
+    if systemd.is_booted(host) and not state.REMOVED.exists(host) and not is_closed:
+        yield from optional(put(host, saved_path(path), text))
+
+
+def saved_path(path: str) -> str:
+    """Return where the saved copy has a file of /run."""
+    return f"{state.SAVED}/{os.path.basename(path)}"
 
 
 def followed_by(steps: Iterable[Change], action: Callable[[], object]) -> Iterator[Change]:

@@ -88,6 +88,23 @@ def dnsmasq(
     return DnsmasqPlan(tuple(changes), arguments.local_networks_only, port.holder(host.built_in.address), observed)
 
 
+def first_arguments(host: Host) -> Iterator[Change]:
+    """Yield the change that saves arguments for a first boot without Python, unless some are saved.
+
+    They name no server and no host, because an image must have nothing of the machine that builds it.
+    """
+    path = files.saved_path(state.DNSMASQ_ARGUMENTS)
+    if read_text(host.path(path)):
+        return
+    vendor = vendor_args.observe(host, unit_files.load(host, systemd.DNSMASQ)).arguments
+    facts = dnsmasq_args.observe(host, vendor, dnsmasq_conf.read_for(host, vendor), port53.observe(host, ""))
+    names = Names(Upstreams(state.UPSTREAM_SERVERS), consul_servers="", domain_servers="", has_loopback_name=False)
+    arguments = dnsmasq_args.render(host, facts, names)
+    # The guard's built-in rules would let every network ask such a dnsmasq.
+    if not arguments.local_networks_only:
+        yield from files.put(host, path, dnsmasq_args.environment_file(arguments.saved))
+
+
 def follow(host: Host) -> DnsmasqPlan | None:
     """Plan only the files that dnsmasq reads while it runs, as after a new lease; None if its arguments may change."""
     words = dnsmasq_conf.current_arguments(host)

@@ -1,4 +1,4 @@
-"""Hand the parsed settings to shell scripts, which do not read the settings file themselves (settings.sh)."""
+"""Hand the parsed settings to shell scripts, which do not read the settings file themselves (python.sh)."""
 
 from __future__ import annotations
 

@@ -57,6 +57,10 @@ class Holder(NamedTuple):
 
 def read(root: str = "", *, process: int | None = None) -> Iterator[Listener]:
     """Yield every socket that listens for TCP, by the tables below ``root``; in our network, or that of a process."""
+    # To print a table the kernel walks through all its buckets of connections, before each request to Consul.
+    if not root and process is None and (listed := socket_diag.listeners()) is not None:
+        yield from map(Listener._make, listed)
+        return
     for table in TABLES if process is None else (each.replace("/net/", f"/{process}/net/") for each in TABLES):
         with contextlib.suppress(OSError), open_regular(root + table) as file:
             for fields in (line.decode("ascii", "replace").split(None, 10) for line in islice(file, 1, None)):

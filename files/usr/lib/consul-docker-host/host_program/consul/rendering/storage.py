@@ -19,7 +19,7 @@ SUBJECT = "consul"
 DIRECTORIES = (state.CONSUL_BELOW, state.CONSUL_ABOVE, state.CONSUL_TLS)
 MODE = 0o640
 # The marker file of a complete copy.
-SAVED_COMPLETE = f"{state.CONSUL_SAVED}/whole"
+SAVED_COMPLETE = f"{state.SAVED}/whole"
 
 
 class Stored(NamedTuple):
@@ -108,7 +108,7 @@ def _modified(host: Host, path: str) -> int:
 
 def save(host: Host, wanted: Mapping[str, bytes], group: int) -> Iterator[Change]:
     """Yield the change that copies the files to the disk."""
-    base = state.CONSUL_SAVED
+    base = state.SAVED
     try:
         saved = read(host, base).contents
     except OSError:
