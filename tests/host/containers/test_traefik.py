@@ -164,3 +164,11 @@ def test_services_reports_a_router_that_another_host_turns_off(host, monkeypatch
     (service,) = describe(container(labels={**ADMIN, PORT.format("a"): "80"}, ports=PUBLISHED), PASSING).services
     found = [reason for _, reason in routes.faults(load_host(str(host.root)), [("web", service)])]
     assert [each.startswith("the router admin is off") and fault in each for each in found] == [True] * bool(fault)
+
+
+def test_a_service_that_consul_does_not_list_is_named(host, monkeypatch):
+    listed = {"catalog/services?stale": api.Answer(200, {"other": ["traefik.http.middlewares.gate.compress=true"]})}
+    monkeypatch.setattr(api, "ask", lambda _, path, **__: listed.get(path, api.Answer(500, None)))
+    (service,) = describe(container(labels={**ADMIN, PORT.format("a"): "80"}, ports=PUBLISHED), PASSING).services
+    with pytest.raises(routes.IncompleteError, match="Consul did not list other"):
+        routes.faults(load_host(str(host.root)), [("web", service)])

@@ -18,6 +18,10 @@ from host_program.system.threads import for_each
 SECONDS = 2.0
 
 
+class IncompleteError(Exception):
+    """Consul has not listed the instances of a service, so a missing object may only seem to be missing."""
+
+
 def faults(host: Host, published: Sequence[tuple[str, Service]]) -> list[tuple[str, str]]:
     """Return what is wrong with the services of these containers, each with its container's name."""
     own = [(name, defined) for name, service in published if (defined := _definitions(service.tags))]
@@ -25,7 +29,7 @@ def faults(host: Host, published: Sequence[tuple[str, Service]]) -> list[tuple[s
         return []
     wanted = {key for _, defined in own for each in defined.items() for key in (each[0], *objects.references(*each))}
     # A catalogue that cannot be read has a note of its own.
-    with contextlib.suppress(Failure, KeyError, TypeError, AttributeError):
+    with contextlib.suppress(Failure, TypeError, AttributeError):
         others = [(each, _definitions(each.tags)) for each in _instances(Reader(host, SECONDS), wanted)]
         return list(dict.fromkeys((name, fault) for name, defined in own for fault in _faults(defined, others)))
     return []
@@ -46,6 +50,8 @@ def _instances(reader: Reader, wanted: set[Key]) -> list[Instance]:
             found[name] = reader.named(name)
 
     for_each(read, names, at_once=AT_ONCE, seconds=2 * SECONDS)
+    if unread := [name for name in names if name not in found]:
+        raise IncompleteError(f"Traefik's routers were not compared: Consul did not list {unread[0]}; try again")
     return [
         each
         for name in names

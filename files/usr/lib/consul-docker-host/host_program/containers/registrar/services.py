@@ -63,10 +63,15 @@ def main(host: Host, arguments: list[str]) -> int:
         for name, service, _ in published
         if catalogue.conflict(service)
     ]
-    off = routes.faults(host, [(name, service) for name, service, state in published if state == REGISTERED])
+    off, unread = [], []
+    try:
+        off = routes.faults(host, [(name, service) for name, service, state in published if state == REGISTERED])
+    except routes.IncompleteError as error:
+        unread = [str(error)]
     reasons = [{"container": name, "reason": why} for name, why in (*left_out(registrar.seen), *conflicts, *off)]
     ghosts = sorted({*catalogue.services, *synced.entries}.difference(services))
     notes = [f"{state}: {note}" for state, note in NOTES.items() if any(row["state"] == state for row in rows)]
+    notes += unread
     notes += [
         f"{name}: {service.name} is published, but the container {service.closed}"
         for name, service, _ in published
