@@ -92,7 +92,7 @@ LISTS = ("cdh_extra_packages", "cdh_may_break")
 
 
 def text_of(value: object) -> str:
-    """Return a value in the host's notation; cloud auto-join contains blanks, so ; separates its entries."""
+    """Return a value in the host's notation; cloud auto-join contains spaces, so ; separates its entries."""
     if isinstance(value, list | tuple):
         parts = [str(part) for part in value]
         return (";" if any("provider=" in part for part in parts) else " ").join(parts)

@@ -53,10 +53,10 @@ def raise_unusable(output: list[str]) -> None:
 
 
 def printable(text: str) -> str:
-    """Return a text as one line, each character that a terminal would obey replaced by a blank."""
+    """Return a text as one line, each character that a terminal would obey replaced by a space."""
     return "".join(character if character.isprintable() else " " for character in text)
 
 
 def one_line(text: str) -> str:
-    """Return a host's output as one printable line, with every run of blanks reduced to one blank."""
+    """Return a host's output as one printable line, with every run of spaces reduced to one blank."""
     return " ".join(printable(text).split())

@@ -167,7 +167,7 @@ done
 """
 
 
-def test_how_many_times_larger_an_answer_is_than_its_question(names: Names) -> None:
+def test_how_many_times_larger_an_answer_is_than_its_query(names: Names) -> None:
     """A forged source gets none: test_a_container_with_a_forged_source_gets_nothing in tests/host/firewall."""
 
     def largest(*questions: dns.message.QueryMessage, port: int = 53) -> tuple[int, float]:

@@ -56,7 +56,7 @@ def one(report: dict[str, Any], name: str) -> dict[str, Any]:
     return part
 
 
-def test_the_others_go_on_and_the_whole_is_told_to_have_failed(report: dict[str, Any], faulty: Fleet) -> None:
+def test_deploy_continues_and_reports_failure(report: dict[str, Any], faulty: Fleet) -> None:
     assert report["ok"] is False
     for host in faulty.hosts[:2]:
         assert of(report, host)["state"] == "ok", report
@@ -71,7 +71,7 @@ def test_the_others_go_on_and_the_whole_is_told_to_have_failed(report: dict[str,
         ("client-gone", "unreachable", "check that the host is up"),
     ],
 )
-def test_each_host_is_named_with_what_mends_it(report: dict[str, Any], name: str, state: str, remedy: str) -> None:
+def test_each_host_is_named_with_what_fixes_it(report: dict[str, Any], name: str, state: str, remedy: str) -> None:
     assert one(report, name)["state"] == state, one(report, name)
     assert remedy in one(report, name)["remedy"], one(report, name)
 

@@ -144,7 +144,7 @@ def test_another_version_is_put_exactly_whether_older_or_newer(fleet: Fleet, ear
             assert of(report, host)["before"] != of(report, host)["after"]
 
 
-def test_what_is_wrong_with_the_inventory_is_told_at_once_and_nothing_is_touched(fleet: Fleet) -> None:
+def test_what_is_wrong_with_the_inventory_is_reported_at_once_and_nothing_is_touched(fleet: Fleet) -> None:
     fleet.write({"cdh_datacentre": "x"}, server={"cdh_acl": "some"}, client_deb={"cdh_gossip_key": "/nowhere"})
     result = fleet.inv("deploy")
     assert result.returncode != 0

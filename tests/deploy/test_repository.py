@@ -123,7 +123,7 @@ def test_testing_comes_on_top_of_stable_and_goes_again(fleet: Fleet, site: Site,
             assert host.file(source_file(family, "stable")).exists
 
 
-def test_a_version_that_is_not_there_is_told_and_the_host_stays_as_it_is(fleet: Fleet, key: Path) -> None:
+def test_a_version_that_is_not_there_is_reported_and_the_host_stays_as_it_is(fleet: Fleet, key: Path) -> None:
     fleet.write(wanted(key, "7.7.7"))
     report = fleet.report("deploy")
     assert not report["ok"]

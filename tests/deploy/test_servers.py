@@ -278,7 +278,7 @@ def test_tokens_close_a_cluster_that_denies_by_default(fleet: Fleet, secrets: di
 
 
 @pytest.mark.long
-def test_without_the_right_to_lock_it_is_told_and_an_operators_token_gives_it(
+def test_without_the_right_to_lock_it_is_reported_and_an_operators_token_gives_it(
     fleet: Fleet, secrets: dict[str, str]
 ) -> None:
     fleet.hosts[-1].run(["rm", APPLIED])

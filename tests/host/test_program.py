@@ -21,7 +21,7 @@ OLDEST = (3, 9)
 # What takes longest to import among all that a command might use, and what brings it along.
 SLOW = {"argparse", "asyncio", "concurrent", "dataclasses", "email", "http", "inspect", "logging", "pathlib", "ssl"}
 SLOW |= {"shutil", "tempfile", "unittest", "urllib"}
-# Modules of the program itself that a check of a sound host does not need.
+# Modules of the program itself that a check of a healthy host does not need.
 OTHERS = {f"host_program.{name}" for name in ("firewall.trace.drops", "firewall.trace.nft_rules", "consul.restart")}
 IMPORTED = "import sys; sys.path.insert(0, sys.argv[1]); import {name}; print(*sys.modules)"
 

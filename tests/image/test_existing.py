@@ -111,7 +111,7 @@ def test_one_that_is_killed_at_any_moment_leaves_no_mount_no_loop_device_and_no_
         kill_image(made, tmp_path / f"log-{number}", wait, *options)
 
 
-def test_an_image_that_is_none_is_told_and_leaves_nothing(made: Made, cloud: Path, tmp_path: Path) -> None:
+def test_an_image_that_is_none_is_reported_and_leaves_nothing(made: Made, cloud: Path, tmp_path: Path) -> None:
     broken = tmp_path / "broken.qcow2"
     data = bytearray(cloud.read_bytes())
     # The clusters' first table goes to nowhere.

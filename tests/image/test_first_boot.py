@@ -128,7 +128,7 @@ def test_a_snippet_makes_a_healthy_host(stock: Path, site: Site, tmp_path: Path,
         machine.cut_power()
 
 
-def test_a_wrong_value_is_told_by_cloud_init_and_by_the_check(stock: Path, site: Site, tmp_path: Path) -> None:
+def test_a_wrong_value_is_reported_by_cloud_init_and_by_the_check(stock: Path, site: Site, tmp_path: Path) -> None:
     machine = booted(
         stock, tmp_path / "wrong", snippet(site, "inline"), "ROLE=sever\n", question=WRONG, wait_seconds=20
     )

@@ -52,7 +52,7 @@ def seconds_until_served(server, client):
     shut_down(client)
     begin = time.monotonic()
     client.container.start()
-    # Each question to the consumer takes processor time from the boot.
+    # Each question to the consumer takes CPU time from the boot.
     time.sleep(6)
     consumer.wait_until(lambda seen: all(each["answers"] == ["web"] for each in seen), 120, "web answers again")
     ends = [each["at"] + each["seconds"] for each in consumer.since(begin) if each["answers"] == ["web"]]

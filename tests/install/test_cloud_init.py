@@ -147,7 +147,7 @@ def test_the_package_of_a_repository_makes_the_host(lab: Lab, image: str, upstre
         assert "ROLE=server" in host.file(SETTINGS).text
 
 
-def test_a_wrong_value_is_told_by_cloud_init_and_by_the_check(lab: Lab, image: str, upstream: Upstream) -> None:
+def test_a_wrong_value_is_reported_by_cloud_init_and_by_the_check(lab: Lab, image: str, upstream: Upstream) -> None:
     text = snippet("inline.yaml")
     own = {"merge_how": APPEND, "runcmd": ["touch /run/own"]}
     with first_boot(lab, image, upstream, archive(text, settings("ROLE=sever\n"), own), "wrong") as host:

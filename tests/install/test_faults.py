@@ -156,7 +156,7 @@ def healthy(server: Host) -> Iterator[None]:
     wait_for_consul(server)
 
 
-def test_a_look_at_a_sound_host_is_short(server: Host) -> None:
+def test_check_is_quick_on_a_healthy_host(server: Host) -> None:
     clock = server.output(f"begin=$(date +%s%N); {NAME} check >/dev/null; echo $(($(date +%s%N) - begin))")
     print(f"the walk took {int(clock) / 1e9:.2f} s")
     assert is_within(int(clock) / 1e9, 5)
@@ -183,7 +183,7 @@ def test_a_dnsmasq_that_lost_the_addresses_of_its_host_is_told_of_them(server: H
         server.wait_until(DNS_ANSWERS, 10, what="dnsmasq answers again")
 
 
-def test_a_wrong_line_in_the_settings_is_told_by_its_number(server: Host) -> None:
+def test_a_wrong_line_in_the_settings_is_reported_by_its_number(server: Host) -> None:
     number = len(server.file(SETTINGS).text.splitlines()) + 1
     with mended(server, f"sed -i '{number}d' {SETTINGS}"):
         server.run(f"echo 'what is this' >>{SETTINGS}")
@@ -194,7 +194,7 @@ def test_a_wrong_line_in_the_settings_is_told_by_its_number(server: Host) -> Non
         assert faults(server) == {"settings"}
 
 
-def test_an_invalid_file_ends_consul_alone_and_its_removal_heals(server: Host) -> None:
+def test_an_invalid_file_ends_consul_alone_and_its_removal_repairs_it(server: Host) -> None:
     with mended(server, f"rm {CONSUL_FILE}"):
         server.put(CONSUL_FILE, '{"service":\n  {"name": x}}\n')
         server.run("systemctl restart consul")
@@ -234,7 +234,7 @@ def test_a_file_that_consul_may_not_read_is_named(server: Host) -> None:
         assert "permission denied" in wait_for_line(server, "consul", CONSUL_FILE).text
 
 
-def test_a_broken_fragment_ends_dnsmasq_alone_and_its_removal_heals(server: Host) -> None:
+def test_a_broken_fragment_ends_dnsmasq_alone_and_its_removal_repairs_it(server: Host) -> None:
     with mended(server, f"rm {DNSMASQ_FILE}"):
         server.put(DNSMASQ_FILE, "# story\nfrobnicate=1\n")
         assert wait_for_line(server, "dnsmasq", "would fail to restart").state == "warn"
@@ -289,7 +289,7 @@ def test_a_port_that_another_holds_is_named_with_its_holder(server: Host, unit: 
         pytest.param("consul", "systemctl mask --now consul", "is masked", marks=pytest.mark.long),
     ],
 )
-def test_the_remedy_mends(server: Host, name: str, damage: str, text: str) -> None:
+def test_the_remedy_fixes_the_fault(server: Host, name: str, damage: str, text: str) -> None:
     with without_watch(server), mended(server):
         server.run(damage)
         line = wait_for_line(server, name, text)
@@ -337,7 +337,7 @@ def test_an_ordinary_user_sees_what_it_can(server: Host) -> None:
     assert {lines[name]["state"] for name in ("link", "address", "consul", "api", "joined", "dns", "dnsmasq")} == {"ok"}
 
 
-def test_the_status_tells_who_and_what(server: Host) -> None:
+def test_status_shows_the_node_and_its_cluster(server: Host) -> None:
     server.run(f"for one in 1 2 3 4; do {DIG} {upstream.NAME} @{ADDRESS}; done")
     output = server.output([NAME, "status"])
     print(output)

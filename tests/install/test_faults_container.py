@@ -102,7 +102,7 @@ def test_the_name_is_asked_inside_the_container(server: Host) -> None:
     assert (line["state"], line["text"]) == ("ok", "tested from inside: app")
 
 
-def test_a_firewall_that_drops_containers_is_named_with_the_rule_that_mends_it(server: Host) -> None:
+def test_a_firewall_that_drops_containers_is_named_with_the_rule_that_fixes_it(server: Host) -> None:
     server.put("/srv/firewall", FIREWALL)
     server.run("nft -f /srv/firewall")
     try:
@@ -142,7 +142,7 @@ def test_a_docker_command_that_is_gone_is_missed(server: Host) -> None:
     assert lines(server)["docker"]["state"] == "ok"
 
 
-def test_a_broken_daemon_json_is_told_by_its_line(server: Host) -> None:
+def test_a_broken_daemon_json_is_reported_by_its_line(server: Host) -> None:
     server.run("mkdir -p /etc/docker")
     server.put("/etc/docker/daemon.json", '{\n  "dns": [,]\n}\n')
     try:

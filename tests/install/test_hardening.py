@@ -122,7 +122,7 @@ def test_apply_works_from_its_unit(server: Host) -> None:
         server.run([NAME, "apply"])
 
 
-def test_resolv_conf_is_mended_from_its_unit(server: Host) -> None:
+def test_resolv_conf_is_repaired_from_its_unit(server: Host) -> None:
     server.run(
         "cp -p /etc/resolv.conf /var/tmp/before && grep -v consul-docker-host /var/tmp/before > /etc/resolv.conf"
     )
@@ -196,7 +196,7 @@ def without_nft(server: Host) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("without_nft")
-def test_a_guard_that_cannot_be_loaded_is_told_and_stops_nothing(server: Host) -> None:
+def test_a_guard_that_cannot_be_loaded_is_reported_and_stops_nothing(server: Host) -> None:
     server.run(f"systemctl restart {NAME}-guard", check=False)
     server.run("systemctl restart consul.service dnsmasq.service")
     wait_for_consul(server)

@@ -40,7 +40,7 @@ def assert_as_before(host: Host, before: tree.Tree) -> None:
 
 
 @pytest.mark.timeout(1800)
-def test_an_install_killed_at_any_step_is_healed(
+def test_an_install_killed_at_any_step_is_repaired(
     host: Host, before: tree.Tree, installer: Installer, moments: int
 ) -> None:
     deb = Deb(host)
@@ -104,7 +104,7 @@ def test_a_start_that_is_under_way_does_not_hinder_a_purge(host: Host, installer
     assert_late_writers_leave_nothing(host, ["dpkg", "--purge", NAME])
 
 
-def test_a_read_only_etc_is_told_and_a_retry_succeeds(host: Host, before: tree.Tree, installer: Installer) -> None:
+def test_a_read_only_etc_is_reported_and_a_retry_succeeds(host: Host, before: tree.Tree, installer: Installer) -> None:
     deb = Deb(host)
     deb.dpkg("--purge", NAME)
     host.run("mount --bind /etc /etc && mount -o remount,bind,ro /etc")

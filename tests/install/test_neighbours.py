@@ -57,7 +57,7 @@ def said(host: Host, before: tree.Tree, installer: Installer) -> Result:
     return installer.install(host)
 
 
-def test_what_was_made_by_hand_stays_and_each_difference_is_told(host: Host, said: Result) -> None:
+def test_what_was_made_by_hand_stays_and_each_difference_is_reported(host: Host, said: Result) -> None:
     path = "/etc/dnsmasq.d/consul.conf"
     assert f"keeping your {path}; the packaged version is {path}.dpkg-dist" in said.output
     assert host.file(f"{path}.dpkg-dist").exists

@@ -42,7 +42,7 @@ def before(host: Host) -> tree.Tree:
 
 
 @pytest.mark.timeout(1800)
-def test_a_killed_installation_heals(host: Host, before: tree.Tree, moments: int, installer: Installer) -> None:
+def test_a_killed_installation_recovers(host: Host, before: tree.Tree, moments: int, installer: Installer) -> None:
     install = Interruption(host=host, command=upgrade_command(installer), back=lambda: Rpm(host).run("--erase", NAME))
     steps = install.steps()
     assert scripts(steps) == ["scriptlet-1", "scriptlet-2", "scriptlet-3"], "%pre, %post, %posttrans"
@@ -92,7 +92,7 @@ def test_a_first_installation_cut_short_is_one_still(host: Host, installer: Inst
 
 
 @pytest.mark.long
-def test_a_read_only_etc_is_told_and_the_repetition_succeeds(
+def test_a_read_only_etc_is_reported_and_the_repetition_succeeds(
     host: Host, before: tree.Tree, installer: Installer
 ) -> None:
     host.run(["rpm", "--force-debian", "--erase", NAME], check=False)

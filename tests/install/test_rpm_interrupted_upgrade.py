@@ -76,7 +76,7 @@ def go_back(host: Host) -> None:
 
 
 @pytest.mark.timeout(1800)
-def test_a_killed_upgrade_heals(
+def test_a_killed_upgrade_recovers(
     host: Host, clean: tree.Tree, upgrade: Interruption, upgrade_steps: list[str], moments: int, installer: Installer
 ) -> None:
     ran = ["scriptlet-1", "scriptlet-2", "scriptlet-3", "scriptlet-4", "scriptlet-5"]

@@ -256,7 +256,7 @@ def test_a_new_gossip_key_is_taken_after_a_restart(cluster: Cluster) -> None:
         ("chmod 0644 key.pem", f"KEY_FILE: users other than root and Consul can read {FOLDER}/key.pem"),
     ],
 )
-def test_what_is_wrong_is_told_and_consul_runs_on(cluster: Cluster, change: str, said: str) -> None:
+def test_what_is_wrong_is_reported_and_consul_runs_on(cluster: Cluster, change: str, said: str) -> None:
     client, before = cluster.client, pid(cluster.client)
     client.run(f"cp -a {FOLDER} /root/kept && cd {FOLDER} && {change}")
     done = client.run([NAME, "apply"], check=False)
@@ -269,7 +269,7 @@ def test_what_is_wrong_is_told_and_consul_runs_on(cluster: Cluster, change: str,
     client.run(f"rm -r {FOLDER} && mv /root/kept {FOLDER} && {NAME} apply")
 
 
-def test_nothing_secret_is_told_or_left_open(cluster: Cluster) -> None:
+def test_no_secret_is_printed_or_left_readable(cluster: Cluster) -> None:
     patterns = "\n".join(sorted(set(cluster.secrets))) + "\n"
     for host in cluster.hosts:
         host.put("/root/patterns", patterns, mode=0o600)

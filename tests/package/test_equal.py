@@ -166,7 +166,7 @@ def test_a_package_is_small(builds: Builds, backend: str, suffix: str) -> None:
     assert artefact(builds[backend], suffix).stat().st_size <= LIMITS[suffix] * 1024
 
 
-def test_the_rpm_owns_the_folders_that_it_makes(builds: Builds) -> None:
+def test_the_rpm_owns_the_directories_that_it_makes(builds: Builds) -> None:
     """What no package owns stays behind; HashiCorp's owns /etc/consul.d, and two owners would fight for its mode."""
     for rpm in rpms(builds):
         folders = {path for path, row in rpm.files.items() if stat.S_ISDIR(int(row["FILEMODES"]))}

@@ -96,7 +96,7 @@ def test_another_hour_does_not_matter(rich_builds: Builds, tmp_path: Path, cache
 
 @pytest.mark.long
 @pytest.mark.parametrize("backend", BACKENDS)
-def test_folder_and_order_of_the_files_do_not_matter(
+def test_directory_and_order_of_the_files_do_not_matter(
     rich_builds: Builds, tmp_path: Path, cache: Path, backend: str
 ) -> None:
     work = copy_checkout(tmp_path / FOLDER, reverse=True)

@@ -86,7 +86,7 @@ def test_a_reader_sees_what_is_in_it_with_versions_and_checksums(window: Browser
     assert file_digest(path) in seen
 
 
-def test_every_fingerprint_of_the_archive_is_told(window: Browser, site: Site) -> None:
+def test_every_fingerprint_of_the_archive_is_reported(window: Browser, site: Site) -> None:
     seen = window.text("#key ~ dl")
     assert [site.keys.fingerprints[name] in seen for name in ("old", "new")] == [True, True]
     assert site.keys.fingerprints["wrong"] not in seen

@@ -188,7 +188,7 @@ def test_no_fixture_of_one_file_keeps_running_beyond_it() -> None:
     assert lasting == []
 
 
-def test_pytest_finds_the_tests_of_every_folder(pytestconfig: pytest.Config) -> None:
+def test_pytest_finds_the_tests_of_every_directory(pytestconfig: pytest.Config) -> None:
     """It leaves out folders by their names, without a word."""
     folders = {path.parent for path in (ROOT / "tests").rglob("test_*.py")}
     assert len(folders) > 20

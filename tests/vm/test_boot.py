@@ -128,7 +128,7 @@ def test_one_line_of_settings_makes_a_cluster_of_one(host: Guest) -> None:
     assert host.output("getent hosts consul.service.consul").split()[0] == host.address
 
 
-def test_an_upgrade_keeps_the_host_s_own_settings_and_tells_of_dns(host: Guest) -> None:
+def test_an_upgrade_keeps_the_host_s_own_settings_and_reports_dns(host: Guest) -> None:
     settings = host.output(f"cat {SETTINGS_PATH}")
     (line,) = [line for line in install(host, PACKAGE_PATH).splitlines() if line.startswith(f"{NAME}: DNS")]
     print(line)
@@ -143,7 +143,7 @@ def test_an_upgrade_keeps_the_host_s_own_settings_and_tells_of_dns(host: Guest) 
 
 
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES.keys())
-def test_it_is_healed_within_seconds(host: Guest, damage: str) -> None:
+def test_it_is_repaired_within_seconds(host: Guest, damage: str) -> None:
     host.run(HEALED)
     line = WITHIN.format(damage=damage, healed=HEALED, limit=scaled(30))
     assert is_within(int(host.output(line)), HEALED_SECONDS)

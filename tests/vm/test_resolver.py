@@ -235,7 +235,7 @@ def test_outside_names_never_wait_for_consul(host: Guest, lan: Lan, halt: str) -
     assert host.output(f"{DIG} {PRIVATE_NAME} @{ADDRESS}") == PRIVATE_ADDRESS
 
 
-def test_who_writes_over_the_line_is_mended_and_never_fought(host: Guest, owner: Owner) -> None:
+def test_who_writes_over_the_line_is_repaired_and_never_fought(host: Guest, owner: Owner) -> None:
     if "our nameserver line was added" not in owner.decision:
         assert NAME not in host.output("cat /etc/resolv.conf")
         return

@@ -26,7 +26,7 @@ OUTSIDE_NAME, OUTSIDE_ADDRESS = "outside.example", "198.51.100.10"
 AGENT_IMAGE = "localhost/cdh-test-consul"
 ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 READY_SECONDS = 60.0
-# How long a name may have a wrong answer, which does not mend itself as a missing one does.
+# How long a name may have a wrong answer, which does not go away as a missing one does.
 WRONG_SECONDS = 3.0
 # Has the applications that the test runs.
 SELECTED = f"{WORK}/selected"

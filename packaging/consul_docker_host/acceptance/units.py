@@ -52,7 +52,7 @@ def _crashes(unit: Unit) -> int:
     return int(unit.get("NRestarts") or 0) + unit["SubState"].startswith("auto-restart")
 
 
-def _judged(host: InstalledHost) -> dict[str, Unit]:
+def _tested_units(host: InstalledHost) -> dict[str, Unit]:
     """Return the units except those that are excused, and those of applications, which have their own checks."""
     left_out = {*excused(host), *host.run(["cat", FAILED_BEFORE], check=False).stdout.split()}
     return {
@@ -73,7 +73,7 @@ def _with_journal(host: InstalledHost, name: str, state: str) -> str:
 
 def broken(host: InstalledHost) -> dict[str, str]:
     """Return the units that are down after a failure at this moment, each with its journal."""
-    down = (name for name, unit in _judged(host).items() if _is_down(unit))
+    down = (name for name, unit in _tested_units(host).items() if _is_down(unit))
     return {name: _with_journal(host, name, "has failed") for name in down}
 
 
@@ -87,7 +87,7 @@ def faults(host: InstalledHost) -> dict[str, str]:
     end = float(host.output(["stat", "--format=%Y", BASELINE])) + WATCH_SECONDS
     end += time.monotonic() - float(host.output(["date", "+%s"]))
     while True:
-        units, found, is_open = _judged(host), {}, False
+        units, found, is_open = _tested_units(host), {}, False
         for name, unit in units.items():
             is_watched = not name.startswith(OURS)
             if unit["ActiveState"] == "failed":

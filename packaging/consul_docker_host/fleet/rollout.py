@@ -1,4 +1,4 @@
-"""Deploy to a fleet: first the servers one at a time, then the clients in waves, until a wave is not sound.
+"""Deploy to a fleet: first the servers one at a time, then the clients in waves, until a wave is not healthy.
 
 All hosts are compared with the inventory first, and only those that differ, or are not healthy, are dealt with. A
 stopped deploy leaves no state, so the next run resumes where this one stopped.
@@ -234,7 +234,7 @@ class Rollout:
             time.sleep(1)
 
     def roll_clients(self) -> None:
-        """Deploy to the clients in waves, and stop after the first wave that is not sound."""
+        """Deploy to the clients in waves, and stop after the first wave that is not healthy."""
         left = self.left("client")
         count, number = len(left), 0
         while left:

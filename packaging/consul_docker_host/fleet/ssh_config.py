@@ -107,7 +107,7 @@ def destination(jump: str) -> str:
 
 
 def known_hosts(options: Options, folder: Path) -> Sequence[str]:
-    """Return the files with known hosts, as paths without blanks; the first one receives new keys."""
+    """Return the files with known hosts, as paths without spaces; the first one receives new keys."""
     paths = [path for key in KNOWN_HOSTS for line in options.get(key, ()) for path in split(line)]
     first = paths[0] if paths else home(DEFAULT_KNOWN_HOSTS)
     files = [first, *(path for path in paths[1:] if path.is_file())]
@@ -122,7 +122,7 @@ def split(line: str) -> list[Path]:
 
 
 def without_blanks(path: Path, folder: Path) -> str:
-    """Return the path, or that of a link to it if it has a blank."""
+    """Return the path, or that of a link to it if it has a space."""
     if " " not in str(path):
         return str(path)
     link = folder / f"known-{content_key([str(path)])[:16]}"

@@ -66,7 +66,7 @@ class HostKey(BaseModel):
         return self.separator.join(value) if self.separator else str(value)
 
     def line(self, value: str) -> str:
-        """Return the key's line of the host's file; a value that may contain blanks is quoted."""
+        """Return the key's line of the host's file; a value that may contain spaces is quoted."""
         if value and self.name.endswith("_COMMAND"):
             return str(host_module("settings.parser").format_line(self.name, value))
         return f'{self.name}="{value}"' if self.separator else f"{self.name}={value}"

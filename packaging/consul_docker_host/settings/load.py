@@ -190,7 +190,7 @@ def _lines(mistakes: Sequence[Mistake], base: Source, own: Sequence[Source]) -> 
     sources = (*own, base)
     lines = [positions(source) for source in sources]
     for mistake in mistakes:
-        index, line = _place(mistake, lines)
+        index, line = _position(mistake, lines)
         position = f"{sources[index].name}:{line}" if line else sources[index].name
         placed.append((index, line, f"{position}: {_dotted(mistake.location)}: {mistake.reason}"))
     return list(dict.fromkeys(_shortened(text) for _, _, text in sorted(placed)))
@@ -214,7 +214,7 @@ def _locations(value: object) -> Iterator[Location]:
         yield from ((key, *below) for below in _locations(inner))
 
 
-def _place(mistake: Mistake, lines: Sequence[Mapping[Location, int]]) -> tuple[int, int]:
+def _position(mistake: Mistake, lines: Sequence[Mapping[Location, int]]) -> tuple[int, int]:
     """Return the source and the line to change: where the user sets one of the keys, else where the default is.
 
     ``lines`` has the positions of the user's sources and, last, those of the defaults.

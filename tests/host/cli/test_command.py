@@ -149,7 +149,7 @@ def test_apply_does_what_it_can_and_ends_as_a_failure_where_a_setting_is_wrong(h
 
 
 @pytest.mark.needs("iproute2", "dnsmasq-base")
-def test_check_says_for_each_broken_item_what_mends_it(host: FakeHost, tmp_path: Path) -> None:
+def test_check_says_for_each_broken_item_what_fixes_it(host: FakeHost, tmp_path: Path) -> None:
     for name in ("curl", "pidof", "docker", "getent", "bash"):
         host.replace(name, "exit 1")
     textfile = tmp_path / "consul.prom"

@@ -374,7 +374,7 @@ def test_the_agent_for_root_shares_the_cluster_and_nothing_else(
     assert made["addresses"] == {"http": "unix:///run/x/http.sock"}
     assert made["unix_sockets"] == {"mode": "0600"}
     assert {key for key in made if key in {"services", "recursors", "bootstrap_expect", "http_config"}} == set()
-    # A keyring that was changed since the start outranks the configuration.
+    # A keyring that was changed since the start overrides the configuration.
     host.write("opt/consul/serf/local.keyring", '["bmV3", "c2VjcmV0"]')
     assert admin_agent.configuration(found, effective.read(found), "/run/x", [])["encrypt"] == "bmV3"
 

@@ -65,7 +65,7 @@ def test_the_resolver_gives_them_to_dnsmasq_until_the_key_is_gone(host: FakeHost
     assert host.read("run/consul-docker-host/servers") == ""
 
 
-def test_consuls_own_servers_are_asked_where_a_firewall_leads_all_questions_to_it(host: FakeHost) -> None:
+def test_consuls_own_servers_are_asked_where_a_firewall_leads_all_queries_to_it(host: FakeHost) -> None:
     host.write("etc/resolv.conf", "nameserver 127.0.0.1\n")
     host.write(SITE, f'recursors = ["{ADDRESS}", "192.0.2.1"]\n')
     host.script("render", "consul", "--now")
@@ -162,7 +162,7 @@ def line_of_dnsmasq(host: FakeHost) -> list[str]:
 def test_the_sites_servers_answer_until_the_new_agent_has_joined(
     host: FakeHost, files: dict[str, str], *, is_led: bool
 ) -> None:
-    """A line with # would outrank the administrator's own servers of this domain."""
+    """A line with # would override the administrator's own servers of this domain."""
     host.write(
         "usr/lib/systemd/system/dnsmasq.service", "[Service]\nExecStart=/usr/sbin/dnsmasq -7 /etc/dnsmasq.d,.dpkg-old\n"
     )

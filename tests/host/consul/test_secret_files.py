@@ -95,7 +95,7 @@ def put_fault(host: FakeHost, content: str | None) -> None:
 
 @pytest.mark.needs("root")
 @pytest.mark.parametrize(("content", "said"), [*FAULTS.values(), *GOSSIP_FAULTS.values()])
-def test_a_wrong_gossip_key_is_told_and_the_one_before_stays(host: FakeHost, content: str | None, said: str) -> None:
+def test_a_wrong_gossip_key_is_reported_and_the_one_before_stays(host: FakeHost, content: str | None, said: str) -> None:
     give(host, "etc/secret", KEY)
     host.configure("GOSSIP_KEY_FILE=/etc/secret\n")
     host.script("render", "consul")
@@ -128,7 +128,7 @@ def test_an_apply_does_not_let_it_start_in_the_clear_either(host: FakeHost) -> N
 
 @pytest.mark.parametrize("kind", TOKENS)
 @pytest.mark.parametrize(("content", "said"), [*FAULTS.values(), *TOKEN_FAULTS.values()])
-def test_a_wrong_token_is_told_and_the_one_before_stays(
+def test_a_wrong_token_is_reported_and_the_one_before_stays(
     host: FakeHost, kind: str, content: str | None, said: str
 ) -> None:
     give(host, "etc/secret", f"{TOKEN}\r\n")
@@ -199,7 +199,7 @@ def test_certificates_are_copied_for_consul_alone(host: FakeHost) -> None:
         ("openssl genpkey -algorithm ed25519 -out key", "3: KEY_FILE: /etc/pki/key is not the key of /etc/pki/cert"),
     ],
 )
-def test_wrong_certificates_are_told_and_those_before_stay(host: FakeHost, change: str, said: str) -> None:
+def test_wrong_certificates_are_reported_and_those_before_stay(host: FakeHost, change: str, said: str) -> None:
     certificates(host, "etc/pki")
     host.configure(tls_lines("etc/pki"))
     host.script("render", "consul")
@@ -215,7 +215,7 @@ def test_wrong_certificates_are_told_and_those_before_stay(host: FakeHost, chang
 
 @pytest.mark.needs("root")
 @pytest.mark.parametrize("bits", [0o644, 0o640, 0o600, 0o604])
-def test_a_secret_that_others_can_read_is_told_and_used(host: FakeHost, bits: int) -> None:
+def test_a_secret_that_others_can_read_is_reported_and_used(host: FakeHost, bits: int) -> None:
     give(host, "etc/secret", KEY, bits=bits)
     host.configure("GOSSIP_KEY_FILE=/etc/secret\n")
     output = host.script("render", "consul").stderr
@@ -231,7 +231,7 @@ CLOUD = "RETRY_JOIN='provider=aws tag_key=consul secret_access_key=hunter2'\n"
     ("line", "bits", "is_told"),
     [(CLOUD, 0o644, True), (CLOUD, 0o640, False), (CLOUD.replace(" secret_access_key=hunter2", ""), 0o644, False)],
 )
-def test_a_password_in_a_line_that_others_can_read_is_told(
+def test_a_password_in_a_line_that_others_can_read_is_reported(
     healthy: HealthyHost, line: str, bits: int, *, is_told: bool
 ) -> None:
     """Everybody reads the settings file as the package creates it."""
@@ -246,7 +246,7 @@ def test_a_password_in_a_line_that_others_can_read_is_told(
 
 
 @needs_root
-def test_the_check_tells_what_is_wrong_with_a_file(host: FakeHost) -> None:
+def test_the_check_reports_what_is_wrong_with_a_file(host: FakeHost) -> None:
     for name in ("curl", "pidof", "docker", "getent", "bash"):
         host.replace(name, "exit 1")
     give(host, "etc/secret", KEY, bits=0o644)

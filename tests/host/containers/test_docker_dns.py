@@ -63,7 +63,7 @@ def test_a_file_that_was_not_there_goes_again(host: FakeHost) -> None:
     assert not (host.root / "var/lib/consul-docker-host").exists()
 
 
-def test_a_folder_that_was_there_or_is_used_since_stays(host: FakeHost) -> None:
+def test_a_directory_that_was_there_or_is_used_since_stays(host: FakeHost) -> None:
     (host.root / "etc/docker").mkdir()
     host.call(COMMAND, "docker-dns", "on")
     host.call(COMMAND, "docker-dns", "off")
@@ -195,7 +195,7 @@ def test_a_wrong_file_is_named_with_its_line_and_left_alone(host: FakeHost, reas
 
 
 def test_the_order_of_keys_and_every_character_is_kept(host: FakeHost) -> None:
-    """As jq wrote the file before: two blanks for each level, nothing escaped that need not be."""
+    """As jq wrote the file before: two spaces for each level, nothing escaped that need not be."""
     host.write(FILE, '{"z": ["a"], "labels": {"b": "ü\\u0001", "a": {}}, "n": 9007199254740993, "x": [], "y": false}')
     host.call(COMMAND, "docker-dns", "on")
     assert host.read(FILE) == (

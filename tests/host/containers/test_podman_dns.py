@@ -49,7 +49,7 @@ def test_an_empty_list_is_no_choice(host: FakeHost) -> None:
     assert "podman-dns: on" in host.call(COMMAND, "podman-dns", "on").stdout
 
 
-def test_a_host_without_podman_is_told(host: FakeHost, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_host_without_podman_is_reported(host: FakeHost, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(podman_dns, "have", lambda _: False)
     with pytest.raises(Failure, match="Podman is not installed"):
         podman_dns.turn_on(load_host(str(host.root)))

@@ -150,7 +150,7 @@ def test_a_check_of_its_own_or_the_option_publishes_at_once(world, labels, setti
     assert (world.marks, world.asked) == ([False], [])
 
 
-def test_a_restart_between_two_looks_is_noticed(world):
+def test_a_restart_between_two_polls_is_noticed(world):
     world.listen(("172.17.0.2", 80))
     registrar = world.registrar()
     world.start()

@@ -215,7 +215,7 @@ def test_an_odd_port_is_left_out_alone(port: str) -> None:
     assert reason.startswith(f"port {port} is not published")
 
 
-def test_a_signal_is_kept_until_its_container_is_looked_at() -> None:
+def test_a_signal_is_kept_until_its_container_is_inspected() -> None:
     hints, kill = Hints(), Event("a", "kill", "15", 7)
     for event in (Event("a", "pause"), kill, Event("a", "die"), Event("b", "start")):
         hints.add(event)
@@ -411,7 +411,7 @@ def test_a_container_that_takes_minutes_to_stop_stays_out(
     assert len(agent.services) == 1
 
 
-def test_the_next_look_follows_a_new_name_and_address_of_the_host(host, agent, monkeypatch):
+def test_the_next_sync_follows_a_new_name_and_address_of_the_host(host, agent, monkeypatch):
     Engine(monkeypatch, "web")
     registrar = Registrar(load_host(str(host.root)))
     for name, address in (("before", "192.0.2.1"), ("after", "192.0.2.2")):
@@ -422,7 +422,7 @@ def test_the_next_look_follows_a_new_name_and_address_of_the_host(host, agent, m
         assert {ident: each["Address"] for ident, each in agent.services.items()} == {f"{name}:web:80": address}
 
 
-def test_a_kill_while_consul_is_silent_does_not_keep_the_registrar_from_looking(host, agent, monkeypatch):
+def test_a_kill_while_consul_is_silent_does_not_keep_the_registrar_from_syncing(host, agent, monkeypatch):
     docker = Engine(monkeypatch, "web")
     registrar, hints = look(host), {"web": Event("web", "kill", "9", 2**62)}
     docker.names = []
@@ -487,7 +487,7 @@ def test_tags_of_other_programs_stay_if_the_container_allows_them(
     assert agent.services["web"]["Tags"] == tags
 
 
-def test_of_two_containers_with_one_id_the_older_one_is_told(
+def test_of_two_containers_with_one_id_the_older_one_is_reported(
     host: FakeHost, agent: Agent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Engine(monkeypatch, "1", "2")

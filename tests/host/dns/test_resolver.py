@@ -378,7 +378,7 @@ def test_an_unbound_that_resolvconf_feeds_is_not_led_back_to_us(host: FakeHost) 
     assert host.read("run/consul-docker-host/resolv.conf") == "nameserver 127.0.0.1\n"
 
 
-def test_a_file_rewritten_by_dhcp_is_mended_and_its_new_servers_are_asked(host: FakeHost) -> None:
+def test_a_file_rewritten_by_dhcp_is_repaired_and_its_new_servers_are_asked(host: FakeHost) -> None:
     host.write(FILE, "nameserver 10.0.0.1\n")
     host.script("resolver", "fix")
     host.write(FILE, "nameserver 10.0.0.9\n")
@@ -397,7 +397,7 @@ def test_servers_named_for_the_host_replace_those_of_resolv_conf(host: FakeHost)
     assert "--no-resolv --server=10.0.0.3 --server=10.0.0.4" in host.read("run/consul-docker-host/dnsmasq.env")
 
 
-def test_a_file_rewritten_while_it_is_mended_is_mended_once_more(host: FakeHost) -> None:
+def test_a_file_rewritten_while_it_is_repaired_is_repaired_once_more(host: FakeHost) -> None:
     """Systemd does not look at the file while the service runs, so nobody else would come back to it."""
     host.write(FILE, "nameserver 10.0.0.1\n")
     rewritten, real = host.root / "rewritten", '/usr/bin/python3 "$@"'

@@ -66,7 +66,7 @@ def test_a_firewall_that_answers_or_accepts_changes_nothing(host: FakeHost, poli
     ],
     ids=["drop", "reject"],
 )
-def test_a_host_whose_own_questions_are_dropped_keeps_its_servers(host: FakeHost, resolv_conf: str, rule: str) -> None:
+def test_a_host_whose_own_queries_are_dropped_keeps_its_servers(host: FakeHost, resolv_conf: str, rule: str) -> None:
     host.write(FILE, resolv_conf)
     set_rules(host, "ACCEPT", rule)
     output = host.call(COMMAND, "cut-off", "--first").stdout

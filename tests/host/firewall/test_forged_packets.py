@@ -314,7 +314,7 @@ def tagged(frame: bytes, tags: str) -> bytes:
 @pytest.mark.slow
 @needs_root
 @pytest.mark.parametrize(("port", "tags"), [(8600, "no tag"), *((53, each) for each in TAGS)])
-def test_a_containers_flood_of_questions_leaves_room_for_those_of_others(
+def test_a_containers_flood_of_queries_leaves_room_for_those_of_others(
     host: FakeHost, network: Network, port: int, tags: str
 ) -> None:
     network.connect(network.container, "veth1", master="docker0", subnet="172.30.0")

@@ -149,7 +149,7 @@ def test_a_bridge_that_a_network_of_docker_names_is_answered(host: FakeHost, net
 
 @needs_root
 @pytest.mark.parametrize("names", [(), ('apps" accept #',)])
-def test_a_bridge_that_docker_does_not_name_is_dropped_and_told(
+def test_a_bridge_that_docker_does_not_name_is_dropped_and_reported(
     host: FakeHost, network: Network, names: tuple[str, ...]
 ) -> None:
     host.replace("docker", "exit 1")

@@ -71,7 +71,7 @@ def flush(network: Network) -> None:
 
 
 @pytest.mark.parametrize("bridge", ["docker0", BRIDGE, "apps", "allowed"])
-def test_the_first_and_the_last_container_of_a_bridge_cost_no_look(
+def test_the_first_and_the_last_container_of_a_bridge_cost_no_reconciliation(
     host: FakeHost, network: Network, bridge: str
 ) -> None:
     """The address is reported when an interface goes, because dnsmasq may have stopped listing the addresses."""

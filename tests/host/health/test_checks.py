@@ -205,7 +205,7 @@ def test_an_engine_that_accepts_questions_and_answers_none_is_all_that_is_broken
 
 @pytest.mark.needs("root")
 @pytest.mark.parametrize(("ended_by", "is_told"), [("/usr/bin/podman", True), ("/usr/bin/crio", False)])
-def test_containers_of_podman_beside_docker_are_told(
+def test_containers_of_podman_beside_docker_are_reported(
     healthy: HealthyHost, check: Check, ended_by: str, is_told: bool
 ) -> None:
     """The registrar looks at one engine: Docker's socket is missing while Docker restarts."""
@@ -239,7 +239,7 @@ def test_another_name_server_at_the_address_that_knows_consuls_names_is_no_fault
     assert "and answers for consul.service.consul; if you want dnsmasq there: set listen-on" in line["text"]
 
 
-def test_a_guard_that_was_switched_off_is_told(healthy: HealthyHost, check: Check) -> None:
+def test_a_guard_that_was_switched_off_is_reported(healthy: HealthyHost, check: Check) -> None:
     build(healthy.host, guard=False)
     (line,) = [item for item in check("warn")["links"] if item["state"] != "ok"]
     assert (line["name"], line["text"][:8]) == ("guard", "disabled")
@@ -253,7 +253,7 @@ def test_a_guard_that_does_not_answer_in_time_is_not_an_open_host(healthy: Healt
     assert (line["name"], line["text"]) == ("guard", "nft did not answer in time, so the rules are unknown")
 
 
-def test_a_resolver_that_belongs_to_another_is_left_alone_and_told(healthy: HealthyHost, check: Check) -> None:
+def test_a_resolver_that_belongs_to_another_is_left_alone_and_reported(healthy: HealthyHost, check: Check) -> None:
     file = healthy.host.root / "etc/resolv.conf"
     file.unlink()
     file.symlink_to("/opt/vpn/resolv.conf")

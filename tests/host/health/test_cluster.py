@@ -90,7 +90,7 @@ def test_a_client_without_a_leader_is_broken_after_a_minute(healthy, command, ag
     assert [each[0] for each in lines(command, "joined", 1 + (state == "broken"))] == [state]
 
 
-def test_an_answer_that_comes_at_the_second_look_is_no_fault(healthy, command, monkeypatch):
+def test_an_answer_that_comes_at_the_second_probe_is_no_fault(healthy, command, monkeypatch):
     gather, answers = examination.gather, iter(("", DATA["agent.self"]))
     monkeypatch.setattr(
         examination, "gather", lambda host: healthy.set_answer("agent.self", next(answers)) or gather(host)

@@ -26,7 +26,7 @@ def rendered(host: FakeHost) -> dict[str, Any]:
     return merged
 
 
-def test_an_unconfigured_host_outranks_no_value_of_the_administrator(host: FakeHost) -> None:
+def test_an_unconfigured_host_overrides_no_value_of_the_administrator(host: FakeHost) -> None:
     host.script("render", "consul")
     assert rendered(host) == {}
     below = json.loads(host.read("run/consul-docker-host/base.d/host.json"))

@@ -107,7 +107,7 @@ def test_a_lost_end_of_the_block_costs_no_foreign_line(host: FakeHost) -> None:
     assert host.read(FILE) == "A=1\nB=2\n"
 
 
-def test_the_administrators_own_value_wins_and_is_told(host: FakeHost) -> None:
+def test_the_administrators_own_value_wins_and_is_reported(host: FakeHost) -> None:
     host.write(FILE, "CONSUL_HTTP_ADDR=https://consul.example:8501\n")
 
     output = host.script("environment", "apply").stderr

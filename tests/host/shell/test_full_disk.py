@@ -132,7 +132,7 @@ def test_dockers_file_stays_whole_and_is_not_remembered_as_ours(host: FakeHost, 
     assert path.read_bytes() == original
 
 
-def test_what_is_rendered_stays_whole_and_apply_tells_and_goes_on(host: FakeHost) -> None:
+def test_what_is_rendered_stays_whole_and_apply_reports_it_and_goes_on(host: FakeHost) -> None:
     run = host.root / "run/consul-docker-host"
     run.mkdir(parents=True)
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64k", "tests", str(run)], check=True)

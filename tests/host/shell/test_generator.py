@@ -148,7 +148,7 @@ def test_a_drop_in_of_the_administrator_with_a_command_wins(host: FakeHost, fold
     assert made[OURS] == "/dev/null"
 
 
-def test_a_drop_in_outranks_one_of_the_same_name_of_the_vendor(host: FakeHost, folder: Path) -> None:
+def test_a_drop_in_overrides_one_of_the_same_name_of_the_vendor(host: FakeHost, folder: Path) -> None:
     host.write(VENDOR, PACKAGED)
     host.write(
         "usr/lib/systemd/system/consul.service.d/20-x.conf", "[Service]\nExecStart=\nExecStart=/v/consul agent\n"
@@ -157,7 +157,7 @@ def test_a_drop_in_outranks_one_of_the_same_name_of_the_vendor(host: FakeHost, f
     assert command_in(generate(host, folder)[ADDED]) == COMMANDS[PLAIN]
 
 
-def test_windows_line_ends_and_blanks_around_the_key_are_read(host: FakeHost, folder: Path) -> None:
+def test_windows_line_ends_and_spaces_around_the_key_are_read(host: FakeHost, folder: Path) -> None:
     host.write(OWN, "[Service]\r\n ExecStart = /usr/bin/consul agent \r\n")
     assert command_in(generate(host, folder)[ADDED]) == f"/usr/bin/consul agent {BELOW} {ABOVE}"
 

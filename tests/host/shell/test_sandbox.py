@@ -112,14 +112,14 @@ def test_it_stays_where_settings_need_no_more(host: FakeHost, folder: Path, path
     assert lifted(host, folder) == (set(), "")
 
 
-def test_our_own_files_in_the_administrator_s_folder_lift_nothing(host: FakeHost, folder: Path) -> None:
+def test_our_own_files_in_the_administrator_s_directory_lift_nothing(host: FakeHost, folder: Path) -> None:
     """The cloud-init snippet puts them there."""
     for path in host.root.glob("usr/lib/systemd/system/*.d/*.conf"):
         host.write(f"etc/{path.relative_to(host.root / 'usr/lib')}", path.read_text())
     assert lifted(host, folder) == (set(), "")
 
 
-def test_no_secret_is_told(host: FakeHost, folder: Path) -> None:
+def test_no_secret_is_printed(host: FakeHost, folder: Path) -> None:
     host.write("etc/consul.d/all.json", '{"encrypt": "c2VjcmV0", "enable_local_script_checks": true}\n')
     services, output = lifted(host, folder)
     assert services == {"consul"}

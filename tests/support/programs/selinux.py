@@ -54,7 +54,7 @@ class Policy:
         return set(permissions) <= set(" ".join(allowed).replace(";", "").split())
 
     def type_of_port(self, port: int) -> str:
-        """Return the type of a TCP port; a line about this port alone outranks those of ranges."""
+        """Return the type of a TCP port; a line about this port alone overrides those of ranges."""
         lines = [line for line in self._ask("seinfo", "--portcon", str(port)).splitlines() if " tcp " in line]
         return min(lines, key=lambda line: "-" in line.split()[2]).split(":")[2]
 

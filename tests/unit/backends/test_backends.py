@@ -17,14 +17,14 @@ def _without_fpm(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("consul_docker_host.core.run.SYSTEM_PATH", str(tmp_path))
 
 
-def test_an_unknown_backend_is_told_with_the_known_ones() -> None:
+def test_an_unknown_backend_is_reported_with_the_known_ones() -> None:
     with pytest.raises(BuildError) as caught:
         choose_backend("fmp")
     assert str(caught.value) == f"--backend fmp: unknown backend\n  use {', '.join(CHOICES)}"
 
 
 @pytest.mark.usefixtures("_without_fpm")
-def test_fpm_that_is_asked_for_and_missing_is_told_with_the_remedy() -> None:
+def test_fpm_that_is_asked_for_and_missing_is_reported_with_the_remedy() -> None:
     with pytest.raises(BuildError) as caught:
         choose_backend("fpm")
     assert str(caught.value) == "fpm is neither on the PATH nor in the cache\n  ./inv setup.fpm installs it"

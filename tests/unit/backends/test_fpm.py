@@ -95,7 +95,7 @@ def test_the_staged_tree_has_the_plan_s_modes_and_times(plan: Plan, tmp_path: Pa
     assert {entry.path for entry in plan.entries_for("deb")} - own == {f"usr/share/doc/{plan.name}/changelog.gz"}
 
 
-def test_the_staged_folders_have_no_mode_of_the_caller_s_umask(plan: Plan, tmp_path: Path) -> None:
+def test_the_staged_directories_have_no_mode_of_the_caller_s_umask(plan: Plan, tmp_path: Path) -> None:
     before = os.umask(0o077)
     try:
         write_root(plan, "deb", tmp_path / "root")
@@ -137,7 +137,7 @@ def test_fpm_sees_nothing_of_the_caller_s_environment(
     assert "leaks" not in json.dumps([argv, pairs])
 
 
-def test_rpmbuild_that_is_missing_is_told_before_fpm_starts(
+def test_rpmbuild_that_is_missing_is_reported_before_fpm_starts(
     plan: Plan, backend: FpmBackend, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "/nowhere")

@@ -49,7 +49,7 @@ def test_triggers_and_scripts_are_those_of_the_plan(plan: Plan) -> None:
     assert config["rpm"]["scripts"] == {"posttrans": "/x/posttrans"}
 
 
-def test_nfpm_that_is_missing_is_told_with_the_remedy(
+def test_nfpm_that_is_missing_is_reported_with_the_remedy(
     plan: Plan, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.executable", str(tmp_path / "python"))

@@ -218,7 +218,7 @@ def test_ctrl_c_while_the_tree_is_judged_ends_as_well(built: Workspace, tmp_path
     assert_untouched(built, before)
 
 
-def test_unchanged_inputs_are_told_and_nothing_is_written(built: Workspace) -> None:
+def test_unchanged_inputs_are_reported_and_nothing_is_written(built: Workspace) -> None:
     before = snapshot(built.dist), snapshot(built.build)
     again = inv(built, "build", "--backend", "nfpm")
     assert (again.returncode, again.stdout.splitlines()[-1]) == (
@@ -367,7 +367,7 @@ def test_artefacts_are_readable_by_all_whatever_the_umask(work: Workspace) -> No
 
 @pytest.mark.needs("systemd")
 @pytest.mark.slow
-def test_the_user_is_told_what_was_made_by_whom_and_who_has_judged(
+def test_the_summary_names_artefacts_backend_and_validators(
     work: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("consul_docker_host.core.run.SYSTEM_PATH", "/usr/bin:/bin")

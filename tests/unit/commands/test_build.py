@@ -53,7 +53,7 @@ def test_cleaning_leaves_what_was_published(work: Workspace) -> None:
 
 
 @pytest.mark.slow
-def test_the_working_folder_does_not_matter(work: Workspace, tmp_path: Path) -> None:
+def test_the_working_directory_does_not_matter(work: Workspace, tmp_path: Path) -> None:
     (tmp_path / "elsewhere").mkdir()
     ended = inv(work, "render", before=f"cd '{tmp_path}/elsewhere'")
     assert ended.returncode == 0, ended.output

@@ -129,7 +129,7 @@ def test_the_setting_chooses_the_release_and_refuses_another_one(archive_key, tm
         image.make_image(architecture="amd64", with_=f"consul={request.debs[0]}", settings=other)
 
 
-def test_both_manifests_of_a_comparison_are_looked_at(tmp_path: Path) -> None:
+def test_both_manifests_of_a_comparison_are_validated(tmp_path: Path) -> None:
     with pytest.raises(BuildError, match=r"(?s)old\.json: .*new\.json: "):
         image.compare_images(old=str(tmp_path / "old.json"), new=str(tmp_path / "new.json"))
 

@@ -199,7 +199,7 @@ def test_an_archive_that_the_sums_do_not_know_is_refused(work: Workspace, releas
         build(work, release, archive_key)
 
 
-def test_an_archive_without_consul_is_told(work: Workspace, release: Path, archive_key: Path) -> None:
+def test_an_archive_without_consul_is_reported(work: Workspace, release: Path, archive_key: Path) -> None:
     with zipfile.ZipFile(release / ARCHIVE, "w") as archive:
         archive.writestr("nomad", b"")
     sign(release, archive_key)

@@ -27,11 +27,11 @@ def test_an_error_is_a_fact_and_below_it_the_remedy() -> None:
         (MemoryError(), "MemoryError"),
     ],
 )
-def test_a_fault_of_the_system_is_told_with_the_file_it_names(error: BaseException, told: str) -> None:
+def test_a_fault_of_the_system_is_reported_with_the_file_it_names(error: BaseException, told: str) -> None:
     assert describe(error) == told
 
 
-def test_a_full_disk_is_told_with_what_to_do() -> None:
+def test_a_full_disk_is_reported_with_what_to_do() -> None:
     first, second = describe(OSError(errno.ENOSPC, "No space left on device", "/dist/x")).splitlines()
     assert first == "/dist/x: No space left on device"
     assert "free some disk space and retry" in second

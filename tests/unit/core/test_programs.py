@@ -88,12 +88,12 @@ def test_a_cached_fpm_without_ruby_is_none(programs: Path) -> None:
     assert find_fpm() is None
 
 
-def test_without_ruby_the_remedy_is_told(programs: Path) -> None:
+def test_without_ruby_the_remedy_is_reported(programs: Path) -> None:
     with pytest.raises(BuildError, match=r"^ruby is not installed, but fpm needs it\n  apt-get install ruby"):
         install_fpm()
 
 
-def test_fpm_is_installed_from_the_folder_of_gems_without_the_network(
+def test_fpm_is_installed_from_the_directory_of_gems_without_the_network(
     programs: Path, tmp_path: Path, gems: Path
 ) -> None:
     fake_program(programs, "gem", FAKE_GEM)
@@ -129,7 +129,7 @@ def test_the_lock_names_the_version_that_is_installed() -> None:
     assert len(names) > 1
 
 
-def test_a_folder_of_gems_without_fpm_s_own_is_told(
+def test_a_directory_of_gems_without_fpm_s_own_is_reported(
     programs: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fake_program(programs, "gem", FAKE_GEM)

@@ -60,12 +60,12 @@ def test_output_that_is_not_utf_8_does_no_harm() -> None:
     assert run(["printf", r"\377\n"]).stdout == "\ufffd\n"
 
 
-def test_a_missing_program_is_told_with_the_hint() -> None:
+def test_a_missing_program_is_reported_with_the_hint() -> None:
     with pytest.raises(BuildError, match=r"^no-such-program: No such file or directory\n  get it"):
         run(["no-such-program"], hint="get it")
 
 
-def test_a_program_that_may_not_be_started_is_told_by_name(tmp_path: Path) -> None:
+def test_a_program_that_may_not_be_started_is_reported_by_name(tmp_path: Path) -> None:
     (tmp_path / "x").write_text("#!/bin/sh\n")
     with pytest.raises(BuildError, match=r"/x: Permission denied"):
         run([str(tmp_path / "x")])
@@ -78,7 +78,7 @@ def test_a_program_without_an_end_is_ended() -> None:
     assert time.monotonic() - begin < 5
 
 
-def test_programs_are_found_on_the_path_and_in_the_system_s_folders(
+def test_programs_are_found_on_the_path_and_in_the_system_s_directories(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     program = fake_program(tmp_path / "bin", "env", "echo fake")

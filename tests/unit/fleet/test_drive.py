@@ -63,7 +63,7 @@ def test_an_inventory_that_cannot_be_used_is_named(tmp_path: Path, text: str, li
     assert "Traceback" not in done.output
 
 
-def test_every_mistake_is_told_at_once_and_none_of_them_matters_to_a_removal(tmp_path: Path) -> None:
+def test_every_mistake_is_reported_at_once_and_none_of_them_matters_to_a_removal(tmp_path: Path) -> None:
     wrong = INVENTORY.replace('"cdh_role": "server"', '"cdh_acl": "some"').replace("PACKAGES", '"/nowhere"', 1)
     done = drive(tmp_path, text=wrong)
     assert done.returncode == 1
@@ -77,7 +77,7 @@ def test_every_mistake_is_told_at_once_and_none_of_them_matters_to_a_removal(tmp
     assert drive(tmp_path, text=wrong, action="remove").returncode == 0
 
 
-def test_wrong_options_are_told_with_the_mistakes_of_the_inventory(tmp_path: Path) -> None:
+def test_wrong_options_are_reported_with_the_mistakes_of_the_inventory(tmp_path: Path) -> None:
     wrong = INVENTORY.replace('"cdh_role": "server"', '"cdh_acl": "some"')
     done = drive(tmp_path, text=wrong, limit="srevers", waves="5x")
     assert done.returncode == 1

@@ -57,7 +57,7 @@ def test_nothing_is_asked_further_where_nothing_is_to_change(
     assert changed(monkeypatch, {"s1": {}}, {GossipKey: state}) == ("", [], [(GossipKey, "token\n\n")])
 
 
-def test_a_plan_changes_no_key_and_tells_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_plan_changes_no_key_and_reports_it(monkeypatch: pytest.MonkeyPatch) -> None:
     why, told, asked = changed(monkeypatch, {"s1": {}}, {GossipKey: "other"}, dry=True)
     assert (why, len(asked)) == ("", 1)
     assert told == ["the cluster's gossip key would be changed first, on all members"]

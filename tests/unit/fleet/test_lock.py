@@ -107,7 +107,7 @@ def test_without_a_cluster_nobody_is_kept_off(monkeypatch: pytest.MonkeyPatch) -
     assert cluster.told == []
 
 
-def test_a_refused_lock_is_told_and_the_deploy_goes_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_refused_lock_is_reported_and_the_deploy_goes_on(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster(monkeypatch, always(Answer(state="refused", text="Permission denied 403")))
     with cluster.held():
         assert cluster.told[0] == "running without the lock that prevents concurrent deploys: Permission denied 403"
@@ -134,7 +134,7 @@ def test_a_renewed_lock_may_have_another_session_and_a_lost_one_names_its_holder
         assert ours.fault() == 'the lock consul-docker-host/deploy was lost to session "x" of node web1'
 
 
-def test_a_lock_of_another_program_is_told_with_the_way_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_lock_of_another_program_is_reported_with_the_way_out(monkeypatch: pytest.MonkeyPatch) -> None:
     foreign = Answer(state="foreign", text='session "x" of node web1')
     cluster = Cluster(monkeypatch, always(foreign))
     with pytest.raises(BuildError, match='held by a program that is not a deploy: session "x" of node web1') as error:

@@ -28,7 +28,7 @@ def test_the_answers_make_an_inventory(tmp_path: Path, capsys: pytest.CaptureFix
         make_inventory(path, servers="a", clients="", user="")
 
 
-def test_all_mistakes_are_told_and_nothing_is_written(tmp_path: Path) -> None:
+def test_all_mistakes_are_reported_and_nothing_is_written(tmp_path: Path) -> None:
     with pytest.raises(BuildError) as caught:
         make_inventory(tmp_path / "fleet.py", servers="a,b", clients="b,web 1", user="Me")
     lines = [line for line in str(caught.value).splitlines() if not line.startswith(" ")]

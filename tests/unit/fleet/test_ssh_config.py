@@ -60,7 +60,7 @@ def test_why_the_way_fails_is_said(tmp_path: Path) -> None:
     assert why_unreachable("other", {"ssh_config_file": str(tmp_path / "config")}) == ""
 
 
-def test_known_hosts_may_have_a_blank_in_their_path_and_an_alias(tmp_path: Path) -> None:
+def test_known_hosts_may_have_a_space_in_their_path_and_an_alias(tmp_path: Path) -> None:
     known = tmp_path / "known hosts"
     known.write_text(f"gold {KEY}\n")
     _, _, files = reached(tmp_path, f'Host web\n  UserKnownHostsFile "{known}"\n  HostKeyAlias gold\n  Port 2222\n')

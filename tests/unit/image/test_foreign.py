@@ -59,13 +59,13 @@ def test_the_root_is_the_linux_partition(tmp_path: Path) -> None:
         (EFI, "", "has no Linux partition"),
     ],
 )
-def test_a_disk_without_a_root_that_is_understood_is_told(tmp_path: Path, kind: str, mkfs: str, said: str) -> None:
+def test_a_disk_without_a_root_that_is_understood_is_reported(tmp_path: Path, kind: str, mkfs: str, said: str) -> None:
     with pytest.raises(BuildError, match=f"--base cloud.raw: {said}"):
         find_root(BASE, disk(tmp_path, kind=kind, mkfs=mkfs))
 
 
 @pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
-def test_a_file_without_a_table_is_told(tmp_path: Path) -> None:
+def test_a_file_without_a_table_is_reported(tmp_path: Path) -> None:
     file = tmp_path / "notes"
     file.write_text("no disk\n" * 1000)
     with pytest.raises(BuildError, match="has no partition table"):
@@ -89,7 +89,7 @@ def test_a_copy_grows_with_its_root_and_the_base_does_not(tmp_path: Path) -> Non
 
 
 @pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
-def test_a_damaged_root_is_told(tmp_path: Path) -> None:
+def test_a_damaged_root_is_reported(tmp_path: Path) -> None:
     base = disk(tmp_path)
     with base.open("r+b") as file:
         # Behind the superblock: the groups' descriptors and the first inodes.
@@ -106,7 +106,7 @@ def test_a_partition_s_number_is_what_ends_its_name(node: str, number: int) -> N
     assert number_of(node) == number
 
 
-def test_a_system_that_is_not_debian_s_or_of_another_machine_is_told(tmp_path: Path) -> None:
+def test_a_system_that_is_not_debian_s_or_of_another_machine_is_reported(tmp_path: Path) -> None:
     with pytest.raises(BuildError, match="has no dpkg"):
         check_system(REQUEST, tmp_path)
     program = tmp_path / "usr/bin/dpkg"

@@ -60,7 +60,7 @@ def test_a_digest_is_that_of_all_bytes_also_of_those_in_holes(tmp_path: Path, pa
     assert digest_of(path) == hashlib.sha256(path.read_bytes()).hexdigest()
 
 
-def test_what_came_went_and_changed_is_told_and_names_another_content() -> None:
+def test_what_came_went_and_changed_is_reported_and_names_another_content() -> None:
     other = changed(packages={"jq:amd64": "1.7-1 amd64"}, files={**ONE.files, "new": "l 0777 0:0 etc"})
     assert differences(ONE, other) == (
         "! package jq:amd64: 1.6-2.1 amd64 -> 1.7-1 amd64",

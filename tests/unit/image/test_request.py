@@ -175,7 +175,7 @@ def test_a_program_is_packed_and_a_package_is_taken_as_it_is(work: Workspace) ->
     assert packed == [program]
 
 
-def test_without_the_package_it_is_told_how_to_make_it(work: Workspace) -> None:
+def test_without_the_package_it_is_reported_how_to_make_it(work: Workspace) -> None:
     (work.dist / "consul-docker-host_0.2.0_all.deb").unlink()
     with pytest.raises(BuildError, match=r"inv build"):
         asked(work)

@@ -51,7 +51,7 @@ def test_the_package_has_the_key_and_the_source_of_its_format(work: Workspace, s
     assert (plan.tree / archive_sources.RPM_KEY).read_text() == ARCHIVE_KEY
 
 
-def test_an_rpm_does_not_own_the_folders_of_the_system(work: Workspace, settings: Path) -> None:
+def test_an_rpm_does_not_own_the_directories_of_the_system(work: Workspace, settings: Path) -> None:
     plan = make_keyring_plan(project_settings(work, settings), work)
     assert plan
     owned = {path for path, _ in plan.folders_for("rpm")}

@@ -67,7 +67,7 @@ def test_a_changelog_without_a_release_or_with_a_wrong_day_is_refused(tmp_path: 
         written(tmp_path, text)
 
 
-def test_a_changelog_that_is_not_there_is_told_by_name(tmp_path: Path) -> None:
+def test_a_changelog_that_is_not_there_is_reported_by_name(tmp_path: Path) -> None:
     with pytest.raises(BuildError, match=r"/CHANGELOG\.md: No such file or directory"):
         read_changelog(tmp_path / "CHANGELOG.md")
 

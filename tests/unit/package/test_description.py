@@ -32,7 +32,7 @@ TEXT = FILE.read_text(encoding="utf-8")
         ("[relations]", "[relations", "line "),
     ],
 )  # fmt: skip
-def test_a_mistake_in_the_description_is_told_with_file_and_key(tmp_path: Path, old: str, new: str, told: str) -> None:
+def test_a_mistake_in_the_description_is_reported_with_file_and_key(tmp_path: Path, old: str, new: str, told: str) -> None:
     assert TEXT.count(old) == 1
     path = tmp_path / "x.toml"
     path.write_text(TEXT.replace(old, new), encoding="utf-8")
@@ -42,7 +42,7 @@ def test_a_mistake_in_the_description_is_told_with_file_and_key(tmp_path: Path, 
     assert str(caught.value).startswith(f"{path}:")
 
 
-def test_a_description_that_is_not_there_is_told_by_name(tmp_path: Path) -> None:
+def test_a_description_that_is_not_there_is_reported_by_name(tmp_path: Path) -> None:
     with pytest.raises(BuildError, match=r"/none\.toml: .*No such file"):
         load_package(tmp_path / "none.toml")
 

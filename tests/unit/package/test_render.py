@@ -25,7 +25,7 @@ def paths(plan: Plan) -> set[str]:
 
 
 @pytest.mark.parametrize("umask", [0o000, 0o077])
-def test_the_tree_is_the_same_under_another_umask_clock_folder_and_home(
+def test_the_tree_is_the_same_under_another_umask_clock_directory_and_home(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, umask: int
 ) -> None:
     one = plan_of(copy_checkout(tmp_path / "one"))
@@ -163,7 +163,7 @@ def test_a_symlink_in_the_payload_is_refused(work: Workspace, target: str) -> No
         plan_of(work)
 
 
-def test_a_missing_maintainer_script_is_told_by_name(work: Workspace) -> None:
+def test_a_missing_maintainer_script_is_reported_by_name(work: Workspace) -> None:
     (work.packaging / "scripts/deb/prerm").unlink()
     with pytest.raises(BuildError, match="scripts/deb/prerm: no such maintainer script"):
         plan_of(work)

@@ -122,7 +122,7 @@ def hostile_values(draw: st.DrawFn) -> Drawn:
     if draw(st.integers(0, 9)) == 0:
         return key, draw(st.text(max_size=40))
     pieces = draw(st.lists(st.one_of(st.sampled_from(HOSTILE), st.characters(), st.just(own)), min_size=1, max_size=3))
-    # Most holes are at an end: a check of the beginning alone, a blank or line feed behind.
+    # Most holes are at an end: a check of the beginning alone, a space or line feed behind.
     place = draw(st.one_of(st.just(0), st.just(len(own)), st.integers(0, len(own))))
     return key, own[:place] + "".join(pieces) + own[place:]
 
@@ -314,7 +314,7 @@ def test_the_rpm_holds_the_values_as_they_are(site: Workspace, tmp_path: Path, p
         ("\n{{ 1 // 0 }}\n", "files/etc/x.j2:2: "),
     ],
 )
-def test_a_mistake_in_a_template_is_told_with_name_line_and_key(tmp_path: Path, template: str, told: str) -> None:
+def test_a_mistake_in_a_template_is_reported_with_name_line_and_key(tmp_path: Path, template: str, told: str) -> None:
     (tmp_path / "etc").mkdir()
     (tmp_path / "etc" / "x.j2").write_text(template)
     with pytest.raises(BuildError) as caught:

@@ -59,13 +59,13 @@ def test_a_small_deb_of_the_benchmark_is_one_for_dpkg_too(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("data", [b"", b"no deb", b"!<arch>\n", b"!<arch>\n" + b"x" * 100])
-def test_what_is_no_deb_is_told_with_its_name(tmp_path: Path, data: bytes) -> None:
+def test_what_is_no_deb_is_reported_with_its_name(tmp_path: Path, data: bytes) -> None:
     (tmp_path / "a.deb").write_bytes(data)
     with pytest.raises(BuildError, match=r"/a\.deb: is not a deb\n"):
         read_deb(tmp_path / "a.deb", "a.deb")
 
 
-def test_a_damaged_deb_is_told_with_its_name(tmp_path: Path) -> None:
+def test_a_damaged_deb_is_reported_with_its_name(tmp_path: Path) -> None:
     path = write_deb(tmp_path, "1.0")
     data = bytearray(path.read_bytes())
     data[160] ^= 255

@@ -70,7 +70,7 @@ def test_a_package_that_becomes_stable_is_the_file_that_was_tested(pool: Pool, d
     assert Signing.signed == (), "it was signed when it came"
 
 
-def test_other_bytes_under_a_published_name_are_told_all_together(
+def test_other_bytes_under_a_published_name_are_reported_all_together(
     pool: Pool, dist: Path, keyring_rpms: tuple[Path, ...]
 ) -> None:
     shutil.copy(keyring_rpms[1], dist)
@@ -99,7 +99,7 @@ def test_a_signed_rpm_is_still_known_by_its_content(pool: Pool, dist: Path, keyr
     assert take(pool, dist) == ()
 
 
-def test_consul_s_folder_is_looked_into_only_if_asked(dist: Path) -> None:
+def test_consul_s_directory_is_read_only_if_asked(dist: Path) -> None:
     (dist / "consul").mkdir()
     write_deb(dist / "consul", "1.22.7-1", name="consul")
     assert "consul_1.22.7-1_all.deb" not in {path.name for path in packages_in(dist, with_consul=False)}

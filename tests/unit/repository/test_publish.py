@@ -67,7 +67,7 @@ def test_artefacts_stay_unsigned(site: Workspace, keyring_rpms: tuple[Path, ...]
     assert published.read_bytes() != keyring_rpms[0].read_bytes()
 
 
-def test_a_key_that_ends_soon_is_told_in_time() -> None:
+def test_a_key_that_ends_soon_is_reported_in_time() -> None:
     def key(expires: int) -> Key:
         return Key(fingerprint="F" * 40, user="a", algorithm="1", bits=4096, expires=expires, is_revoked=False)
 

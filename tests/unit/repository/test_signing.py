@@ -72,7 +72,7 @@ def test_a_key_is_rsa_4096_with_an_end_and_for_its_owner_alone(two_keys: Path) -
     assert not is_agent_there(two_keys)
 
 
-def test_a_folder_may_have_a_path_that_no_socket_may_have(tmp_path: Path) -> None:
+def test_a_directory_may_have_a_path_that_no_socket_may_have(tmp_path: Path) -> None:
     folder = tmp_path / ("deep" * 30) / "key"
     signing.make_key(Workspace(), folder, add=False)
     with signing.signer((folder / KEY_NAME).read_text(), "x", str(folder)) as signer:
@@ -106,7 +106,7 @@ def test_no_key_is_made_in_the_checkout(work: Workspace, tmp_path: Path) -> None
     assert not (work.root / "keys").exists()
 
 
-def test_a_folder_that_holds_something_is_left_alone(archive_key: Path, tmp_path: Path) -> None:
+def test_a_directory_that_holds_something_is_left_alone(archive_key: Path, tmp_path: Path) -> None:
     with pytest.raises(BuildError, match="already contains a key\n  --add creates a second key"):
         signing.make_key(Workspace(), archive_key, add=False)
     with pytest.raises(BuildError, match="contains no key to add one to"):
@@ -154,7 +154,7 @@ def test_the_user_s_own_gpg_is_asked_where_no_key_is_given(two_keys: Path, monke
     signing.end_agent({"GNUPGHOME": str(two_keys)})
 
 
-def test_a_key_without_its_secret_part_is_told(archive_key: Path, other: Path) -> None:
+def test_a_key_without_its_secret_part_is_reported(archive_key: Path, other: Path) -> None:
     armour = (other / KEY_NAME).read_text()
     (key,) = signing.read_keys(armour)
     with (
@@ -167,7 +167,7 @@ def test_a_key_without_its_secret_part_is_told(archive_key: Path, other: Path) -
         pass
 
 
-def test_an_expired_key_is_told_with_its_day_and_the_remedy(tmp_path: Path) -> None:
+def test_an_expired_key_is_reported_with_its_day_and_the_remedy(tmp_path: Path) -> None:
     armour = other_key(tmp_path / "home", "rsa3072", "--faked-system-time", "20200101T000000", life="1y")
     with (
         pytest.raises(
@@ -187,7 +187,7 @@ def test_a_key_that_hosts_refuse_is_refused(tmp_path: Path, kind: str) -> None:
 
 
 @pytest.mark.parametrize("text", [ARCHIVE_KEY, "", "no key"])
-def test_what_is_no_key_is_told(text: str) -> None:
+def test_what_is_no_key_is_reported(text: str) -> None:
     with (
         pytest.raises(BuildError, match=r"^repository\.key_file: a\.asc: gpg finds no key in it"),
         signing.signer(text, "a.asc", ""),
@@ -195,7 +195,7 @@ def test_what_is_no_key_is_told(text: str) -> None:
         pass
 
 
-def test_a_key_that_is_not_there_is_told(archive_key: Path) -> None:
+def test_a_key_that_is_not_there_is_reported(archive_key: Path) -> None:
     with (
         pytest.raises(BuildError, match="--key /nowhere: no such file or directory"),
         signing.signer((archive_key / KEY_NAME).read_text(), "a.asc", "/nowhere"),
@@ -203,7 +203,7 @@ def test_a_key_that_is_not_there_is_told(archive_key: Path) -> None:
         pass
 
 
-def test_without_gpg_or_rpmsign_the_remedy_is_told(
+def test_without_gpg_or_rpmsign_the_remedy_is_reported(
     archive_key: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))

@@ -15,7 +15,7 @@ def folder(path: Path, content: str) -> Path:
     return path
 
 
-def test_two_folders_change_places(tmp_path: Path) -> None:
+def test_two_directories_change_places(tmp_path: Path) -> None:
     new, old = folder(tmp_path / "new", "new"), folder(tmp_path / "old", "old")
     swap.replace_folder(new, old)
     assert ((old / "file").read_text(), (new / "file").read_text()) == ("new", "old")
@@ -57,7 +57,7 @@ def test_where_the_file_system_cannot_exchange_them_the_files_are_renewed_in_ord
     assert ((old / "dists/InRelease").read_text(), (old / "same").stat().st_ino) == ("new dists/InRelease", kept)
 
 
-def test_a_missing_folder_is_the_system_s_own_error(tmp_path: Path) -> None:
+def test_a_missing_directory_is_the_system_s_own_error(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
         swap.replace_folder(tmp_path / "none", folder(tmp_path / "old", "old"))
 
@@ -71,7 +71,7 @@ def test_linked_files_are_the_same_files(tmp_path: Path) -> None:
     assert (tmp_path / "target" / "deep" / "other").samefile(source / "deep" / "other")
 
 
-def test_nothing_is_made_of_a_folder_that_is_not_there(tmp_path: Path) -> None:
+def test_nothing_is_made_of_a_directory_that_is_not_there(tmp_path: Path) -> None:
     swap.link_folder(tmp_path / "none", tmp_path / "target")
     assert not (tmp_path / "target").exists()
 

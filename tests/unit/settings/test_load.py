@@ -254,7 +254,7 @@ def test_a_server_that_the_host_refuses_is_not_built_in(load: Load, server: str)
         assert load(text).dns.upstreams == (server,)
 
 
-def test_forty_mistakes_are_told_at_once_each_in_one_line(load: Load, tmp_path: Path) -> None:
+def test_forty_mistakes_are_reported_at_once_each_in_one_line(load: Load, tmp_path: Path) -> None:
     wrong = {
         "package": {"version": '"one"', "revision": '"x"', "maintainer": '"nobody"', "homepage": '"ftp://x"'},
         "link": {"interface": '"far-too-long-a-name"', "address": '"localhost"'},
@@ -334,26 +334,26 @@ def test_a_secret_in_cloud_auto_join_is_refused_and_not_repeated(load: Load, sec
     assert "-hidden" not in told
 
 
-def test_a_file_that_is_not_there_is_told_by_name(tmp_path: Path) -> None:
+def test_a_file_that_is_not_there_is_reported_by_name(tmp_path: Path) -> None:
     with pytest.raises(BuildError, match=r"/none\.toml: No such file or directory\n  give a readable TOML file"):
         load_settings(DEFAULTS, tmp_path / "none.toml")
 
 
-def test_a_file_that_cannot_be_read_is_told_by_name(tmp_path: Path) -> None:
+def test_a_file_that_cannot_be_read_is_reported_by_name(tmp_path: Path) -> None:
     # A folder cannot be read as a file by any user, root included.
     (tmp_path / "my.toml").mkdir()
     with pytest.raises(BuildError, match=r"/my\.toml: Is a directory"):
         load_settings(DEFAULTS, tmp_path / "my.toml")
 
 
-def test_a_file_that_is_not_utf_8_is_told_with_the_place(tmp_path: Path) -> None:
+def test_a_file_that_is_not_utf_8_is_reported_with_the_place(tmp_path: Path) -> None:
     path = tmp_path / "my.toml"
     path.write_bytes("[package]\n# é\n".encode("latin-1"))
     with pytest.raises(BuildError, match=r"/my\.toml:2: is not UTF-8 text \(byte 12\)"):
         load_settings(DEFAULTS, path)
 
 
-def test_a_slip_of_toml_is_told_with_its_line(load: Load) -> None:
+def test_a_slip_of_toml_is_reported_with_its_line(load: Load) -> None:
     told = refusal(load, "[link]\n\ninterface = dummy7\n")
     assert "/my.toml:3: interface: is not TOML: " in told
 

@@ -200,7 +200,7 @@ def test_a_format_that_was_not_built_has_no_name(plan: Plan) -> None:
 
 
 def test_a_version_with_a_plus_is_found_in_a_bucket(plan: Plan) -> None:
-    """S3 reads a + in an address as a blank."""
+    """S3 reads a + in an address as a space."""
     download = Download(name="consul-docker-host_0.2.0+site1_all.deb", sha256="d" * 64)
     given = environment(cloudinit.package_snippet(plan, SCRIPTS, {"deb": download}))
     assert given["DEB"] == "consul-docker-host_0.2.0%2Bsite1_all.deb"

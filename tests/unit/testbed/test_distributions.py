@@ -88,7 +88,7 @@ def test_a_plain_run_is_of_the_local_ones() -> None:
     assert {each.name for each in select("")} == {"debian-12", "debian-13", "rpm-12"}
 
 
-def test_a_mistake_in_the_list_is_told(tmp_path: Path) -> None:
+def test_a_mistake_in_the_list_is_reported(tmp_path: Path) -> None:
     path = tmp_path / "distributions.toml"
     path.write_text('[[distribution]]\nname = "x"\nfamily = "tar"\nimage = "x"\n')
     with pytest.raises(BuildError, match=r"^distributions\.toml: x: 'tar' is not a valid Family"):

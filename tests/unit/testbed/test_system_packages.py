@@ -101,7 +101,7 @@ def test_root_installs_what_is_missing_and_nothing_else(
     assert capsys.readouterr().out.splitlines()[0] == "apt-get install thing (does a thing)"
 
 
-def test_a_package_that_does_not_bring_its_program_is_told(
+def test_a_package_that_does_not_bring_its_program_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, missing: SystemPackage
 ) -> None:
     fake_program(tmp_path / "bin", "apt-get", APT.format(log="/dev/null", install=":"))
@@ -110,7 +110,7 @@ def test_a_package_that_does_not_bring_its_program_is_told(
         ensure_packages((missing,), is_root=True)
 
 
-def test_a_failing_apt_is_told_with_its_words(
+def test_a_failing_apt_is_reported_with_its_words(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, missing: SystemPackage
 ) -> None:
     fake_program(tmp_path / "bin", "apt-get", "echo no mirror >&2; exit 100")

@@ -38,7 +38,7 @@ def with_consul(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.needs("systemd", "dnsmasq-base", "nftables")
 @pytest.mark.usefixtures("_no_packages", "with_consul")
-def test_a_sound_tree_passes_every_judge(work: Workspace, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_valid_tree_passes_every_validator(work: Workspace, capsys: pytest.CaptureFixture[str]) -> None:
     packages.verify(work, project_settings(work), builders=BUILDERS)
     assert [line.partition(": ")[2] for line in capsys.readouterr().out.splitlines()] == ["accepted"] * 6
 
@@ -76,7 +76,7 @@ def test_a_user_without_the_validators_is_told_which_were_not_asked(
 
 @pytest.mark.needs("systemd", "dnsmasq-base", "nftables")
 @pytest.mark.usefixtures("with_consul")
-def test_what_any_judge_says_is_told_after_all_were_asked(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_all_validators_run_before_their_faults_are_reported(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
     def judged(*_: object) -> Iterator[Result]:
         yield result(2, "E: one\n")
         yield result(0, "fine")

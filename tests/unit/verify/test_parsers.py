@@ -83,7 +83,7 @@ def test_what_the_real_program_refuses_is_not_packed(
 
 
 @pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
-def test_units_are_judged_in_a_folder_of_any_name(tmp_path: Path) -> None:
+def test_units_are_validated_in_a_directory_of_any_name(tmp_path: Path) -> None:
     plan = plan_of(copy_checkout(tmp_path / '100% (of) $HOME, "ü" \\ a\' b'))
     assert answers(plan)["systemd-analyze"].verdict is Verdict.accepted
 

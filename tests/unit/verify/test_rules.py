@@ -26,7 +26,7 @@ def faults(work: Workspace, path: str, content: str | bytes) -> list[str]:
     return [str(finding) for finding in check_tree(plan_of(work))]
 
 
-def test_a_sound_tree_has_no_fault(plan: Plan) -> None:
+def test_a_valid_tree_has_no_fault(plan: Plan) -> None:
     assert check_tree(plan) == []
 
 
@@ -75,7 +75,7 @@ def test_a_fault_is_found_with_its_path_and_line(work: Workspace, path: str, con
         SERVICE + "[X-Own]\nAnything=1\n",
     ],
 )
-def test_a_sound_unit_is_not_complained_of(work: Workspace, content: str) -> None:
+def test_a_valid_unit_is_accepted(work: Workspace, content: str) -> None:
     assert faults(work, UNIT, content) == []
 
 
@@ -101,7 +101,7 @@ def test_a_unit_that_the_settings_switch_off_may_still_be_named(work: Workspace)
     assert check_tree(plan_of(work, off)) == []
 
 
-def test_all_faults_are_told_at_once_and_nothing_is_packed(work: Workspace) -> None:
+def test_all_faults_are_reported_at_once_and_nothing_is_packed(work: Workspace) -> None:
     breaks: list[Callable[[Path], object]] = [
         lambda files: (files / "etc/consul.d/agent.json.j2").write_text("{"),
         lambda files: (files / UNIT).write_text("x\n"),

@@ -13,7 +13,7 @@ may_ask_docker() {
     esac
 }
 
-# On a host that is short of processor time, the client alone takes many seconds.
+# On a host that is short of CPU time, the client alone takes many seconds.
 has_docker() { may_ask_docker && timeout 20 docker version >/dev/null 2>&1; }
 
 # has_image REFERENCE: Docker has the image, or has downloaded it now. Sets $image to the name by

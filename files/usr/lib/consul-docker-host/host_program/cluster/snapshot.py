@@ -103,14 +103,14 @@ def _answer(agent: Client, method: str, path: str, body: IO[bytes] | None, size:
     host = agent.host
     headers = {"Host": host.built_in.address, "Content-Length": size, "X-Consul-Token": agent.token}
     users = account.trusted(host) if agent.token and not host.root else frozenset()
-    with http.opened(agent.place or discovery.usual(host), api.SECONDS, users=users) as link:
-        link.settimeout(SECONDS)
+    with http.opened(agent.place or discovery.usual(host), api.SECONDS, users=users) as sock:
+        sock.settimeout(SECONDS)
         # Consul refuses a request without reading its body, and its answer says why.
         with contextlib.suppress(ConnectionError):
-            link.sendall(http.request(method, f"/v1/{path}", headers))
+            sock.sendall(http.request(method, f"/v1/{path}", headers))
             while body and (part := body.read(PART)):
-                link.sendall(part)
-        with HTTPResponse(link) as answer:
+                sock.sendall(part)
+        with HTTPResponse(sock) as answer:
             try:
                 answer.begin()
             except (OSError, HTTPException) as error:

@@ -188,6 +188,6 @@ def _source(family: str, target: str = "2001:db8::1") -> str:
 
 
 def join_addresses(text: str) -> list[str]:
-    """Return the servers to join; cloud auto-join contains blanks, so only a ; separates its entries."""
+    """Return the servers to join; cloud auto-join contains spaces, so only a ; separates its entries."""
     pattern = ";" if "provider=" in text else r"[;,\s]+"
     return [part.strip() for part in re.split(pattern, text) if part.strip()]

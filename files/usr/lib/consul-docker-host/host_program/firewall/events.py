@@ -73,11 +73,11 @@ class Subscription:
 
     def receive(self, events: Events, seconds: float) -> None:
         """Wait up to so long for notifications, and add them to ``events``."""
-        for link in select.select(self._sockets, [], [], max(seconds, 0))[0]:
+        for sock in select.select(self._sockets, [], [], max(seconds, 0))[0]:
             try:
                 for _ in range(READ_LIMIT):
-                    data = link.recv(65536, socket.MSG_DONTWAIT)
-                    if link.proto == NETLINK_NETFILTER:
+                    data = sock.recv(65536, socket.MSG_DONTWAIT)
+                    if sock.proto == NETLINK_NETFILTER:
                         events.has_our_table |= TABLE.encode() in data
                     else:
                         events.add(data)
@@ -88,15 +88,15 @@ class Subscription:
 def replace_address(index: int, address: str) -> None:
     """Do what `ip address replace ADDRESS/32` does, which leaves an address as it is and reports it."""
     body = struct.pack("4BI2H4s", socket.AF_INET, 32, 0, 0, index, 8, IFA_LOCAL, socket.inet_aton(address))
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as link:
-        link.send(struct.pack("I2H2I", 16 + len(body), NEW_ADDRESS, REPLACE_REQUEST, 0, 0) + body)
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as sock:
+        sock.send(struct.pack("I2H2I", 16 + len(body), NEW_ADDRESS, REPLACE_REQUEST, 0, 0) + body)
 
 
 def _subscribe(protocol: int, groups: int) -> socket.socket:
-    link = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol)
-    link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1024 * 1024)
-    link.bind((0, groups))
-    return link
+    sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1024 * 1024)
+    sock.bind((0, groups))
+    return sock
 
 
 def _interface(body: bytes) -> Interface:
@@ -106,7 +106,7 @@ def _interface(body: bytes) -> Interface:
         name=found.get(IFLA_IFNAME, b"").rstrip(b"\0").decode("utf-8", "replace"),
         kind=kind.rstrip(b"\0").decode("ascii", "replace"),
         master=_number(found.get(IFLA_MASTER)),
-        link=_number(found.get(IFLA_LINK)),
+        sock=_number(found.get(IFLA_LINK)),
         leads_away=IFLA_LINK_NETNSID in found,
         is_up=bool(_number(body[8:12]) & 1),
     )

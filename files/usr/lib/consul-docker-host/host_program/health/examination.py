@@ -24,14 +24,14 @@ ITEMS = {
 
 def examine(host: Host) -> tuple[Facts, tuple[Line, ...]]:
     """Return the facts and the report; those of a second look if the first has a timeout, or would advise a restart."""
-    facts, lines = _look(host)
+    facts, lines = _probe(host)
     if any(is_timeout(each) or (each.state == BROKEN and "systemctl restart" in each.remedy) for _, each in lines):
         time.sleep(0 if host.root else PAUSE)
-        return _look(host)
+        return _probe(host)
     return facts, lines
 
 
-def _look(host: Host) -> tuple[Facts, tuple[Line, ...]]:
+def _probe(host: Host) -> tuple[Facts, tuple[Line, ...]]:
     process.timed_out.clear()
     facts = gather(host)
     late = {item: program for program in sorted(process.timed_out) for item in ITEMS.get(program, ())}

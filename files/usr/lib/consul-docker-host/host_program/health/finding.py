@@ -1,4 +1,4 @@
-"""The findings of the check at a link of the chain."""
+"""The result of one health check."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ TIMED_OUT = "timed out"
 
 
 class Finding(NamedTuple):
-    """A link's state, its description, and the remedy if it is not ok."""
+    """An item's state, its description, and the remedy if it is not ok."""
 
     state: str
     text: str
@@ -21,27 +21,27 @@ class Finding(NamedTuple):
 
 
 def ok(text: str) -> Finding:
-    """Return the finding that a link works."""
+    """Return the finding that an item works."""
     return Finding(OK, text)
 
 
 def warn(text: str, remedy: str) -> Finding:
-    """Return the finding that a link works with a fault, or could not be checked."""
+    """Return the finding that an item works with a fault, or could not be checked."""
     return Finding(WARN, text, remedy)
 
 
 def starting(text: str) -> Finding:
-    """Return the finding that a link is not ready yet."""
+    """Return the finding that an item is not ready yet."""
     return Finding(STARTING, text, "run the check again in a few seconds")
 
 
 def stopping(text: str, remedy: str) -> Finding:
-    """Return the finding that a link is about to end."""
+    """Return the finding that an item is about to end."""
     return Finding(STOPPING, text, remedy)
 
 
 def broken(text: str, remedy: str) -> Finding:
-    """Return the finding that a link does not work."""
+    """Return the finding that an item does not work."""
     return Finding(BROKEN, text, remedy)
 
 

@@ -56,12 +56,12 @@ def resolve(address: str, port: int, name: str) -> Reply | None:
 
 def exchange(address: tuple[str, int], question: bytes, seconds: float) -> bytes:
     """Send a packet and return the answer; empty without an answer in time."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as link:
-        link.settimeout(seconds * timeout_factor())
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        sock.settimeout(seconds * timeout_factor())
         try:
-            link.connect(address)
-            link.send(question)
-            return link.recv(4096)
+            sock.connect(address)
+            sock.send(question)
+            return sock.recv(4096)
         except OSError:
             return b""
 

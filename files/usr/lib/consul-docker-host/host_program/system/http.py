@@ -85,8 +85,8 @@ def exchange(
 ) -> bytes:
     """Send a request and return the answer; raise OSError if the server refuses it or does not answer in time."""
     end = time.monotonic() + seconds * timeout_factor()
-    with opened(at, seconds, is_own=is_own, users=users) as link:
-        return _converse(link, sent, end)
+    with opened(at, seconds, is_own=is_own, users=users) as sock:
+        return _converse(sock, sent, end)
 
 
 @contextmanager
@@ -102,20 +102,20 @@ def opened(
     if is_own and isinstance(target, tuple) and not sockets.is_local(target[0]):
         raise OSError(errno.EADDRNOTAVAIL, "is not an address of this host")
     seconds *= timeout_factor()
-    with connect(target, time.monotonic() + seconds) as link:
-        if users and _owner(link, target, seconds) not in users:
+    with connect(target, time.monotonic() + seconds) as sock:
+        if users and _owner(sock, target, seconds) not in users:
             raise PermissionError(errno.EACCES, "is a program of another user")
         if not isinstance(at, Secure):
-            yield link
+            yield sock
             return
-        with _encrypt(link, at) as encrypted:
+        with _encrypt(sock, at) as encrypted:
             yield encrypted
 
 
 def receive(path: str, sent: bytes, end: float) -> Iterator[bytes]:
     """Send a request to a Unix socket and yield the answer in parts; raise OSError after the monotonic time ``end``."""
-    with connect(path, end) as link:
-        yield from _parts(link, sent, end)
+    with connect(path, end) as sock:
+        yield from _parts(sock, sent, end)
 
 
 def connect(target: tuple[str, int] | str, end: float) -> socket.socket:
@@ -125,39 +125,39 @@ def connect(target: tuple[str, int] | str, end: float) -> socket.socket:
     if isinstance(target, tuple):
         return socket.create_connection(target, timeout=_left(end))
     while True:
-        link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
-            link.settimeout(_left(end))
-            link.connect(target)
+            sock.settimeout(_left(end))
+            sock.connect(target)
         except OSError as error:
-            link.close()
+            sock.close()
             # A busy server accepts connections late, and a Unix socket does not wait for that:
             # https://man7.org/linux/man-pages/man2/connect.2.html (EAGAIN)
             if not isinstance(error, BlockingIOError) or time.monotonic() > end:
                 raise
             time.sleep(0.02)
         else:
-            return link
+            return sock
 
 
 def _left(end: float) -> float:
     return max(end - time.monotonic(), 0.001)
 
 
-def _parts(link: socket.socket, sent: bytes, end: float) -> Iterator[bytes]:
-    link.sendall(sent)
+def _parts(sock: socket.socket, sent: bytes, end: float) -> Iterator[bytes]:
+    sock.sendall(sent)
     while True:
-        link.settimeout(_left(end))
-        part = link.recv(65536)
+        sock.settimeout(_left(end))
+        part = sock.recv(65536)
         if not part:
             return
         yield part
 
 
-def _converse(link: socket.socket, sent: bytes, end: float) -> bytes:
+def _converse(sock: socket.socket, sent: bytes, end: float) -> bytes:
     answer = bytearray()
     try:
-        for part in _parts(link, sent, end):
+        for part in _parts(sock, sent, end):
             answer += part
             if len(answer) >= ANSWER_LIMIT or _is_complete(answer):
                 break
@@ -168,22 +168,22 @@ def _converse(link: socket.socket, sent: bytes, end: float) -> bytes:
     return bytes(answer)
 
 
-def _owner(link: socket.socket, target: tuple[str, int] | str, seconds: float) -> int | None:
+def _owner(sock: socket.socket, target: tuple[str, int] | str, seconds: float) -> int | None:
     """Return the user of the program at the other end.
 
     For a Unix socket the kernel knows who listened; by now its path may lead to another one.
     """
     if isinstance(target, tuple):
-        return sockets.acceptor(link, target, seconds)
+        return sockets.acceptor(sock, target, seconds)
     import socket  # noqa: PLC0415 - see system/sockets.py
 
-    _, user, _ = CREDENTIALS.unpack(link.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, CREDENTIALS.size))
+    _, user, _ = CREDENTIALS.unpack(sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, CREDENTIALS.size))
     return int(user)
 
 
-def _encrypt(link: socket.socket, at: Secure) -> socket.socket:
+def _encrypt(sock: socket.socket, at: Secure) -> socket.socket:
     """Return the connection with TLS; raise OSError if the endpoint has a CA that has not signed its certificate."""
-    return tls_context(at.ca_file, at.ca_path, at.cert_file, at.key_file).wrap_socket(link)
+    return tls_context(at.ca_file, at.ca_path, at.cert_file, at.key_file).wrap_socket(sock)
 
 
 def tls_context(ca_file: str, ca_path: str, cert_file: str, key_file: str) -> ssl.SSLContext:

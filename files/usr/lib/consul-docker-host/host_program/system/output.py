@@ -27,14 +27,14 @@ class Failure(Exception):  # noqa: N818 - the failure of a command, not a bug of
 
 
 def printable(text: str) -> str:
-    """Return the text as one line, each control character replaced by a blank."""
+    """Return the text as one line, each control character replaced by a space."""
     if text.isprintable():
         return text
     return "".join(character if character.isprintable() else " " for character in text)
 
 
 def clean(text: str) -> str:
-    """Return the text as one printable line, with every run of blanks reduced to one blank."""
+    """Return the text as one printable line, with every run of spaces reduced to one blank."""
     return " ".join(printable(text).split())
 
 

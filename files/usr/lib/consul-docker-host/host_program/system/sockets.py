@@ -67,7 +67,7 @@ def read(root: str = "", *, process: int | None = None) -> Iterator[Listener]:
                 # The kernel lists them first, before maybe many thousands of connections.
                 if len(fields) <= 7 or fields[3] != LISTENING:
                     break
-                address, port = _place(fields[1])
+                address, port = _endpoint(fields[1])
                 yield Listener(address, port, int(fields[7]))
 
 
@@ -126,7 +126,7 @@ def _in_tables(ends: list[tuple[str, int]]) -> tuple[int, int] | None:
     """Return the user and the inode of the socket with these ends, its own first."""
     ports = [f":{port:04X}" for _, port in ends]
     same_ports = (each for each in _rows() if each[1].endswith(ports[0]) and each[2].endswith(ports[1]))
-    found = (each for each in same_ports if [_place(each[1]), _place(each[2])] == ends)
+    found = (each for each in same_ports if [_endpoint(each[1]), _endpoint(each[2])] == ends)
     return next(((int(each[7]), int(each[9])) for each in found), None)
 
 
@@ -166,7 +166,7 @@ def _holder(line: str, root: str = "") -> Holder | None:
 
 def is_local(address: str) -> bool:
     """Return whether an interface of this host has the address; if none has ours, a packet for it leaves the host."""
-    import socket  # noqa: PLC0415 - see _place
+    import socket  # noqa: PLC0415 - see _endpoint
 
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM) as probe:
@@ -179,7 +179,7 @@ def is_local(address: str) -> bool:
     return True
 
 
-def _place(text: str) -> tuple[str, int]:
+def _endpoint(text: str) -> tuple[str, int]:
     """Return the address and port of a field; one of IPv4 also where the program listens by IPv6."""
     # A start of Consul waits for this program, rarely asks for an address, and this import takes a tenth of its time.
     import socket  # noqa: PLC0415

@@ -151,8 +151,8 @@ def report_ready() -> None:
     import socket  # noqa: PLC0415 - see system/sockets.py
 
     if path := os.environ.pop("NOTIFY_SOCKET", ""):
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as link:
-            link.sendto(b"READY=1", f"\0{path[1:]}" if path.startswith("@") else path)
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
+            sock.sendto(b"READY=1", f"\0{path[1:]}" if path.startswith("@") else path)
 
 
 def extend_stop(name: str, seconds: int) -> None:

@@ -100,7 +100,7 @@ class _Reader:
         return HclError(self.line(self.at if at < 0 else at), reason)
 
     def skip(self) -> None:
-        """Skip blanks and comments."""
+        """Skip spaces and comments."""
         while True:
             self.match(BLANK)
             comment = COMMENT.match(self.text, self.at)
@@ -116,7 +116,7 @@ class _Reader:
         return self.text[self.at : self.at + 1]
 
     def take(self, character: str) -> bool:
-        """Skip blanks, and the character if it follows; return whether it does."""
+        """Skip spaces, and the character if it follows; return whether it does."""
         self.skip()
         is_there = self.peek() == character
         self.at += is_there

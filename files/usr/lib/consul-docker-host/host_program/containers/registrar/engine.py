@@ -201,10 +201,10 @@ def _number(name: str) -> int:
 
 def events(host: Host) -> Iterator[Event]:
     """Yield the events of containers until the engine ends the connection; raise OSError if there is none."""
-    with connect(find_socket(host), time.monotonic() + BURST_SECONDS) as link:
-        link.settimeout(None)
-        link.sendall(request(EVENTS))
-        with link.makefile("rb") as stream:
+    with connect(find_socket(host), time.monotonic() + BURST_SECONDS) as sock:
+        sock.settimeout(None)
+        sock.sendall(request(EVENTS))
+        with sock.makefile("rb") as stream:
             for line in stream:
                 # The end of the answer's head.
                 event = Event() if line == b"\r\n" else _parse(line)

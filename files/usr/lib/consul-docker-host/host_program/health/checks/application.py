@@ -16,11 +16,11 @@ def check(facts: Facts) -> Iterator[Finding]:
     if problem := project.key_problem(facts.host):
         yield broken(str(problem), f"{SET} {project.KEY}=NAME,NAME (or all, or none)")
     for seen in facts.applications:
-        finding = _judge(facts, seen)
+        finding = _evaluate(facts, seen)
         yield finding._replace(text=f"{seen.name}: {finding.text}")
 
 
-def _judge(facts: Facts, seen: Seen) -> Finding:
+def _evaluate(facts: Facts, seen: Seen) -> Finding:
     unit = seen.unit
     if not facts.is_root:
         return warn("only root can check this", "sudo consul-docker-host check")

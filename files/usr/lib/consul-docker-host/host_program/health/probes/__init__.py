@@ -154,7 +154,7 @@ def gather(host: Host) -> Facts:
     consul_future = Future(
         lambda: consul.look(host, agent=agent, replies=replies, unit=unit, is_root=is_root, effective_config=config)
     )
-    outage_future = Future(lambda: _look_at_outage(host, consul_future.get(), servers_future.get()))
+    outage_future = Future(lambda: _probe_outage(host, consul_future.get(), servers_future.get()))
     port = consul.dns_port(host, dns)
     cache_future = Future(lambda: cache.look(host, agent, unit, port) if has_cache and reply else Cache())
     # A name that nobody answers is not looked up elsewhere.
@@ -191,7 +191,7 @@ def gather(host: Host) -> Facts:
         proxies=proxies.look(host),
         docker=engine,
         published=services,
-        firewall=_look_at_firewall(host, engine, is_host_answered=is_host_answered) if is_root else Firewall(),
+        firewall=_probe_firewall(host, engine, is_host_answered=is_host_answered) if is_root else Firewall(),
         consul_name=name,
         servers=servers_future.get(),
         certificates=certificates_future.get(),
@@ -207,7 +207,7 @@ def gather(host: Host) -> Facts:
     )
 
 
-def _look_at_outage(host: Host, found: Consul, known: Servers) -> Outage | None:
+def _probe_outage(host: Host, found: Consul, known: Servers) -> Outage | None:
     agent = found.agent
     is_lost = found.unsigned or (agent.is_answering and not agent.leader and not known.peers)
     return (
@@ -219,12 +219,12 @@ def _has_dns(dnsmasq: Dnsmasq, holders: dict[int, Holder]) -> bool:
     return dnsmasq.is_answering and (dnsmasq.is_finding or 53 not in holders)
 
 
-def _look_at_firewall(host: Host, engine: Docker, *, is_host_answered: bool) -> Firewall:
+def _probe_firewall(host: Host, engine: Docker, *, is_host_answered: bool) -> Firewall:
     """Read the firewall's rules only if something gets no answer, because a large rule set takes time."""
     are_containers_answered = not engine.is_answering or engine.are_answered
     if is_host_answered and are_containers_answered:
         return Firewall()
-    from host_program.firewall.trace import drops  # noqa: PLC0415 - a sound host does not need it
+    from host_program.firewall.trace import drops  # noqa: PLC0415 - a healthy host does not need it
 
     return drops.look(
         host,

@@ -46,7 +46,7 @@ def look(host: Host, agent: Agent, unit: Unit, port: int) -> Cache:
     names = list(dict.fromkeys(reversed(FAILED.findall(log))))[:NAMES_LIMIT]
     if not names:
         return Cache()
-    from host_program.consul.outage import lookout  # noqa: PLC0415 - a sound host does not need it
+    from host_program.consul.outage import lookout  # noqa: PLC0415 - a healthy host does not need it
 
     domain = agent.itself.text("DebugConfig", "DNSDomain")
     is_stale = partial(_is_stale, host, port, domain)

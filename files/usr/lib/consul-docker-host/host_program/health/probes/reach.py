@@ -49,6 +49,6 @@ def look(host: Host, asked: Sequence[Asked], targets: Sequence[Target]) -> Reach
         return Reach(target)
     if not connects():
         return None
-    from host_program.firewall.trace import drops  # noqa: PLC0415 - a sound host does not need it
+    from host_program.firewall.trace import drops  # noqa: PLC0415 - a healthy host does not need it
 
     return Reach(target, failed.name, drops.look_at_service(host, failed.address, target.address, target.port))
