@@ -20,12 +20,12 @@ env:
 
 jobs:
   check:
-    uses: ./.github/workflows/10-pr-check.yml
+    uses: ./.github/workflows/10-pr-check.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
     permissions:
       contents: read
 
   distributions:
-    uses: ./.github/workflows/20-pr-install.yml
+    uses: ./.github/workflows/20-pr-install.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
     permissions:
       contents: read
 

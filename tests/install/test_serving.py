@@ -31,7 +31,7 @@ NOTICE_SECONDS = 20
 SYNC_SECONDS = 120
 # A Docker that starts closes the ports of running containers while it writes its rules again.
 RULES_SECONDS = 1
-# An upgrade starts the script `dns-gate` just before it kills a client's Consul. A slow `ss` keeps it running until then.
+# An upgrade starts `dns-gate` just before it kills a client's Consul. A slow `ss` keeps it running until then.
 KILL_WHILE_AWAY_RUNS = f"""set -e
 printf '#!/bin/sh\\nwhile [ -e /run/slow ]; do sleep 0.02; done\\nexec /usr/bin/ss "$@"\\n' >/usr/local/sbin/ss
 chmod +x /usr/local/sbin/ss

@@ -95,7 +95,9 @@ def put_fault(host: FakeHost, content: str | None) -> None:
 
 @pytest.mark.needs("root")
 @pytest.mark.parametrize(("content", "said"), [*FAULTS.values(), *GOSSIP_FAULTS.values()])
-def test_a_wrong_gossip_key_is_reported_and_the_one_before_stays(host: FakeHost, content: str | None, said: str) -> None:
+def test_a_wrong_gossip_key_is_reported_and_the_one_before_stays(
+    host: FakeHost, content: str | None, said: str
+) -> None:
     give(host, "etc/secret", KEY)
     host.configure("GOSSIP_KEY_FILE=/etc/secret\n")
     host.script("render", "consul")

@@ -1,4 +1,4 @@
-"""Without Python dnsmasq starts with its last good arguments or those of the installation, and follows the servers of the day."""
+"""Without Python dnsmasq starts with its saved arguments, and follows the servers of the day."""
 
 from __future__ import annotations
 

@@ -260,7 +260,9 @@ def test_what_is_no_image_of_ours_is_named(image: Path, kind: str) -> None:
         read_ami(image, "")
 
 
-def test_without_credentials_or_region_it_is_reported(image: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_without_credentials_or_region_it_is_reported(
+    image: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_DEFAULT_REGION", "AWS_REGION", "AWS_PROFILE"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("AWS_CONFIG_FILE", str(tmp_path / "none"))

@@ -32,7 +32,9 @@ TEXT = FILE.read_text(encoding="utf-8")
         ("[relations]", "[relations", "line "),
     ],
 )  # fmt: skip
-def test_a_mistake_in_the_description_is_reported_with_file_and_key(tmp_path: Path, old: str, new: str, told: str) -> None:
+def test_a_mistake_in_the_description_is_reported_with_file_and_key(
+    tmp_path: Path, old: str, new: str, told: str
+) -> None:
     assert TEXT.count(old) == 1
     path = tmp_path / "x.toml"
     path.write_text(TEXT.replace(old, new), encoding="utf-8")

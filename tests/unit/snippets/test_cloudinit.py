@@ -127,7 +127,9 @@ def test_a_template_of_terraform_s_leaves_the_small_snippets_alone(every_snippet
 def test_vendor_files_move_to_the_administrator_s_places() -> None:
     assert cloudinit.host_path("usr/lib/systemd/network/x.network") == "/etc/systemd/network/x.network"
     assert cloudinit.host_path("usr/lib/NetworkManager/conf.d/x.conf") == "/etc/NetworkManager/conf.d/x.conf"
-    assert cloudinit.host_path("usr/lib/consul-docker-host/shell/base.sh") == "/usr/lib/consul-docker-host/shell/base.sh"
+    assert (
+        cloudinit.host_path("usr/lib/consul-docker-host/shell/base.sh") == "/usr/lib/consul-docker-host/shell/base.sh"
+    )
     assert cloudinit.host_path("etc/consul.d/agent.json") == "/etc/consul.d/agent.json"
 
 

@@ -101,7 +101,11 @@ def _write(host: Host, changes: Changes, *, checks_files: bool) -> None:
     path = host.path(FILE)
     if os.path.exists(path) and not os.path.isfile(path):
         raise ValueError("is not a regular file; remove it")
-    before = settings.read_file(host) if os.path.lexists(path) else read_bytes(host.path(f"{LIBRARY}/templates/settings")) or b""
+    before = (
+        settings.read_file(host)
+        if os.path.lexists(path)
+        else read_bytes(host.path(f"{LIBRARY}/templates/settings")) or b""
+    )
     for number, line in enumerate(split_lines(decode(before)), start=1):
         if parse_line(line).key in changes and (other := settings.embedded_key(line, host)):
             raise Failure(f"{FILE}:{number}: this line also has {other}=, which would be lost; split it first")

@@ -106,7 +106,7 @@ def _interface(body: bytes) -> Interface:
         name=found.get(IFLA_IFNAME, b"").rstrip(b"\0").decode("utf-8", "replace"),
         kind=kind.rstrip(b"\0").decode("ascii", "replace"),
         master=_number(found.get(IFLA_MASTER)),
-        sock=_number(found.get(IFLA_LINK)),
+        link=_number(found.get(IFLA_LINK)),
         leads_away=IFLA_LINK_NETNSID in found,
         is_up=bool(_number(body[8:12]) & 1),
     )

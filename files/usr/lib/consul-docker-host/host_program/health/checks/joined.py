@@ -40,7 +40,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif facts.node.unreachable:
         yield warn(
             f"would not join again after a reboot: no answer from {' '.join(facts.node.unreachable)}",
-            f"start the servers, or correct {_location(facts.host, facts.consul.effective, 'retry_join', 'RETRY_JOIN')}",
+            f"start the servers, or correct {_source(facts.host, facts.consul.effective, 'retry_join', 'RETRY_JOIN')}",
         )
     elif agent.leader:
         # A key divides a cluster whose other members have none, so this is not a fault of this host.
@@ -177,7 +177,7 @@ def _without_answer(facts: Facts) -> Finding:
     if facts.consul.join_error:
         return _not_joined(host, effective, facts.consul.join_error)
     shown = " ".join(without_secrets("retry_join", _servers(facts)))
-    remedy = f"start the servers, or correct {_location(host, effective, 'retry_join', 'RETRY_JOIN')}"
+    remedy = f"start the servers, or correct {_source(host, effective, 'retry_join', 'RETRY_JOIN')}"
     if not facts.is_root:
         remedy = "sudo consul-docker-host check reports the reason"
     return broken(f"not joined: no answer from {shown}", remedy)
@@ -201,8 +201,8 @@ def _shown(error: JoinError) -> str:
 
 def _remedy(host: Host, effective: Effective, error: JoinError) -> str:
     """Return the remedy for a cause; every one of them names the place that sets the value."""
-    servers = _location(host, effective, "retry_join", "RETRY_JOIN")
-    gossip_key = _location(host, effective, "encrypt", "GOSSIP_KEY_FILE")
+    servers = _source(host, effective, "retry_join", "RETRY_JOIN")
+    gossip_key = _source(host, effective, "encrypt", "GOSSIP_KEY_FILE")
     command = "consul keyring -list"
     set_key = f"the key that `{command}` prints there, with this package `consul-docker-host {command}`"
     if host.member and error.cause == join.WRONG_KEY:
@@ -214,17 +214,17 @@ def _remedy(host: Host, effective: Effective, error: JoinError) -> str:
         join.NAME: f"add it to the name server or /etc/hosts, or correct the name in {servers}",
         join.LOCKED: f"boot with systemd.imds.network=unlocked, or name the servers by their addresses in {servers}",
         join.PROVIDER: f"correct {servers}",
-        join.DATACENTER: f"{_location(host, effective, 'datacenter', 'DATACENTER', error.detail)}; or correct {servers}",
-        join.CONFLICT: _location(host, effective, "node_name", "NODE_NAME", "another name"),
-        join.NO_KEY: _location(host, effective, "encrypt", "GOSSIP_KEY_FILE", "the cluster's gossip key"),
-        join.WRONG_KEY: _location(host, effective, "encrypt", "GOSSIP_KEY_FILE", set_key),
+        join.DATACENTER: f"{_source(host, effective, 'datacenter', 'DATACENTER', error.detail)}; or correct {servers}",
+        join.CONFLICT: _source(host, effective, "node_name", "NODE_NAME", "another name"),
+        join.NO_KEY: _source(host, effective, "encrypt", "GOSSIP_KEY_FILE", "the cluster's gossip key"),
+        join.WRONG_KEY: _source(host, effective, "encrypt", "GOSSIP_KEY_FILE", set_key),
         join.NO_ENCRYPTION: f"the cluster has no gossip key: remove {gossip_key}",
         join.OTHER: f"see journalctl -u {host.built_in.consul_unit}, or correct {servers}",
     }
     return remedies[error.cause]
 
 
-def _location(host: Host, effective: Effective, key: str, name: str, wanted: str = "") -> str:
+def _source(host: Host, effective: Effective, key: str, name: str, wanted: str = "") -> str:
     """Return where a value is set, or with ``wanted`` what to set there; both with the command for its effect."""
     source = effective.theirs.source(key)
     if source and name not in host.lines:
