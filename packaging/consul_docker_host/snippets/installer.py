@@ -96,9 +96,8 @@ def repository_installer(plan: RepositoryPlan, scripts: Path, *, has_keyring: bo
 
 def pin_script(version: str, scripts: Path) -> str:
     """Return the script that pins Consul as install.sh does, for those who install step by step."""
-    deb, rpm = (parts(scripts, name) for name in ("pin-deb", "pin-rpm"))
-    choice = f"if command -v apt-get >/dev/null; then\n{deb}else\n{rpm}fi\n"
-    return f"#!/bin/sh\n# Keeps Consul at {version}.\nset -eu\n{choice}pin_consul {version}\n"
+    body = assignments({"CONSUL_VERSION": version}) + parts(scripts, "pin-alone")
+    return f"#!/bin/sh\n# Keeps Consul at {version}.\nset -eu\n{body}"
 
 
 def _framed(scripts: Path, what: str, body: str) -> str:
