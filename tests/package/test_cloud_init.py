@@ -219,6 +219,7 @@ def test_a_user_s_part_comes_first(
 
 
 @pytest.mark.parametrize("way", WAYS)
+@pytest.mark.slow
 def test_a_user_s_part_comes_last_with_our_merge_how(
     rich_builds: dict[str, Workspace], desk: Desk, tmp_path: Path, name: str, way: str
 ) -> None:
@@ -230,6 +231,7 @@ def test_a_user_s_part_comes_last_with_our_merge_how(
 
 
 @pytest.mark.parametrize("recipe", RECIPES)
+@pytest.mark.slow
 def test_a_user_s_part_comes_last_with_a_merge_how_that_others_recommend(
     rich_builds: dict[str, Workspace], cloud_init: CloudInit, tmp_path: Path, name: str, recipe: str
 ) -> None:
@@ -365,6 +367,7 @@ def ordered(text: str, user: dict[str, Any], *, is_user_last: bool) -> bytes:
 
 @pytest.mark.parametrize("is_user_last", [False, True], ids=["user first", "user last"])
 @pytest.mark.parametrize("is_deferred", [False, True], ids=["at once", "deferred"])
+@pytest.mark.slow
 def test_a_user_s_own_settings_file_wins_whichever_part_comes_last(
     rich_builds: dict[str, Workspace],
     cloud_init: CloudInit,

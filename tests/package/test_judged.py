@@ -17,7 +17,8 @@ JUDGES = {".deb": "lintian", ".rpm": "rpmlint"}
 
 @pytest.mark.parametrize("suffix", JUDGES)
 @pytest.mark.parametrize("backend", BACKENDS)
-def test_the_package_s_judge_is_silent(rich_builds: dict[str, Workspace], backend: str, suffix: str) -> None:
+@pytest.mark.slow
+def test_the_package_s_linter_is_silent(rich_builds: dict[str, Workspace], backend: str, suffix: str) -> None:
     """Of all settings at once: `./inv verify` validates the packages of the default ones."""
     assert_silent(rich_builds[backend], suffix, PROJECT)
 

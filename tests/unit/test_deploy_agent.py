@@ -154,6 +154,7 @@ def test_only_the_leader_hands_over(host: Host) -> None:
 
 
 @pytest.mark.parametrize("old", ["host", "deploy"])
+@pytest.mark.slow
 def test_a_mixed_cluster_is_locked_and_changed_alike(host: Host, release: Path, old: str) -> None:
     """The host, or else the deploy, is of the release before the command."""
     scripts = release / "pyinfra_deploy/scripts"
@@ -435,6 +436,7 @@ def take_python(_: Host, programs: Path) -> str:
 
 
 @pytest.mark.parametrize("harm", [break_import, cut_off, take_defaults, break_python, take_python])
+@pytest.mark.slow
 def test_a_package_that_cannot_be_used_is_reported_and_not_taken_for_a_missing_cluster(
     host: Host, tmp_path: Path, harm: Any
 ) -> None:

@@ -60,7 +60,7 @@ def test_the_list_has_the_tasks_of_users_before_those_of_developers(capsys: pyte
     [
         *("build", "build.deb", "build.rpm", "build.cloud-init", "render", "test.unit", "verify"),
         *("repo", "repo.key", "consul", "bench.repo", "bench.deploy", "bench.image"),
-        *("release", "release.addresses", "release.notes", "release.sbom"),
+        *("release", "release.notes", "release.sbom"),
         *("image", "image.ami", "image.confext", "image.diff", "image.ignition"),
     ],
 )
@@ -141,6 +141,7 @@ TYPOS = [
 
 
 @pytest.mark.parametrize(("arguments", "told"), TYPOS, ids=[ascii(" ".join(arguments)) for arguments, _ in TYPOS])
+@pytest.mark.slow
 def test_a_typing_mistake_is_answered_by_the_nearest_option_or_task(
     work: Workspace, arguments: tuple[str, ...], told: str
 ) -> None:

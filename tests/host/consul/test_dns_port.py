@@ -57,6 +57,7 @@ def end_process(pid: Path) -> None:
 
 @needs_root
 @pytest.mark.parametrize("text", FILES.values(), ids=FILES.keys())
+@pytest.mark.slow
 def test_both_start_and_containers_get_consuls_names(host: FakeHost, text: str) -> None:
     for path, content in existing(f"ports {{ dns = 53 }}\n{SERVER}{text}\n"):
         host.write(path, content)

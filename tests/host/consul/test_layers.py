@@ -146,6 +146,7 @@ ANSWERS = pytest.mark.needs_consul(releases.EARLY_ANONYMOUS)
 
 @pytest.mark.parametrize("is_existing", [False, True], ids=["new", "existing"])
 @pytest.mark.parametrize("name", [pytest.param(name, marks=[ANSWERS] * (name == "F")) for name in HOSTS])
+@pytest.mark.slow
 def test_the_agent_has_the_value_that_ranks_highest(
     judges: dict[tuple[str, bool], Judge], name: str, is_existing: bool
 ) -> None:

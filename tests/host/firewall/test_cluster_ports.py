@@ -169,6 +169,7 @@ def test_a_server_in_a_container_reaches_its_peers_on_other_hosts(host: FakeHost
 
 @needs_root
 @pytest.mark.parametrize("bridge", ["cni0", "nomad", "lxdbr0", "incusbr0", "lxcbr0", "apps"])
+@pytest.mark.slow
 def test_agents_of_engines_that_publish_no_port_reach_their_servers(
     host: FakeHost, routed: Network, bridge: str
 ) -> None:

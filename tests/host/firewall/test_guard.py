@@ -74,6 +74,7 @@ def test_other_bridges_are_dropped_until_a_setting_names_them(host: FakeHost, ne
 
 @needs_root
 @pytest.mark.parametrize("path", NAMING)
+@pytest.mark.slow
 def test_a_bridge_that_an_engines_file_names_is_answered(host: FakeHost, network: Network, path: str) -> None:
     network.connect(network.container, "veth1", master="apps", subnet="172.30.0")
     host.write(path.replace("networks/apps/", "networks/other/"), NAMING[path].replace("apps", "other"))

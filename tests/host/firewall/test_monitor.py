@@ -71,6 +71,7 @@ def flush(network: Network) -> None:
 
 
 @pytest.mark.parametrize("bridge", ["docker0", BRIDGE, "apps", "allowed"])
+@pytest.mark.slow
 def test_the_first_and_the_last_container_of_a_bridge_cost_no_reconciliation(
     host: FakeHost, network: Network, bridge: str
 ) -> None:

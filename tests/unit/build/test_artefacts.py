@@ -94,6 +94,7 @@ def test_a_backend_that_fails_half_way_leaves_dist_as_it_was(
 
 
 @pytest.mark.needs("rpm")
+@pytest.mark.slow
 def test_a_backend_that_fails_for_one_format_alone_leaves_both_old_packages(
     built: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -229,6 +230,7 @@ def test_unchanged_inputs_are_reported_and_nothing_is_written(built: Workspace) 
     assert (snapshot(built.dist), snapshot(built.build)) == before
 
 
+@pytest.mark.slow
 def test_a_changed_input_setting_or_target_is_built_again(built: Workspace) -> None:
     (built.root / "my.toml").write_text("[dns]\nttl = 1\n")
     runs: list[tuple[str, ...]] = [("--settings", "my.toml"), ()]

@@ -49,6 +49,7 @@ INPUTS += [
 
 
 @pytest.mark.parametrize("change", [*(append(name) for name in INPUTS), rename, add], ids=[*INPUTS, "rename", "add"])
+@pytest.mark.slow
 def test_every_change_of_an_input_changes_the_key(work: Workspace, change: Callable[[Workspace], None]) -> None:
     before = key(work)
     assert key(work) == before

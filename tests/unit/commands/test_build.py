@@ -86,6 +86,7 @@ def test_settings_may_come_from_a_pipe(work: Workspace) -> None:
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
+@pytest.mark.slow
 def test_each_shell_has_its_completion(work: Workspace, shell: str) -> None:
     printed = inv(work, "setup.completion", env={"SHELL": f"/usr/bin/{shell}"})
     assert printed.stdout == (work.packaging / "completion" / shell).read_text()

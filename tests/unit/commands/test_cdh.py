@@ -80,6 +80,7 @@ def test_the_output_of_a_build_in_the_overlay_is_refused(cdh, tmp_path):
     assert "files/build: is the output of a build that ran there" in f"{code}{errors}"
 
 
+@pytest.mark.slow
 def test_what_has_changed_since_the_build_is_named(cdh, tmp_path):
     (tmp_path / "cdh.toml").write_text('overlay.directory = "files"\n')
     (tmp_path / "files/etc").mkdir(parents=True)

@@ -386,6 +386,7 @@ def test_another_environment_has_the_group_or_hears_what_is_missing(checkout: Ch
 
 
 @pytest.mark.needs("root")
+@pytest.mark.slow
 def test_a_run_under_sudo_leaves_the_environment_to_the_owner_of_the_checkout(checkout: Checkout) -> None:
     user = 4321
     os.chown(checkout.root, user, user)

@@ -98,6 +98,7 @@ def test_the_real_programs_accept_the_tree_and_remember_it(work: Workspace) -> N
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
+@pytest.mark.slow
 def test_a_refusal_names_the_program_and_what_it_said(
     work: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, program: str
 ) -> None:
@@ -129,6 +130,7 @@ def test_a_refusal_is_not_remembered(work: Workspace, tmp_path: Path, monkeypatc
         ("nft", "usr/lib/consul-docker-host/guard"),
     ],
 )
+@pytest.mark.slow
 def test_a_program_is_asked_once_for_one_content_and_again_for_another(
     work: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, program: str, path: str
 ) -> None:
@@ -237,6 +239,7 @@ def test_the_tree_is_not_touched_by_asking(work: Workspace) -> None:
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
+@pytest.mark.slow
 def test_a_program_that_refuses_everything_refuses_no_package(
     work: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, program: str
 ) -> None:
