@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from consul_docker_host.maintainers.docs.figures import Bar, Benchmark, Curve, number
 from consul_docker_host.maintainers.docs.markdown import code, table
 
 RESULTS = re.compile(r"^(<!-- results of (\./inv (\S+).*) -->\n)(?s:.*?)(?=^<!-- end of results -->$)", re.MULTILINE)
+OF_PEER = ", with the article's set-up"
+# The page names it once, at its top.
+USUAL_MACHINE = "2 cores (AMD EPYC), 24 GiB"
 
 
 def with_results(text: str, benchmarks: Iterable[Benchmark]) -> str:
@@ -28,11 +31,22 @@ def _results(benchmark: Benchmark, command: str) -> str:
     parts = [*_compared(benchmark.bars), *_series(benchmark.curves)]
     parts += [table(each.rows[0], each.rows[1:]) for each in benchmark.tables]
     if benchmark.figures:
-        parts.append(table(("measured", "result"), [(each.subject, each.value) for each in benchmark.figures]))
+        parts.append(_figures({each.subject: each.value for each in benchmark.figures}))
     rounds = f", {benchmark.rounds} rounds" if benchmark.rounds > 1 else ""
     minutes = f", {math.ceil(benchmark.seconds / 60)} min" if benchmark.seconds else ""
     consul = f", with Consul {benchmark.consul}" if benchmark.consul else ""
-    return "\n\n".join([*parts, f"*{code(command)}{rounds}{minutes}. {benchmark.day} on {benchmark.machine}{consul}.*"])
+    machine = "" if benchmark.machine.startswith(USUAL_MACHINE) else f" on {benchmark.machine}"
+    return "\n\n".join([*parts, f"*{code(command)}{rounds}{minutes}. {benchmark.day}{machine}{consul}.*"])
+
+
+def _figures(values: Mapping[str, str]) -> str:
+    """Return a table in which the peer's value stands beside the package's."""
+    rows = [
+        (subject, f"{value} (peer: {values[subject + OF_PEER]})" if subject + OF_PEER in values else value)
+        for subject, value in values.items()
+        if not (subject.endswith(OF_PEER) and subject.removesuffix(OF_PEER) in values)
+    ]
+    return table(("measured", "result"), rows)
 
 
 def _compared(bars: Sequence[Bar]) -> Iterator[str]:
