@@ -33,7 +33,7 @@ rm -f /var/lib/consul-docker-host/quick-boot
 # The package in the image may be of an earlier release, which has these.
 rm -rf /var/lib/consul-docker-host/dns /var/lib/consul-docker-host/boot
 # dnsmasq starts with these arguments if Python is broken at the first boot.
-[ ! -d /usr/lib/consul-docker-host/shell ] || consul-docker-host dnsmasq --save
+[ ! -d /usr/lib/consul-docker-host/shell ] || consul-docker-host dnsmasq --save || :
 # That of the agent in a container, which the test of the build machine has used.
 rm -rf /var/lib/consul-docker-host/consul/*
 rm -f /etc/passwd- /etc/shadow- /etc/group- /etc/gshadow-
