@@ -153,7 +153,8 @@ def do_the_owners_part(runner: Runner) -> None:
     listed = inv(work, "release", "--dry", "--version", "1.0.0").stdout
     assert {"checkout", "addresses", "images"} <= set(re.findall(r"(?m)^(\w+) +no ", listed)) <= OWNERS
     for command in re.findall(r"-> (sed .+)", listed):
-        run(["sh", "-c", command.replace("MAIL", "owner@users.noreply.github.com")], cwd=work.root)
+        filled = command.replace("MAIL", "OWNER@users.noreply.github.com").replace("REPOSITORY", "cdh")
+        run(["sh", "-c", filled.replace("OWNER", "owner")], cwd=work.root)
     settings.write_text(re.sub(r'(?m)^(image = "[^"]+)"', rf'\1@sha256:{"0" * 64}"', settings.read_text()))
     make_key(work, keys, add=False)
     shutil.copy(keys / KEY_NAME, work.root / KEY_FILE)

@@ -36,8 +36,8 @@ NEW_ORIGIN = """gh repo create OWNER/REPOSITORY --public --source . --push
 api='repos/{owner}/{repo}' policy=deployment_branch_policy
 gh api --method POST "$api/pages" -f build_type=workflow
 for name in release github-pages; do
-  gh api --method PUT "$api/environments/$name" -F "$policy[protected_branches]=false" \\
-    -F "$policy[custom_branch_policies]=true"
+  gh api --method PUT "$api/environments/$name" -F "${policy}[protected_branches]=false" \\
+    -F "${policy}[custom_branch_policies]=true"
   gh api --method POST "$api/environments/$name/deployment-branch-policies" -f 'name=v*' -f type=tag
 done"""
 ADDRESSES = {
@@ -213,7 +213,8 @@ def check_addresses(work: Workspace) -> str:
 
 def _is_placeholder(address: str) -> bool:
     without_path = re.sub(r"(://[^/]*)/.*", r"\1", address)
-    return not address or PLACEHOLDER.search(without_path) is not None
+    is_unfilled = re.search(r"\b(MAIL|OWNER|REPOSITORY)\b", address) is not None
+    return not address or is_unfilled or PLACEHOLDER.search(without_path) is not None
 
 
 def check_images(work: Workspace) -> str:

@@ -113,6 +113,7 @@ def test_the_repository_has_a_key_that_hosts_accept(checkout: Workspace, tmp_pat
         ("a.example", "https://github.com/example/test", "package.maintainer"),
         ("github.com", "https://www.example.com", "package.homepage, repository.url"),
         ("example.org", "http://localhost:8080/a", "package.maintainer, package.homepage, repository.url"),
+        ("github.com", "https://github.com/OWNER/cdh", "package.homepage, repository.url"),
         ("github.com", "", "package.homepage, repository.url"),
     ],
 )
