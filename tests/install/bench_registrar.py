@@ -128,10 +128,15 @@ def describe(cluster, names):
 def delays(cluster, source, rate):
     """Start containers at a steady rate; return the milliseconds until the other host resolves each."""
     names = new_names(max(FEWEST, rate * RATE_SECONDS))
-    started, taken, begin = {}, {}, time.monotonic()
     with cluster.inside(lambda: socket.socket(socket.AF_INET, socket.SOCK_DGRAM)) as link:
         link.settimeout(10)
         link.connect(PORT_53)
+        # Consul's cache may miss a registration that coincides with the name's first query:
+        # https://github.com/hashicorp/consul/issues/16871
+        for name in names:
+            link.send(dns_question(f"{name}.service.consul"))
+            link.recv(512)
+        started, taken, begin = {}, {}, time.monotonic()
         while len(taken) < len(names):
             assert time.monotonic() - begin < RESOLVE_SECONDS, describe(cluster, started.keys() - taken.keys())
             for name in names[len(started) : int((time.monotonic() - begin) * rate) + 1]:
