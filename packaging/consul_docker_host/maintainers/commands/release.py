@@ -33,9 +33,9 @@ def release(*, version: str = "", dry: bool = False) -> None:
 
 def check_addresses() -> None:
     """Fail while the maintainer, the homepage or the repository's address is a placeholder."""
-    from consul_docker_host.maintainers.release import status
+    from consul_docker_host.maintainers.release import addresses
 
-    say(status.check_addresses(Workspace()))
+    say(addresses.check_addresses(Workspace()))
 
 
 def print_notes(*, version: str = "") -> None:

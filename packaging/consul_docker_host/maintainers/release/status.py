@@ -6,7 +6,6 @@ import re
 import sys
 import tempfile
 import time
-import tomllib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,6 +15,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import stage, table
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import Workspace, file_digest
+from consul_docker_host.maintainers.release.addresses import check_addresses
 from consul_docker_host.maintainers.release.image_digests import IMAGE
 from consul_docker_host.maintainers.release.notes import count_notes, find_section
 from consul_docker_host.maintainers.runner.suites import EVERYTHING
@@ -40,13 +40,6 @@ for name in release github-pages; do
     -F "${policy}[custom_branch_policies]=true"
   gh api --method POST "$api/environments/$name/deployment-branch-policies" -f 'name=v*' -f type=tag
 done"""
-ADDRESSES = {
-    ("package", "maintainer"): "NAME <MAIL>",
-    ("package", "homepage"): "https://github.com/OWNER/REPOSITORY",
-    ("repository", "url"): "https://OWNER.github.io/REPOSITORY",
-}
-# The names of RFC 2606, at the end of a host's name.
-PLACEHOLDER = re.compile(r"[.@/](?:example(?:\.(?:com|net|org))?|invalid|localhost|test)(?:[/:>]|$)", re.IGNORECASE)
 PLAIN = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+")
 # The two copies differ in their path, its length, and the time zone.
 COPIES = {"one": "UTC", "another directory": "Pacific/Kiritimati"}
@@ -195,26 +188,6 @@ def build_copy(work: Workspace, copy: Path, zone: str) -> dict[str, str]:
     run([sys.executable, str(copy / "tasks.py"), "build", "--backend", "nfpm"], cwd=copy, env={"TZ": zone})
     built = [path for path in (copy / "dist").rglob("*") if path.is_file()]
     return {str(path.relative_to(copy / "dist")): file_digest(path) for path in built}
-
-
-def check_addresses(work: Workspace) -> str:
-    """Return the homepage; BuildError names the placeholders, which would stay in published packages for good."""
-    settings = tomllib.loads((work.packaging / "settings.toml").read_text(encoding="utf-8"))
-    wrong = [(section, key) for section, key in ADDRESSES if _is_placeholder(settings.get(section, {}).get(key, ""))]
-    if wrong:
-        edits = [
-            f"""sed -i 's|^{key} = .*|{key} = "{ADDRESSES[section, key]}"|' packaging/settings.toml"""
-            for section, key in wrong
-        ]
-        hint = "\n".join([*edits, "./inv docs && ./inv test.unit --args=--rewrite-golden"])
-        raise BuildError(f"packaging/settings.toml: placeholders in {', '.join(map('.'.join, wrong))}", hint=hint)
-    return str(settings["package"]["homepage"])
-
-
-def _is_placeholder(address: str) -> bool:
-    without_path = re.sub(r"(://[^/]*)/.*", r"\1", address)
-    is_unfilled = re.search(r"\b(MAIL|OWNER|REPOSITORY)\b", address) is not None
-    return not address or is_unfilled or PLACEHOLDER.search(without_path) is not None
 
 
 def check_images(work: Workspace) -> str:

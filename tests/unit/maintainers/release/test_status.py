@@ -11,6 +11,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.maintainers.release import status
+from consul_docker_host.maintainers.release.addresses import check_addresses
 from consul_docker_host.maintainers.release.status import Candidate, Row, as_table, examine
 from consul_docker_host.maintainers.runner.results import step_result
 from consul_docker_host.maintainers.runner.suites import EVERYTHING
@@ -120,7 +121,7 @@ def test_the_repository_has_a_key_that_hosts_accept(checkout: Workspace, tmp_pat
 def test_no_address_is_a_placeholder(checkout: Workspace, mail: str, address: str, wrong: str) -> None:
     text = f'[package]\nmaintainer = "a <a@{mail}>"\nhomepage = "{address}"\n[repository]\nurl = "{address}"\n'
     (checkout.packaging / "settings.toml").write_text(text)
-    assert fault(lambda: status.check_addresses(checkout)) == f"packaging/settings.toml: placeholders in {wrong}"
+    assert fault(lambda: check_addresses(checkout)) == f"packaging/settings.toml: placeholders in {wrong}"
 
 
 def test_each_image_has_a_digest(checkout: Workspace) -> None:
