@@ -130,7 +130,9 @@ def site(lab, upstream, installer, tmp_path_factory):
 
 
 def test_a_failed_unit_of_the_overlay_is_reported_and_its_remedy_works(site):
-    found = site.wait_for("broken", "has failed; its log: no /etc/acme", "acme.service", "units")
+    found = site.wait_for("broken", "no /etc/acme", "acme.service", "units")
+    # The journal may have systemd's line before the program's.
+    assert "has failed; its log: " in found["text"]
     site.host.run(f"touch /etc/acme && {found['remedy'].partition('after a fix: ')[2]}")
     assert site.items("units") == {}
 
