@@ -206,6 +206,7 @@ def test_the_package_snippet_has_the_digests_of_the_packages_beside_it(
 
 
 @pytest.mark.parametrize("way", WAYS)
+@pytest.mark.slow
 def test_a_user_s_part_comes_first(
     rich_builds: dict[str, Workspace], desk: Desk, tmp_path: Path, name: str, way: str
 ) -> None:

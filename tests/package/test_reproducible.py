@@ -55,6 +55,7 @@ FOLDER = Path("a long path with blanks, (brackets) and ü", "x" * 60, "checkout"
 
 
 @pytest.mark.parametrize("backend", BACKENDS)
+@pytest.mark.slow
 def test_nothing_around_a_build_matters(rich_builds: Builds, tmp_path: Path, cache: Path, backend: str) -> None:
     """All at once, also the folder and the order of its files; the long form shows which of them it was."""
     env = {name: value for each, _ in SURROUNDINGS.values() for name, value in each.items()}

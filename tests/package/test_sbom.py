@@ -16,6 +16,8 @@ from tests.package.conftest import artefact
 from tests.package.readers import read_deb, read_rpm
 from tests.unit.kit import copy_checkout, inv
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def released(tmp_path_factory: pytest.TempPathFactory) -> Workspace:
@@ -32,7 +34,6 @@ def document_of(package: Path) -> dict[str, Any]:
     return document
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("suffix", [".deb", ".rpm"])
 def test_spdx_accepts_the_document_and_no_broken_one(released: Workspace, tmp_path: Path, suffix: str) -> None:
     package = artefact(released, suffix)

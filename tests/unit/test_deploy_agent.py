@@ -20,6 +20,7 @@ from tests.host.conftest import copy_tree, render
 from tests.support.releases import export_release
 from tests.unit.kit import fake_program, path_with
 
+pytestmark = pytest.mark.slow
 LIBRARY = "usr/lib/consul-docker-host"
 SESSION = "8d2f7f4e-0a6c-4b6e-9a55-6f1f2ab3c4d5"
 OWN, OPERATORS = "11111111-own", "22222222-operator"
@@ -154,7 +155,6 @@ def test_only_the_leader_hands_over(host: Host) -> None:
 
 
 @pytest.mark.parametrize("old", ["host", "deploy"])
-@pytest.mark.slow
 def test_a_mixed_cluster_is_locked_and_changed_alike(host: Host, release: Path, old: str) -> None:
     """The host, or else the deploy, is of the release before the command."""
     scripts = release / "pyinfra_deploy/scripts"
@@ -436,7 +436,6 @@ def take_python(_: Host, programs: Path) -> str:
 
 
 @pytest.mark.parametrize("harm", [break_import, cut_off, take_defaults, break_python, take_python])
-@pytest.mark.slow
 def test_a_package_that_cannot_be_used_is_reported_and_not_taken_for_a_missing_cluster(
     host: Host, tmp_path: Path, harm: Any
 ) -> None:

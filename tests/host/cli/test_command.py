@@ -62,6 +62,7 @@ def test_help_names_every_command(host: FakeHost, arguments: list[str]) -> None:
 
 @pytest.mark.parametrize("name", COMMANDS)
 @pytest.mark.parametrize("option", ["-h", "--help"])
+@pytest.mark.slow
 def test_each_command_has_a_help_of_its_own(host: FakeHost, name: str, option: str) -> None:
     output = host.call(COMMAND, name, option).stdout
     assert output.startswith(f"Usage: consul-docker-host {name}")

@@ -184,6 +184,7 @@ def test_agents_of_engines_that_publish_no_port_reach_their_servers(
 
 @needs_root
 @pytest.mark.parametrize("bridge", [BRIDGE, "appnet", "podman1", "lxdbr0", "incusbr0", "lxcbr0", "cni0", "vz-apps"])
+@pytest.mark.slow
 def test_a_container_whose_network_is_new_reaches_no_server(host: FakeHost, routed: Network, bridge: str) -> None:
     """It is started as soon as its bridge is there, and one packet is enough to get the gossip key."""
     host.call(GUARD, "up", netns=routed.host)

@@ -362,6 +362,7 @@ def arp(target: bytes, sender: bytes, address: str, asked: str) -> bytes:
 
 @needs_root
 @pytest.mark.parametrize(("bridge", "tags"), [(BRIDGE, "no tag"), *(("docker0", each) for each in TAGS)])
+@pytest.mark.slow
 def test_a_container_takes_the_hosts_place_for_no_other(
     host: FakeHost, network: Network, bridge: str, tags: str
 ) -> None:

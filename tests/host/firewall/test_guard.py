@@ -61,6 +61,7 @@ def test_containers_behind_their_engines_bridge_are_answered(host: FakeHost, net
 
 @needs_root
 @pytest.mark.parametrize("bridge", ["br-lan", "br0", "br-0123", "br-0123456789xy", "virbr0"])
+@pytest.mark.slow
 def test_other_bridges_are_dropped_until_a_setting_names_them(host: FakeHost, network: Network, bridge: str) -> None:
     network.connect(network.container, "veth1", master=bridge, subnet="172.30.0")
     host.call(GUARD, "up", netns=network.host)

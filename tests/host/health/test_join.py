@@ -105,6 +105,7 @@ def reason_in(log: Path) -> JoinError:
 
 
 @pytest.mark.parametrize("cause", AGENTS)
+@pytest.mark.slow
 def test_the_cause_is_known_from_consul_s_own_log(logs: dict[str, Path], cause: str) -> None:
     error = reason_in(logs[cause])
     assert error.cause == cause

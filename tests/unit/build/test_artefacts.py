@@ -24,6 +24,7 @@ from consul_docker_host.snippets import clouds
 from consul_docker_host.testbed.speed import is_within, scaled
 from tests.unit.kit import ARCHIVE_KEY, copy_checkout, fake_program, inv, path_with, replace_in, snapshot
 
+pytestmark = pytest.mark.slow
 # Writes half a package and ends as the test wants.
 HALF = """
 for word; do [ -z "$next" ] || out=$word; next=; case $word in --package | --target) next=1 ;; esac; done
@@ -74,7 +75,6 @@ def assert_untouched(work: Workspace, before: Mapping[str, object]) -> None:
     assert {path.name for path in work.dist.iterdir()} == HELD
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("end", ENDS)
 @pytest.mark.parametrize("program", ["fpm", "nfpm"])
 def test_a_backend_that_fails_half_way_leaves_dist_as_it_was(
@@ -94,7 +94,6 @@ def test_a_backend_that_fails_half_way_leaves_dist_as_it_was(
 
 
 @pytest.mark.needs("rpm")
-@pytest.mark.slow
 def test_a_backend_that_fails_for_one_format_alone_leaves_both_old_packages(
     built: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -115,7 +114,6 @@ def test_a_mistake_in_the_settings_leaves_dist_as_it_was(built: Workspace, tmp_p
     assert_untouched(built, before)
 
 
-@pytest.mark.slow
 def test_a_fault_in_the_tree_leaves_dist_as_it_was(built: Workspace) -> None:
     before = snapshot(built.dist)
     (built.files / "etc/consul.d/agent.json.j2").write_text("{")
@@ -136,7 +134,6 @@ exit $code
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("room", [0, 8, 32, 80])
 def test_a_full_disk_leaves_dist_as_it_was(built: Workspace, room: int) -> None:
     """Whatever is written last before the room ends: the packages, the snippet or the sums."""
@@ -158,7 +155,6 @@ def test_a_full_disk_leaves_dist_as_it_was(built: Workspace, room: int) -> None:
         assert seen != before
 
 
-@pytest.mark.slow
 def test_a_limit_on_the_size_of_files_leaves_dist_as_it_was(built: Workspace) -> None:
     before = snapshot(built.dist)
     replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
@@ -170,7 +166,6 @@ def test_a_limit_on_the_size_of_files_leaves_dist_as_it_was(built: Workspace) ->
 
 
 @pytest.mark.needs("rpm")
-@pytest.mark.slow
 @pytest.mark.parametrize("to_group", [False, True], ids=["to the process", "to the terminal's group"])
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["ctrl-c", "a cancelled pipeline"])
 def test_ctrl_c_ends_at_once_with_one_line_and_code_130(
@@ -198,7 +193,6 @@ def test_ctrl_c_ends_at_once_with_one_line_and_code_130(
         assert not Path("/proc", mark.name.partition("-")[2]).exists(), "the backend's processes have ended too"
 
 
-@pytest.mark.slow
 def test_ctrl_c_while_the_tree_is_judged_ends_as_well(built: Workspace, tmp_path: Path) -> None:
     before = snapshot(built.dist)
     fake_program(tmp_path / "bin", "dnsmasq", 'touch "$(dirname "$0")/started"; sleep 60')
@@ -230,7 +224,6 @@ def test_unchanged_inputs_are_reported_and_nothing_is_written(built: Workspace) 
     assert (snapshot(built.dist), snapshot(built.build)) == before
 
 
-@pytest.mark.slow
 def test_a_changed_input_setting_or_target_is_built_again(built: Workspace) -> None:
     (built.root / "my.toml").write_text("[dns]\nttl = 1\n")
     runs: list[tuple[str, ...]] = [("--settings", "my.toml"), ()]
@@ -244,7 +237,6 @@ def test_a_changed_input_setting_or_target_is_built_again(built: Workspace) -> N
     assert all(after[name] != before[name] for name in EVERYTHING)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(EVERYTHING))
 def test_a_damaged_artefact_is_made_again(built: Workspace, name: str) -> None:
     before = {path: state[0] for path, state in snapshot(built.dist).items()}
@@ -254,7 +246,6 @@ def test_a_damaged_artefact_is_made_again(built: Workspace, name: str) -> None:
 
 
 @pytest.mark.needs("rpm")
-@pytest.mark.slow
 def test_another_backend_builds_again(built: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     fake_program(tmp_path / "bin", "fpm", HALF.replace("{end}", ""))
     environment = {"PATH": path_with(tmp_path / "bin")}
@@ -263,7 +254,6 @@ def test_another_backend_builds_again(built: Workspace, tmp_path: Path, monkeypa
     assert "nothing has changed" not in inv(built, "build", "--backend", "nfpm", env=environment).stdout
 
 
-@pytest.mark.slow
 def test_the_artefacts_of_the_former_version_go_and_foreign_files_stay(built: Workspace, tmp_path: Path) -> None:
     (built.dist / "notes.txt").write_text("mine")
     (built.dist / "consul-docker-host_0.0.9_all.deb").write_text("put here by hand")
@@ -283,7 +273,6 @@ def test_the_artefacts_of_the_former_version_go_and_foreign_files_stay(built: Wo
     }
 
 
-@pytest.mark.slow
 def test_one_target_alone_leaves_the_others_and_their_sums(built: Workspace) -> None:
     before = snapshot(built.dist)
     replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
@@ -309,7 +298,6 @@ def sums(work: Workspace) -> dict[str, str]:
     return {name: digest for digest, name in (line.split("  ") for line in lines)}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("targets", [("deb", "rpm", "cloud-init"), ("deb",), ("rpm",)], ids="+".join)
 @pytest.mark.parametrize("is_changed", [False, True])
 def test_the_package_snippet_names_the_packages_in_dist_that_were_made_from_the_same(
@@ -325,7 +313,6 @@ def test_the_package_snippet_names_the_packages_in_dist_that_were_made_from_the_
     run(["sha256sum", "--check", "--strict", "SHA256SUMS"], cwd=built.dist)
 
 
-@pytest.mark.slow
 def test_a_format_that_dist_lacks_is_named_in_the_table(work: Workspace, capsys: pytest.CaptureFixture[str]) -> None:
     build(work, project_settings(work), choice=choose_backend("nfpm"), targets=("deb", "cloud-init"), key="k")
     assert digests_named(work) == {"DEB": sums(work)[DEB], "RPM": ""}
@@ -356,7 +343,6 @@ def test_the_sums_are_those_of_the_artefacts(built: Workspace) -> None:
     assert sorted(checked) == sorted(f"{name}: OK" for name in EVERYTHING - {"SHA256SUMS"})
 
 
-@pytest.mark.slow
 def test_artefacts_are_readable_by_all_whatever_the_umask(work: Workspace) -> None:
     before = os.umask(0o077)
     try:
@@ -368,7 +354,6 @@ def test_artefacts_are_readable_by_all_whatever_the_umask(work: Workspace) -> No
 
 
 @pytest.mark.needs("systemd")
-@pytest.mark.slow
 def test_the_summary_names_artefacts_backend_and_validators(
     work: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -392,7 +377,6 @@ def test_the_summary_names_artefacts_backend_and_validators(
     assert "validated: units" in output
 
 
-@pytest.mark.slow
 def test_a_changed_archive_key_is_built_again(built: Workspace) -> None:
     key = built.root / "archive.asc"
     key.write_text(ARCHIVE_KEY)
@@ -405,7 +389,6 @@ def test_a_changed_archive_key_is_built_again(built: Workspace) -> None:
     assert "changed" in (built.dist / "cloud-init" / "repository.yaml").read_text()
 
 
-@pytest.mark.slow
 def test_two_builds_of_one_checkout_take_turns(built: Workspace) -> None:
     with ThreadPoolExecutor() as pool:
         with only_one(built):
@@ -414,7 +397,6 @@ def test_two_builds_of_one_checkout_take_turns(built: Workspace) -> None:
         assert other.result().returncode == 0
 
 
-@pytest.mark.slow
 def test_what_a_killed_build_left_is_swept(built: Workspace) -> None:
     (built.dist / ".new-killed" / "cloud-init").mkdir(parents=True)
     (built.dist / ".new-killed" / "half.deb").write_bytes(b"half")
@@ -423,7 +405,6 @@ def test_what_a_killed_build_left_is_swept(built: Workspace) -> None:
     assert not list(built.dist.glob(".new-*"))
 
 
-@pytest.mark.slow
 def test_what_an_earlier_build_made_from_other_settings_is_named(built: Workspace, tmp_path: Path) -> None:
     (tmp_path / "my.toml").write_text("[dns]\nttl = 1\n")
     done = inv(built, "build.deb", "--backend=nfpm", f"--settings={tmp_path / 'my.toml'}", "--json")
@@ -437,7 +418,6 @@ def test_what_an_earlier_build_made_from_other_settings_is_named(built: Workspac
     assert {Path(each["path"]).name for each in report["artefacts"]} == {DEB, "package.yaml", "install.sh"}
 
 
-@pytest.mark.slow
 def test_flavours_in_directories_of_their_own_leave_dist_alone(built: Workspace, tmp_path: Path) -> None:
     before = snapshot(built.dist)
     for name in ("eu-1", "us-1"):

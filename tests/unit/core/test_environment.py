@@ -146,6 +146,7 @@ def installed(template, checkout):
     assert environment.is_current()
 
 
+@pytest.mark.slow
 def test_the_first_start_makes_the_environment_and_the_second_does_nothing(checkout: Checkout, tmp_path: Path) -> None:
     # It is started by a link, beside which is an environment of somebody else's.
     elsewhere = tmp_path / "bin"

@@ -74,6 +74,7 @@ def cases(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     return {case.name: case for case in read_record(record, "unit")}
 
 
+@pytest.mark.slow
 def test_each_case_has_its_outcome_reason_and_text(cases: dict[str, Case]) -> None:
     outcomes = {name.rpartition("::")[2]: case.outcome for name, case in cases.items()}
     assert outcomes == {
