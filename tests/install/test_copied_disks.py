@@ -53,6 +53,13 @@ def assert_unharmed(server, original):
     assert nodes(server)["original"] == original.file(NODE_ID).text
 
 
+def withdraw_service(copy, server, original):
+    """Deregister the service that a copy has inherited; it would resolve until gossip declares the copy dead."""
+    server.wait_until(f"{DIG} shop.service.consul | grep -Fx {copy.address()}", 30)
+    copy.run("consul services deregister -id shop")
+    server.wait_until(f'[ "$({DIG} shop.service.consul)" = {original.address()} ]', 30)
+
+
 def test_each_copy_of_a_running_template_joins(cluster, copies):
     server, _, template = cluster
     template.wait_until("grep alive /opt/consul/serf/local.snapshot", 30)
@@ -67,8 +74,7 @@ def test_a_copy_of_a_client_with_another_name_gets_its_own_id(cluster, copies):
     with copies(original, "copy") as (copy,):
         server.wait_until(lambda: "copy" in nodes(server), 60)
         assert copy.file(NODE_ID).text != original.file(NODE_ID).text
-        copy.run("consul services deregister -id shop")
-        server.wait_until(f'[ "$({DIG} shop.service.consul)" = {original.address()} ]', 30)
+        withdraw_service(copy, server, original)
         assert_unharmed(server, original)
 
 
@@ -86,6 +92,7 @@ def test_a_copy_with_the_same_name_stays_out_until_it_has_another(cluster, copie
         assert_unharmed(server, original)
         copy.run([NAME, "set", "NODE_NAME=renamed"], seconds=120)
         server.wait_until(lambda: "renamed" in nodes(server), 60)
+        withdraw_service(copy, server, original)
 
 
 def test_a_copy_of_a_server_stays_out_until_it_has_left(cluster, copies):
