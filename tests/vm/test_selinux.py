@@ -40,6 +40,7 @@ def settle(guests: Sequence[Guest]) -> None:
         assert guest.wait_for_boot(seconds=BOOT_SECONDS) == "running", guest.report()
         wait_for_leader(guest)
         wait_for_registrator(guest)
+        guest.wait_until(f"grep -qF {ADDRESS} /etc/resolv.conf", 120, what="the resolver uses dnsmasq")
 
 
 @pytest.fixture(scope="module")

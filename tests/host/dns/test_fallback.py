@@ -107,6 +107,15 @@ def test_a_first_boot_leaves_resolv_conf_alone(host: FakeHost, text: str) -> Non
     assert host.read(FILE) == text
 
 
+@pytest.mark.parametrize("code", [124, 137])
+def test_a_first_boot_that_is_too_busy_for_python_gets_our_line_later(host: FakeHost, code: int) -> None:
+    install(host, layouts.PLAIN)
+    boot_without_python(host, "nameserver 10.0.0.1\n")
+    host.replace("python3", f'rm "$0"; exit {code}')
+    assert "python3 timed out" in host.script("resolver", "fix").stderr
+    assert host.read(FILE) == OURS + "nameserver 10.0.0.1\n"
+
+
 def test_a_first_boot_beside_resolved_asks_its_servers(host: FakeHost) -> None:
     install(host, layouts.RESOLVED)
     boot_without_python(host)
