@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 
 from host_program.cluster import acl, activate, manage, pki, preconditions, store
+from host_program.consul.config import effective
 from host_program.consul.rendering import member as member_settings
 from host_program.settings import Host, membership
 from host_program.settings.membership import Member
@@ -55,5 +56,11 @@ def complete(host: Host) -> Host:
     if not manage.wait_until(lambda: manage.ask(host, "connect/ca/roots").pick("Roots"), LEADER_SECONDS):
         raise Failure(f"Consul has not set up the CA for clients; see journalctl -u {host.built_in.consul_unit}")
     host = store.end_forming(host)
-    activate.apply(host)
+    config = effective.read(host)
+    if config.get("services") or config.get("checks"):
+        # Their token did not exist at the agent's first sync. The next one is a minute later, also after a reload.
+        activate.start_consul(host)
+        wait_for_leader(host)
+    else:
+        activate.apply(host)
     return host
