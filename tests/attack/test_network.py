@@ -179,7 +179,7 @@ def held(server: Host, app: str, script: str, *, seconds: float = 15) -> Iterato
         server.wait_until("[ -s /root/held ]", seconds)
         yield int(server.output("cat /root/held"))
     finally:
-        server.run("systemctl stop hold")
+        server.run("systemctl stop hold; rm -f /root/held")
 
 
 def test_a_container_that_keeps_connections_open_leaves_room_for_others(server: Host, app: str) -> None:
