@@ -55,12 +55,11 @@ def complete(host: Host) -> Host:
     # The clients' CA is stored by now, unless this fails.
     if not manage.wait_until(lambda: manage.ask(host, "connect/ca/roots").pick("Roots"), LEADER_SECONDS):
         raise Failure(f"Consul has not set up the CA for clients; see journalctl -u {host.built_in.consul_unit}")
-    host = store.end_forming(host)
     config = effective.read(host)
     if config.get("services") or config.get("checks"):
         # Their token did not exist at the agent's first sync. The next one is a minute later, also after a reload.
         activate.start_consul(host)
         wait_for_leader(host)
-    else:
-        activate.apply(host)
+    host = store.end_forming(host)
+    activate.apply(host)
     return host
