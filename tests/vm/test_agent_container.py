@@ -14,7 +14,7 @@ import pytest
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.speed import scaled
 from pyinfra_deploy.sources import host_module
-from tests.support.machines.guest import Guest
+from tests.support.machines.guest import COMMAND_SECONDS, Guest
 from tests.support.machines.hosts import (
     DIG,
     Pair,
@@ -73,8 +73,9 @@ def pair(lab: Lab) -> Pair:
         assert guest.wait_for_boot() == "running", guest.report()
         load_images(guest)
         install(guest)
-        server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
-        configure(guest, **(server if guest is a else {"RETRY_JOIN": a.address}))
+        settings = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"} if guest is a else {"RETRY_JOIN": a.address}
+        # The agent may be downloading its image, so `apply` waits as long as it can.
+        configure(guest, seconds=COMMAND_SECONDS + host_module("cli.apply").WAIT_SECONDS, **settings)
 
     both = Pair(a=a, b=b)
     both.prepare(prepare)
