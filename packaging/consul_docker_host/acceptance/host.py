@@ -100,8 +100,9 @@ def indented(lines: Iterable[str]) -> str:
 
 
 def records(answer: Result) -> list[str]:
-    """Return the lines that dig printed; without an answer they are its complaint."""
-    return answer.stdout.splitlines() if answer.returncode == 0 else []
+    """Return the records that dig printed; it also complains there, even if the next server answers."""
+    lines = answer.stdout.splitlines() if answer.returncode == 0 else []
+    return [line for line in lines if not line.startswith(";")]
 
 
 def run_script(host: Host, name: str, *arguments: str) -> None:
