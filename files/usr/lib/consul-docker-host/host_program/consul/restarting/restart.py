@@ -14,7 +14,7 @@ from host_program.consul import api
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.restarting import outdated
 from host_program.settings import APPLY, Host
-from host_program.system import systemd
+from host_program.system import docker, systemd
 from host_program.system.changes import Change, command, remove
 from host_program.system.files import locked
 from host_program.system.output import PROGRAM, Failure, say, warn
@@ -228,7 +228,7 @@ def wait_until_ready(host: Host, seconds: float) -> bool:
     while True:
         is_queued = has_job(host)
         unit = systemd.show(name).get(name, systemd.Unit(name))
-        if not is_queued and (unit.is_failing or unit.active not in systemd.UP):
+        if not is_queued and (unit.is_failing or unit.active not in systemd.UP or _lacks_docker(host)):
             return False
         # The job of a unit with Type=notify lasts until Consul has joined.
         if unit.is_live and (not is_queued or not unit.is_running) and _is_ready(host):
@@ -236,6 +236,11 @@ def wait_until_ready(host: Host, seconds: float) -> bool:
         if time.monotonic() >= end:
             return False
         time.sleep(PAUSE)
+
+
+def _lacks_docker(host: Host) -> bool:
+    """Return whether the agent runs in a container and Docker is stopped; its unit then stays active, and waits."""
+    return host.built_in.consul_unit != agent_config.PACKAGED_UNIT and not docker.may_ask()
 
 
 def _is_ready(host: Host) -> bool:
