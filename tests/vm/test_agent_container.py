@@ -14,7 +14,7 @@ import pytest
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.speed import scaled
 from pyinfra_deploy.sources import host_module
-from tests.support.machines.guest import COMMAND_SECONDS, Guest
+from tests.support.machines.guest import Guest
 from tests.support.machines.hosts import (
     DIG,
     Pair,
@@ -74,8 +74,8 @@ def pair(lab: Lab) -> Pair:
         load_images(guest)
         install(guest)
         settings = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"} if guest is a else {"RETRY_JOIN": a.address}
-        # The agent may be downloading its image, so `apply` waits as long as it can.
-        configure(guest, seconds=COMMAND_SECONDS + host_module("cli.apply").WAIT_SECONDS, **settings)
+        # The agent may be downloading its image, so `apply` ends with a wait of a minute.
+        configure(guest, seconds=180, **settings)
 
     both = Pair(a=a, b=b)
     both.prepare(prepare)
