@@ -124,8 +124,9 @@ def test_the_agent_starts_when_its_image_is_there(pair: Pair) -> None:
 
 def test_tokens_open_a_cluster_that_denies(pair: Pair) -> None:
     a = pair.a
-    line = f"{NAME} consul acl bootstrap -format=json >/run/bootstrap && jq -r .SecretID /run/bootstrap"
-    a.wait_until(f"(umask 077; {line} | tr -d '\\n' >/run/management)", 60, what="ACLs are ready")
+    # Not `wait_until`: it would end a slow attempt, whose token Consul gives only once.
+    a.run(f"umask 077; until {NAME} consul acl bootstrap -format=json >/run/bootstrap; do sleep 1; done", seconds=120)
+    a.run("umask 077; jq -j .SecretID /run/bootstrap >/run/management")
     for guest in (pair.a, pair.b):
         guest.run(f"mkdir {SECRETS}")
     for kind in KINDS:
