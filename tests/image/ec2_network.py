@@ -34,6 +34,7 @@ from tests.support.machines.lan import METADATA, NETWORK, ROUTER_MAC, address_of
 SERVICES, PORT = f"{NETWORK}.3", 99
 NAMES = [f"{service}.{REGION}.amazonaws.com" for service in ("autoscaling", "ec2", "s3", "ssm")]
 CLONE_NEWNET, TUNSETIFF, TAP_WITHOUT_HEADER = 0x40000000, 0x400454CA, 0x1002
+COMMAND_SECONDS = 600
 # Runs the test's commands in a guest, from early in its boot.
 AGENT = """
 import json, subprocess, time
@@ -90,18 +91,18 @@ class Instance:
     address: str
     machine: Booted
 
-    def attempt(self, command):
+    def attempt(self, command, seconds=COMMAND_SECONDS):
         """Run a command as root; return its exit code, its output and its errors."""
         with socket.socket(socket.AF_UNIX) as port:
-            port.settimeout(scaled(600))
+            port.settimeout(scaled(seconds))
             port.connect(str(self.machine.folder / "commands"))
             port.sendall(json.dumps(command).encode() + b"\n")
             with port.makefile() as answers:
                 return json.loads(answers.readline())
 
-    def run(self, command):
+    def run(self, command, seconds=COMMAND_SECONDS):
         """Return the output of a command that must succeed."""
-        code, output, errors = self.attempt(command)
+        code, output, errors = self.attempt(command, seconds)
         assert code == 0, f"{self.machine.name}: {command}\n{output}{errors}"
         return output.strip()
 
