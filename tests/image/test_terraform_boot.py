@@ -155,7 +155,7 @@ def test_a_new_server_restores_the_cluster_after_the_loss_of_the_only_one(cluste
     cluster.project.run("apply", "-replace=module.shop.aws_instance.server[0]")
     server = cluster.launch_server()
     server.wait_until("journalctl --unit=consul-docker-host-join | grep 'trying again'", 1800)
-    # `restore` first waits for the attempt to join that is under way: five minutes, with this guest's patience.
+    # `restore` first waits for the attempt to join that is under way: five minutes, with this guest's timeouts.
     assert "This host is the only server" in server.run(block_with(RUNBOOK, "consul-ec2 fetch"), seconds=1200)
     assert server.run("consul-docker-host consul kv get colour") == "blue"
     server.wait_until(SHOP_ANSWERS)
