@@ -27,6 +27,8 @@ from tests.support.tested import DIST
 from tests.support.user_data import SETTINGS, archive, settings
 
 EPOCH = 1_700_000_000
+# Emulated, cloud-init needs minutes to read the inline snippet: beside another guest, such a boot takes over 700 s.
+INLINE_SECONDS = 1200
 # Apt reaches what lies on the disk, and nothing else.
 OFFLINE = "rm -rf etc/apt/sources.list etc/apt/sources.list.d/*"
 SITE = """[Unit]
@@ -39,7 +41,7 @@ WantedBy=multi-user.target
 WRONG = "cloud-init status --long >/run/status; consul-docker-host check >/run/said\n" + "".join(
     f'echo "{name}: $({command})"\n'
     for name, command in (
-        ("cloud", "grep -c 'status: error' /run/status"),
+        ("cloud", "grep -c '^status: error' /run/status"),
         ("check", "grep -c 'ROLE.*sever' /run/said"),
     )
 )
@@ -119,7 +121,7 @@ def test_a_snippet_makes_a_healthy_host(stock: Path, site: Site, tmp_path: Path,
     question = f'echo "cloud: $(cloud-init status)"; echo "package: $({version})"'
     machine = booted(stock, tmp_path / name, snippet(site, name), SERVER_SETTINGS, question=question)
     try:
-        told = machine.wait_for_boot(1)
+        told = machine.wait_for_boot(1, INLINE_SECONDS) if name == "inline" else machine.wait_for_boot(1)
         assert told["state"] == "ok", machine.report()
         assert told["cloud"] == "status: done", machine.report()
         assert told["package"][:1].isdigit() is (name != "inline")
@@ -133,7 +135,7 @@ def test_a_wrong_value_is_reported_by_cloud_init_and_by_the_check(stock: Path, s
         stock, tmp_path / "wrong", snippet(site, "inline"), "ROLE=sever\n", question=WRONG, wait_seconds=20
     )
     try:
-        told = machine.wait_for_boot(1)
+        told = machine.wait_for_boot(1, INLINE_SECONDS)
         assert (told["cloud"], told["check"] != "0") == ("1", True), machine.report()
     finally:
         machine.cut_power()
