@@ -8,7 +8,9 @@ from pathlib import Path
 from consul_docker_host.testbed.speed import scaled
 from tests.host.conftest import FakeHost
 
-# Overlays end with the namespace. The network is one of its own as well: links and tables are made there.
+# Overlays end with the namespace. The network is one of its own as well: links and tables are made there. So is the
+# list of processes, in which scripts look for other agents and registrars, and would find those of other tests.
+UNSHARE = ("unshare", "--mount", "--net", "--pid", "--kill-child", "--mount-proc")
 SCRIPT = """
 set -eu
 mount -t tmpfs upper "$1/upper"
@@ -34,7 +36,7 @@ def run_in_place(host: FakeHost, script: str, *, code: int = 0) -> subprocess.Co
     folder = host.root.parent
     (folder / "upper").mkdir(exist_ok=True)
     done = subprocess.run(
-        ["unshare", "--mount", "--net", "sh", "-c", SCRIPT, "sh", str(folder), "sh", "-c", script],
+        [*UNSHARE, "sh", "-c", SCRIPT, "sh", str(folder), "sh", "-c", script],
         env={"PATH": f"{host.fakes}:/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8"},
         stdin=subprocess.DEVNULL,
         capture_output=True,

@@ -253,10 +253,12 @@ def test_consuls_user_gets_no_terminal_of_roots(host: FakeHost) -> None:
     assert "has none" in host.run([sys.executable, "-c", IN_TERMINAL, *validate]).stdout
 
 
-# A program of Consul's name and arguments, and the control group in which systemd has put it.
+# A program of Consul's name and arguments, and the control group in which systemd has put it. It starts no
+# child, which would at first have the same name and arguments, in the test's own group.
 AGENT = """
 cp /bin/sh {folder}/consul
-echo 'while :; do sleep 1; done' >{folder}/agent
+mkfifo -m 0644 {folder}/silent
+echo 'read -r line <silent' >{folder}/agent
 chmod 0755 {folder}
 cd {folder}
 setpriv --reuid={user} --clear-groups ./consul agent -dev &
