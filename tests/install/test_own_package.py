@@ -30,7 +30,8 @@ OWN_TESTS = """
 def test_helpers(host, server, client, site):
     assert host is server
     assert client.resolve("consul.service.consul") == [server.address()] != [client.address()]
-    assert len(client.api("/v1/catalog/nodes")) == 2
+    # The node of the temporary agent of `join` goes within half a minute.
+    client.wait_until(lambda: len(client.api("/v1/catalog/nodes")) == 2, 60)
     host.put("/tmp/new/file", site, mode=0o600)
     assert (host.file("/tmp/new/file").text, host.file("/tmp/new/file").mode) == ("mine", "0600")
     assert host.resolve("consul.service.consul") == [host.address()]
