@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from consul_docker_host.testbed.speed import scaled
 from tests.host.conftest import HOST_PATH, FakeHost
 from tests.host.healthy import ADDRESS, units
-from tests.host.inplace import SCRIPT
+from tests.host.inplace import in_place
 from tests.host.judge import consul_program
 from tests.support.needs import need
 
@@ -140,9 +140,7 @@ def existing_host(host: FakeHost) -> Iterator[Existing]:
     host.replace(
         "systemctl", f"case $1 in show) printf %s {shlex.quote(units(docker='not-found inactive dead'))} ;; esac"
     )
-    (host.root.parent / "upper").mkdir()
-    unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    argv = [*unshare, "sh", "-c", SCRIPT, "sh", str(host.root.parent), "sh", "-c", SET_UP, str(consul_program())]
+    argv = [*in_place(host, SET_UP), str(consul_program())]
     with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as holder:
         try:
             assert holder.stdout

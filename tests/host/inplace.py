@@ -10,7 +10,7 @@ from tests.host.conftest import FakeHost
 
 # Overlays end with the namespace. The network is one of its own as well: links and tables are made there. So is the
 # list of processes, in which scripts look for other agents and registrars, and would find those of other tests.
-UNSHARE = ("unshare", "--mount", "--net", "--pid", "--kill-child", "--mount-proc")
+UNSHARE = ("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc")
 SCRIPT = """
 set -eu
 mount -t tmpfs upper "$1/upper"
@@ -31,12 +31,17 @@ exec "$@"
 """
 
 
-def run_in_place(host: FakeHost, script: str, *, code: int = 0) -> subprocess.CompletedProcess[str]:
-    """Run shell text as root on a machine that has the tree installed, with the fakes first on PATH."""
+def in_place(host: FakeHost, script: str) -> list[str]:
+    """Return the command that runs shell text in such namespaces; its end ends every process in them."""
     folder = host.root.parent
     (folder / "upper").mkdir(exist_ok=True)
+    return [*UNSHARE, "sh", "-c", SCRIPT, "sh", str(folder), "sh", "-c", script]
+
+
+def run_in_place(host: FakeHost, script: str, *, code: int = 0) -> subprocess.CompletedProcess[str]:
+    """Run shell text as root on a machine that has the tree installed, with the fakes first on PATH."""
     done = subprocess.run(
-        [*UNSHARE, "sh", "-c", SCRIPT, "sh", str(folder), "sh", "-c", script],
+        in_place(host, script),
         env={"PATH": f"{host.fakes}:/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8"},
         stdin=subprocess.DEVNULL,
         capture_output=True,
