@@ -280,6 +280,14 @@ FAULTS = {
     "the host does not ask dnsmasq": Fault(
         item="resolver", state="warn", text="is not found", remedy="consul-docker-host apply", answers=(("getent", ""),)
     ),
+    "our line is gone from resolv.conf": Fault(
+        item="resolver",
+        state="warn",
+        text="is not found: resolv.conf is a plain file; our nameserver line is still to be added",
+        remedy="consul-docker-host apply",
+        answers=(("getent", ""),),
+        files=(("etc/resolv.conf", "nameserver 10.0.0.2\n"),),
+    ),
     "the variable is missing": Fault(
         item="environment",
         state="warn",

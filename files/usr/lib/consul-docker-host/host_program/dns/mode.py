@@ -192,8 +192,9 @@ def explain(seen: Evidence, decision: Decision) -> str:
         found = f"is managed by {seen.owner.value}"
     else:
         found = f"was written by {seen.owner.value}, which is not running"
+    has_line = resolv_conf.OUR_LINE.search(seen.text or "")
     outcome = {
-        Mode.LINE: "our nameserver line was added",
+        Mode.LINE: "our nameserver line was added" if has_line else "our nameserver line is still to be added",
         Mode.RESOLVED: "systemd-resolved asks dnsmasq",
         Mode.RESOLVED_BY_LINK: "systemd-resolved asks dnsmasq",
         Mode.RESOLVCONF: "dnsmasq's own hook registers dnsmasq there",

@@ -91,7 +91,7 @@ def changes(host: Host, resolver: Resolver) -> Iterator[Change]:
             change.execute()
 
     if is_wanted:
-        done = f"resolver: {mode.explain(seen, resolver.decision)}"
+        done = f"resolver: {mode.explain(seen._replace(text=text), resolver.decision)}"
         yield Change(files.SUBJECT, f"add our nameserver line to {FILE}", write, FILE, done)
     else:
         yield Change(files.SUBJECT, f"remove our nameserver line from {FILE}", write, FILE)
