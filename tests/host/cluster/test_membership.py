@@ -1,5 +1,7 @@
 """What a membership means for the settings and for Consul's files."""
 
+import queue
+import threading
 from pathlib import Path
 
 import pytest
@@ -46,6 +48,25 @@ def test_only_root_reads_its_secrets_and_it_is_never_replaced(host):
         as_member(host, "server", {membership.GOSSIP_KEY: "another"})
     assert store.read(host, membership.GOSSIP_KEY) == GOSSIP_KEY
     assert not Path(host.path(store.STAGED)).exists()
+
+
+def test_a_command_that_waits_long_for_another_says_so(host, monkeypatch):
+    said, steps = queue.Queue(), []
+    monkeypatch.setattr(store, "_QUIET_SECONDS", 0.2)
+    monkeypatch.setattr(store, "warn", said.put)
+
+    def restore():
+        with store.exclusive(host, "restore"):
+            steps.append("restore")
+
+    second = threading.Thread(target=restore)
+    with store.exclusive(host, "join"):
+        second.start()
+        assert said.get(timeout=10) == "restore waits for another command, such as join or backup, to end"
+        steps.append("join")
+    second.join()
+    assert steps == ["join", "restore"]
+    assert said.empty()
 
 
 def test_a_client_gets_its_certificate_from_the_servers(host):

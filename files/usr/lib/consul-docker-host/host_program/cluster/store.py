@@ -6,15 +6,19 @@ import contextlib
 import fcntl
 import os
 import shutil
+import threading
 from collections.abc import Iterator, Mapping
 
 from host_program import state
 from host_program.settings import Host, load_host, membership
 from host_program.settings.membership import DIRECTORY
 from host_program.system.files import read_bytes, write_private
-from host_program.system.output import Failure
+from host_program.system.output import Failure, warn
 
 STAGED = f"{DIRECTORY}.new"
+# The timers hold the lock briefly, which is not worth a message.
+_QUIET_SECONDS = 10
+_WAITS = "waits for another command, such as join or backup, to end"
 
 
 def require_root(host: Host, command: str) -> None:
@@ -29,7 +33,13 @@ def exclusive(host: Host, command: str) -> Iterator[Host]:
     require_root(host, command)
     os.makedirs(host.path(state.RUN), exist_ok=True)
     with open(os.open(host.path(state.CLUSTER_LOCK), os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600), "wb") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+        notice = threading.Timer(_QUIET_SECONDS, warn, [f"{command} {_WAITS}"])
+        notice.start()
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        finally:
+            notice.cancel()
+            notice.join()
         yield load_host(host.root)
 
 
