@@ -167,3 +167,5 @@ def test_each_mistake_fails_the_test_with_its_cause_in_the_last_lines(project, d
     assert [name for name, each in mistakes.items() if not is_shown(each.cause)] == []
     # The unit of test.needs_network fails too.
     assert "sync.service has failed" not in failures
+    if run == "compose":
+        assert "test_application_stays_up[inward]: test_application_serves failed" in said

@@ -187,8 +187,10 @@ def test_application_is_reached(host: InstalledHost, application: str, starts: S
 
 
 def _require_serving(application: str, starts: Starts) -> None:
-    if application not in starts or any(each.fault for each in starts[application]):
+    if application not in starts:
         pytest.skip("it does not run")
+    if any(each.fault for each in starts[application]):
+        pytest.skip("test_application_serves failed")
 
 
 def test_check_is_green(host: InstalledHost, record_property: Record) -> None:
