@@ -16,6 +16,8 @@ from pyinfra_deploy.sources import host_module
 
 # A later file replaces these lists, and adds to all others.
 REPLACED = frozenset({"command", "entrypoint", "test"})
+# These keys of an included file do not become the project's.
+NOT_INCLUDED = frozenset({"include", "name"})
 # On a host this is a link to the application's secrets file.
 ENV = ".env"
 
@@ -24,11 +26,13 @@ ENV = ".env"
 class Project:
     """A project: ``files`` by their paths in the directory, which messages call ``shown``.
 
+    The patterns ``exclude`` name what the directory may have besides.
     `load` fills the other fields. It is not ``is_complete`` if a part is unreadable, or known only on a host.
     """
 
     shown: str
     files: Mapping[str, bytes]
+    exclude: tuple[str, ...] = ()
     top: Value = field(default_factory=Value)
     strings: list[Value] = field(default_factory=list)
     errors: list[BuildError] = field(default_factory=list)
@@ -50,6 +54,10 @@ class Project:
             self.errors.append(BuildError(f"{self.shown}: has no Compose file", hint=hint))
         return self
 
+    def is_excluded(self, path: str) -> bool:
+        """Return whether `exclude` leaves out this path of the directory."""
+        return bool(self.exclude and host_module("applications.data_files").is_excluded(path, self.exclude))
+
     def path_of(self, value: Value, *, is_needed: bool = True) -> str:
         """Return the path in the directory that a value names; empty if it is a host's path, or a mistake."""
         if not value.text or value.text.startswith(("/", "~", "git@")) or "$" in value.text or "://" in value.text:
@@ -59,6 +67,9 @@ class Project:
         if f"{path}/".startswith("../"):
             remedy = f"move it into {self.shown}, {elsewhere}"
             self.errors.append(value.mistake(f"{value.text} is outside {self.shown}, so hosts lack it", remedy))
+        elif is_needed and path not in {ENV, "."} and self.is_excluded(path):
+            remedy = f"change exclude in [[applications]] so that the package has it, {elsewhere}"
+            self.errors.append(value.mistake(f"{value.text} is left out by exclude, but Compose reads it", remedy))
         elif is_needed and path not in {ENV, "."} and not any(f"{n}/".startswith(f"{path}/") for n in self.files):
             remedy = nearest(path, self.files, f"add it, {elsewhere}")
             self.errors.append(value.mistake(f"{value.text} is not among the files of {self.shown}", remedy))
@@ -108,7 +119,7 @@ class Project:
             self.path_of(each)
             # That file may have the values of their variables.
             del self.strings[known:]
-        return replace(included, keys={key: each for key, each in included.keys.items() if key != "include"})
+        return replace(included, keys={key: each for key, each in included.keys.items() if key not in NOT_INCLUDED})
 
     def _extended(self, name: str, document: Value, file: str, above: tuple[tuple[str, str], ...]) -> Value:
         """Return a service merged into the one that it extends."""

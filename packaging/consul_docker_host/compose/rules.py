@@ -14,9 +14,10 @@ from consul_docker_host.compose.variables import substitute
 from consul_docker_host.core.errors import BuildError
 
 # Docker creates a directory for a mount that is missing, which is right for data, but not for a name like these.
+# A name such as .config has no ending: it is a hidden directory.
 FILE = re.compile(
-    r".*(\.(cfg|cnf|conf|config|crt|env|hcl|html?|ini|js|json|key|lua|pem|php|properties|py|rb|sh|sql|template|toml"
-    r"|txt|vcl|xml|ya?ml)|Caddyfile)"
+    r".*([^/]\.(cfg|cnf|conf|config|crt|hcl|html?|ini|js|json|key|lua|pem|php|properties|py|rb|sh|sql|template|toml"
+    r"|txt|vcl|xml|ya?ml)|\.env|Caddyfile)"
 )
 IMAGE = re.compile(r"([\w.:\[\]-]+/)?[a-z0-9][a-z0-9._/-]*(:\w[\w.-]*)?(@\w+:[0-9a-fA-F]+)?", re.ASCII)
 OFF = ("false", "no", "off", "n")
@@ -55,7 +56,12 @@ def _check_service(name: str, service: Value, *, is_complete: bool) -> Iterator[
     if build.kind != "empty" and ((is_complete and not image.text) or service.get("pull_policy").text == "build"):
         remedy = "build and push the image in your pipeline, and name it with image:, without pull_policy: build"
         yield build.mistake(f"{name} needs build:, but hosts build no images", remedy)
-    elif is_complete and not {"image", "provider"} & set(service.keys):
+    elif is_complete and "provider" in service.keys and not image.text:
+        remedy = "replace provider: by image:, or remove the service and run what it provides outside the application"
+        yield service.get("provider").mistake(
+            f"{name} has provider: and no image, but hosts run only containers", remedy
+        )
+    elif is_complete and "image" not in service.keys:
         yield service.mistake(f"the service {name} has no image", "add image:, or check the indentation")
     elif image.kind == "string" and "$" not in image.text and not IMAGE.fullmatch(image.text):
         yield image.mistake(f"{image.text!r} is not the name of an image", "write NAME:TAG, the name in lower case")
@@ -82,8 +88,9 @@ def _sources(service: Value) -> Iterator[tuple[str, Value]]:
 
 def _check_files(project: Project, service: Value, secrets_file: str) -> None:
     for kind, source in _sources(service):
-        if kind == "bind":
-            project.path_of(source, is_needed=bool(FILE.fullmatch(source.text)))
+        path = project.path_of(source, is_needed=False) if kind == "bind" else ""
+        if path and FILE.fullmatch(source.text) and not project.is_excluded(path):
+            project.path_of(source)
     for entry in (*service.get("env_file").listed(), *service.get("label_file").listed()):
         if entry.get("required").text.lower() not in OFF:
             project.path_of(entry.short("path"))

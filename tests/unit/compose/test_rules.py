@@ -40,6 +40,7 @@ VALID = {
     "two addresses": web('ports: ["127.0.0.1:80:80", "127.0.0.2:80:81"]'),
     "variables": web('ports: ["${PORT:-80}:80"]', "command: echo $$HOME $${A} $(date) 5$", "restart: ${R:-always}"),
     "mounts": web("volumes: [./data:/a, /etc/x.conf:/b:ro, db:/c, /d, .:/e, ./conf.d:/f]", top="volumes: {db: }\n"),
+    "hidden data directory": web("volumes: [./.config:/a, .config:/b, ./home/.config:/c]"),
     "optional": web("env_file: [{path: local.env, required: false}]", "networks: [default]"),
     "secret": web("secrets: [a, {source: b}]", top="secrets: {a: {environment: A}, b: {file: /etc/b}}\n"),
     "image and build": web("build: .."),
@@ -98,6 +99,7 @@ INVALID = {
 # Compose reads these, but they fail on a host.
 UNFIT = {
     "build": ("services:\n  web:\n    build: .\n", 3, "needs build:"),
+    "provider": ("services:\n  web:\n    provider: {type: model}\n", 3, "hosts run only containers"),
     "always build": (web("build: .", "pull_policy: build"), 4, "needs build:"),
     "outside": (web("volumes: [../html:/html]"), 4, "is outside shop"),
     "long outside": (web("volumes:", "- type: bind", "  source: a/../../b", "  target: /b"), 6, "is outside shop"),
