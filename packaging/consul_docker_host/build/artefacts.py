@@ -11,18 +11,18 @@ from typing import Any
 from consul_docker_host.backends import Choice
 from consul_docker_host.build import last
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.report import say, stage, table
+from consul_docker_host.core.report import say, stage, table, warn
 from consul_docker_host.core.run import end_running
 from consul_docker_host.core.workspace import Workspace, content_key, file_digest, fresh_folder, only_one
 from consul_docker_host.package import control
 from consul_docker_host.package.advice import advice
+from consul_docker_host.package.applications import notes_of
 from consul_docker_host.package.description import FORMATS, Format
-from consul_docker_host.package.overlay_files import overlay_key
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.plans import make_keyring_plan, make_plan
 from consul_docker_host.package.standalone import UnsupportedError
 from consul_docker_host.settings.model import Settings
-from consul_docker_host.settings.sources import NOTHING_GIVEN
+from consul_docker_host.settings.sources import NOTHING_GIVEN, Source
 from consul_docker_host.snippets import clouds, installer
 from consul_docker_host.verify import validate_tree, verdict_lines
 from consul_docker_host.verify.parsers import Answer
@@ -55,11 +55,20 @@ def build(
     key: str,
     origin: str = NOTHING_GIVEN.summary,
     inputs: Mapping[str, str] | None = None,
+    sources: Sequence[Source] = (),
 ) -> last.Built:
-    """Build the targets (some of TARGETS) into dist/, and return the record; ``origin`` names the settings' source."""
+    """Build the targets (some of TARGETS) into dist/, and return the record.
+
+    ``origin`` names the settings' source, and ``sources`` have their lines.
+    """
     with only_one(work):
         # The key is taken first, so that a file that changes during the build causes another one.
-        overlays = overlay_keys(work, settings)
+        overlays, excludes = overlay_keys(work, settings), _excludes(settings)
+        names = last.project_names(work, excludes)
+        # The warnings come first, because a refused .env moves to the hosts with the name that it has.
+        of_applications = notes_of(settings, work, sources)
+        for warning in of_applications.warnings:
+            warn(warning)
         plan, beside_it = make_plan(settings, work), make_keyring_plan(settings, work)
         plans = (plan, beside_it) if beside_it else (plan,)
         former = last.last_build(work)
@@ -79,7 +88,7 @@ def build(
         trees = {name: former.trees.get(name, "") for name in outputs} if former else {}
         trees |= dict.fromkeys((artefact.name for artefact in artefacts), tree)
         lines = (*summary(work, artefacts, answers, choice), *advice(settings, has_standalone=bool(standalone)))
-        lines += tuple(leftovers(work, trees, tree))
+        lines += (*of_applications.lines, *leftovers(work, trees, tree))
         if is_wanted and not snippet:
             place = work.shown(work.dist)
             reason = f"{place}/ has no package of these settings; run {command()} build"
@@ -99,6 +108,9 @@ def build(
             inputs=inputs or {},
             tree=tree,
             images=settings.application_images,
+            excludes=excludes,
+            names=names,
+            warnings=of_applications.warnings,
         )
         last.remember(work, built)
     for line in lines:
@@ -111,8 +123,14 @@ def build(
 def overlay_keys(work: Workspace, settings: Settings) -> dict[str, str]:
     """Return the keys of the overlay and of the applications, by their directories."""
     directories = [settings.overlay.directory, *(each.directory for each in settings.applications)]
-    images = [work.project / name for name in settings.application_images]
-    return {name: overlay_key(work.project / name, images) for name in directories if name}
+    return last.directory_keys(work, filter(None, directories), settings.application_images, _excludes(settings))
+
+
+def _excludes(settings: Settings) -> dict[str, list[tuple[str, ...]]]:
+    found: dict[str, list[tuple[str, ...]]] = {}
+    for application in settings.applications:
+        found.setdefault(application.directory, []).append(application.exclude)
+    return found
 
 
 def tree_key(plan: Plan) -> str:

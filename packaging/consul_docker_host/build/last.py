@@ -8,11 +8,12 @@ from __future__ import annotations
 import json
 import os
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from consul_docker_host.compose.project_name import VARIABLE, name_in_env_file
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.programs import find_fpm
 from consul_docker_host.core.run import find_program
@@ -37,7 +38,8 @@ class Built:
     options that the settings came from, and ``report`` is what programs get instead of the lines. ``trees`` has the key
     of the tree that each artefact was made from, by the artefact's path, and ``overlays`` those of the overlay and
     the applications, by their directories in the project, without the files ``images``. ``inputs`` are those of
-    `input_digests`, and ``tree`` is the key of this build's tree.
+    `input_digests`, and ``tree`` is the key of this build's tree. ``excludes`` has the patterns of each application
+    in a directory, and ``names`` the result of `project_names`, on which the ``warnings`` depend.
     """
 
     key: str
@@ -51,6 +53,9 @@ class Built:
     inputs: Mapping[str, str] = field(default_factory=dict)
     tree: str = ""
     images: tuple[str, ...] = ()
+    excludes: Mapping[str, Sequence[Sequence[str]]] = field(default_factory=dict)
+    names: Mapping[str, str] = field(default_factory=dict)
+    warnings: tuple[str, ...] = ()
 
 
 def input_files(work: Workspace) -> Iterator[Path]:
@@ -96,6 +101,9 @@ def last_build(work: Workspace) -> Built | None:
             inputs=dict(state.get("inputs", {})),
             tree=state.get("tree", ""),
             images=tuple(state.get("images", ())),
+            excludes=dict(state.get("excludes", {})),
+            names=dict(state.get("names", {})),
+            warnings=tuple(state.get("warnings", ())),
         )
     except (OSError, ValueError, KeyError, TypeError):
         return None
@@ -105,7 +113,7 @@ def is_current(work: Workspace, built: Built | None, key: str) -> bool:
     """Return whether the remembered build has this key and its artefacts are unchanged."""
     if built is None or built.key != key:
         return False
-    if _changed_directories(work, built):
+    if _changed_directories(work, built) or project_names(work, built.names) != built.names:
         return False
     files = {work.dist / name: digest for name, digest in built.outputs.items()}
     files |= {Path(name): digest for name, digest in built.outside.items()}
@@ -113,8 +121,24 @@ def is_current(work: Workspace, built: Built | None, key: str) -> bool:
 
 
 def _changed_directories(work: Workspace, built: Built) -> list[str]:
-    images = [work.project / name for name in built.images]
-    return [name for name, key in built.overlays.items() if overlay_key(work.project / name, images) != key]
+    keys = directory_keys(work, built.overlays, built.images, built.excludes)
+    return [name for name, key in built.overlays.items() if keys[name] != key]
+
+
+def directory_keys(
+    work: Workspace, directories: Iterable[str], images: Iterable[str], excludes: Mapping[str, Sequence[Sequence[str]]]
+) -> dict[str, str]:
+    """Return the key of what is shipped from each directory; applications that share one may exclude other paths."""
+    without = [work.project / name for name in images]
+    return {
+        name: " ".join(overlay_key(work.project / name, without, each) for each in excludes.get(name, [()]))
+        for name in directories
+    }
+
+
+def project_names(work: Workspace, directories: Iterable[str]) -> dict[str, str]:
+    """Return what the environment and the .env, which may be excluded, call the project in each directory."""
+    return {name: repr((os.environ.get(VARIABLE), name_in_env_file(work.project / name))) for name in directories}
 
 
 def input_digests(work: Workspace, settings: Sequence[Source]) -> dict[str, str]:

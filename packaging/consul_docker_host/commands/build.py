@@ -90,6 +90,8 @@ def build_into(
         key = last.build_key(work, backend=backend, targets=targets, settings=settings.sources)
         former = last.last_build(work)
         if former and last.is_current(work, former, key):
+            for warning in former.warnings:
+                warn(warning)
             for line in (*former.lines, "up to date: nothing has changed since the last build"):
                 say(line)
             return former.report
@@ -103,7 +105,9 @@ def build_into(
     with mistakes.collected():
         loaded = chosen or read_settings(work, readable)
     mistakes.refuse()
-    return build(work, loaded, choice=choice, targets=targets, key=key, origin=settings.summary, inputs=inputs).report
+    origin, sources = settings.summary, settings.sources
+    built = build(work, loaded, choice=choice, targets=targets, key=key, origin=origin, inputs=inputs, sources=sources)
+    return built.report
 
 
 def read_settings(work: Workspace, settings: Given = NOTHING_GIVEN) -> Settings:

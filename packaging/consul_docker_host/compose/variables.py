@@ -9,6 +9,8 @@ import re
 from collections.abc import Mapping
 
 REFERENCE = re.compile(r"\$(?:\$|(?P<bare>[A-Za-z_]\w*)|\{(?:(?P<name>[A-Za-z_]\w*)(?P<sign>\}|:?[-+?]))?)", re.ASCII)
+# How a variable without a value begins in the result of `as_far_as_known`.
+UNKNOWN = "${"
 
 
 def substitute(text: str, values: Mapping[str, str]) -> tuple[str, set[str]]:
@@ -37,6 +39,18 @@ def substitute(text: str, values: Mapping[str, str]) -> tuple[str, set[str]]:
             unset.add(name)
         done += value
     return done + text, unset
+
+
+def as_far_as_known(text: str, values: Mapping[str, str]) -> str:
+    """Return the text with these values and its defaults; any other variable is written as ${NAME}.
+
+    A malformed text, which the rules report, becomes empty.
+    """
+    try:
+        unset = substitute(text, values)[1]
+        return substitute(text, {**values, **{name: f"${{{name}}}" for name in unset}})[0]
+    except ValueError:
+        return ""
 
 
 def _closing(text: str) -> int:

@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import contextlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from consul_docker_host.compose.mounts import data_mounts
 from consul_docker_host.compose.ports import Binding, check_bindings, conflicts, read_bindings
 from consul_docker_host.compose.project import Project
+from consul_docker_host.compose.project_name import VARIABLE
 from consul_docker_host.compose.rules import check_project
 from consul_docker_host.compose.variables import substitute
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.package.application_databases import database_warnings
+from consul_docker_host.package.application_names import name_warnings
 from consul_docker_host.package.application_secrets import find_secrets, secrets_file
 from consul_docker_host.package.overlay_files import list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
 from consul_docker_host.settings.model import Application, Settings
+from consul_docker_host.settings.sources import Source
 
 SHARED_PORT = "use another port; if no host runs both applications, leave one out of docker.applications"
+OWN_COPY = (
+    "each host that runs an application has its own copy of that data; choose the hosts with the host setting"
+    " APPLICATIONS, or with cdh_applications in an inventory"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,12 +34,22 @@ class Needs:
     """What a host must have for an application: its services' ``images``, and values for its ``variables``.
 
     ``open_images`` are the names that need a variable which has no value, and ``bindings`` its fixed ports.
+    ``data`` names the volumes and paths in which it keeps data, of which each host has its own copy.
     """
 
     images: tuple[str, ...]
     variables: tuple[str, ...]
     open_images: tuple[str, ...] = ()
     bindings: tuple[Binding, ...] = ()
+    data: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Notes:
+    """What a build says about the applications: ``warnings`` of data at risk, and ``lines`` on where data is kept."""
+
+    warnings: tuple[str, ...]
+    lines: tuple[str, ...]
 
 
 def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
@@ -44,6 +64,9 @@ def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
                 *own.values(),
                 Rendered(path=f"{APPLICATIONS}{name}.files", content=_listed(own.items()).encode()),
             ]
+            if patterns := "".join(f"{pattern}\n" for pattern in application.exclude):
+                # By this list a host keeps the files that an earlier package has shipped.
+                files.append(Rendered(path=f"{APPLICATIONS}{name}.exclude", content=patterns.encode()))
             project = _project(application, own, work)
             check_project(project, secrets_file(name))
             bindings = read_bindings(project)
@@ -63,23 +86,54 @@ def needs_of(application: Application, settings: Settings, work: Workspace) -> N
     The names of images have the values of test.variables; a name that needs another variable is left out.
     """
     project = _project(application, _read(application, settings, work, Mistakes()), work)
-    given = {"COMPOSE_PROJECT_NAME": application.name}
+    given = {VARIABLE: application.name}
     variables = {name for value in project.strings for name in substitute(value.text, given)[1]}
     for section in ("configs", "secrets"):
         variables |= {each.get("environment").text for each in project.top.get(section).keys.values()} - {""}
     given |= settings.test.variables
-    images = {text: substitute(text, given) for text in (each.get("image").text for each in project.services.values())}
+    images = {text: substitute(text, given) for text in _images(project)}
     return Needs(
         images=tuple(sorted({name for name, unset in images.values() if name and not unset})),
         variables=tuple(sorted(variables)),
         open_images=tuple(sorted(text for text, (_, unset) in images.items() if unset)),
         bindings=tuple(read_bindings(project)),
+        data=_data(application, project),
     )
+
+
+def notes_of(settings: Settings, work: Workspace, sources: Sequence[Source] = ()) -> Notes:
+    """Return the notes, also for applications with mistakes, which `render_applications` reports."""
+    warnings: list[str] = []
+    lines = []
+    for application in settings.applications:
+        with contextlib.suppress(BuildError):
+            name, variables = application.name, settings.test.variables
+            project = _project(application, _read(application, settings, work, Mistakes()), work)
+            # Hosts may have other values than tests, so the defaults count as well.
+            mounts = [each for given in ({}, variables) for each in data_mounts(project, {**given, VARIABLE: name})]
+            warnings += name_warnings(name, project, work.project / application.directory, variables, sources)
+            warnings += database_warnings(project, mounts)
+            if data := _data(application, project):
+                lines.append(f"application {name} keeps data in {', '.join(data)}")
+    return Notes(warnings=tuple(warnings), lines=(*lines, OWN_COPY) if lines else ())
+
+
+def _images(project: Project) -> Iterator[str]:
+    for service in project.services.values():
+        yield from (each.get("image").text for each in (service, *service.get("pre_start").items))
+        yield from (
+            each.get("source").text for each in service.get("volumes").items if each.get("type").text == "image"
+        )
+
+
+def _data(application: Application, project: Project) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(mount.shown for mount in data_mounts(project, {VARIABLE: application.name})))
 
 
 def _project(application: Application, files: Mapping[str, Rendered], work: Workspace) -> Project:
     contents = {name: file.content for name, file in files.items()}
-    return Project(shown=work.shown(work.project / application.directory), files=contents).load()
+    shown = work.shown(work.project / application.directory)
+    return Project(shown=shown, files=contents, exclude=application.exclude).load()
 
 
 def _taken_ports(settings: Settings) -> dict[tuple[int, str], str]:
@@ -106,11 +160,15 @@ def _read(application: Application, settings: Settings, work: Workspace, mistake
                 hint=f'move the Compose file and what it mounts into a directory such as "{application.name}"',
             )
     files = {}
-    for file in list_overlay(directory, without=[work.project / name for name in settings.application_images]):
+    images = [work.project / name for name in settings.application_images]
+    for file in list_overlay(directory, images, application.exclude):
         origin = work.shown(directory / file.name)
         if file.fault:
             shown = origin if origin.isprintable() else repr(origin)
-            mistakes.errors.append(BuildError(f"{shown}: {file.fault.replace('the overlay', 'the directory')}"))
+            fault = file.fault.replace("the overlay", "the directory")
+            path = f'"{file.name}" or a directory above it' if file.name.isprintable() else "its directory"
+            hint = f"if it is data, add {path} to exclude in [[applications]]" if file.name else ""
+            mistakes.errors.append(BuildError(f"{shown}: {fault}", hint=hint))
             continue
         files[file.name] = Rendered(
             path=f"{APPLICATIONS}{application.name}/{file.name}",

@@ -9,11 +9,12 @@ import fnmatch
 import os
 import re
 import stat
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.core.workspace import content_key, file_digest
+from pyinfra_deploy.sources import host_module
 
 # What git, editors and Python leave beside the user's files.
 IGNORED = (
@@ -36,21 +37,28 @@ class Found:
     is_executable: bool = False
 
 
-def list_overlay(directory: Path, without: Iterable[Path] = ()) -> list[Found]:
-    """Return the files except ``without``, sorted; a link within the directory stands for a copy of its target."""
+def list_overlay(directory: Path, without: Iterable[Path] = (), exclude: Sequence[str] = ()) -> list[Found]:
+    """Return the files except ``without``, sorted; a link within the directory stands for a copy of its target.
+
+    What the patterns ``exclude`` name is not entered, because live data is often large or unreadable.
+    """
     top = Path(os.path.realpath(directory))
     skipped = set(map(os.path.realpath, without))
-    found = _walk(top, "", (top,))
+    found = _walk(top, "", (top,), exclude)
     return [file for file in found if not skipped or os.path.realpath(top / file.name) not in skipped]
 
 
-def overlay_key(directory: Path, without: Iterable[Path] = ()) -> str:
+def overlay_key(directory: Path, without: Iterable[Path] = (), exclude: Sequence[str] = ()) -> str:
     """Return a key that changes with each file's name, content and executable bit."""
-    files = list_overlay(directory, without)
+    files = list_overlay(directory, without, exclude)
     return content_key(f"{file!r} {'' if file.fault else file_digest(directory / file.name)}" for file in files)
 
 
-def _walk(top: Path, below: str, above: tuple[Path, ...]) -> Iterator[Found]:
+def _is_excluded(name: str, exclude: Sequence[str]) -> bool:
+    return bool(exclude and host_module("applications.data_files").is_excluded(name, exclude))
+
+
+def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]) -> Iterator[Found]:
     """Yield the files in ``top/below``; ``above`` are the real paths of that directory and of those that lead to it."""
     try:
         paths = sorted((top / below).iterdir())
@@ -59,13 +67,16 @@ def _walk(top: Path, below: str, above: tuple[Path, ...]) -> Iterator[Found]:
         return
     ignored = IGNORED if below else (*IGNORED, *IGNORED_AT_TOP)
     for path in paths:
-        if any(fnmatch.fnmatchcase(path.name, pattern) for pattern in ignored):
+        name = str(path.relative_to(top))
+        if any(fnmatch.fnmatchcase(path.name, pattern) for pattern in ignored) or _is_excluded(name, exclude):
             continue
-        name, real = str(path.relative_to(top)), Path(os.path.realpath(path))
-        if fault := _name_fault(path.name) or _file_fault(path, real, above):
+        real = Path(os.path.realpath(path))
+        if real != path and top in real.parents and _is_excluded(target := str(real.relative_to(top)), exclude):
+            yield Found(name=name, fault=f"leads to {target}, which is excluded; remove the link")
+        elif fault := _name_fault(path.name) or _file_fault(path, real, above):
             yield Found(name=name, fault=fault)
         elif real.is_dir():
-            yield from _walk(top, name, (*above, real))
+            yield from _walk(top, name, (*above, real), exclude)
         else:
             status = real.stat()
             yield Found(name=name, size=status.st_size, is_executable=bool(status.st_mode & stat.S_IXUSR))

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
 from consul_docker_host.settings.model import Fault, Settings
+from pyinfra_deploy.sources import host_module
 
 ARMOUR = "-----BEGIN PGP PUBLIC KEY BLOCK-----"
 
@@ -28,8 +30,18 @@ def missing_files(settings: Settings, root: Path) -> Iterator[Fault]:
         if not application.directory or not path.is_dir():
             reason = f"{path} is not a directory" if application.directory else "is empty"
             yield Fault(f"{key}.directory", f"{reason}; name the directory that has the Compose file")
+        yield from _excluded_compose_file(f"{key}.exclude", application.exclude, path)
         yield from _in_overlay(f"{key}.images", application.images, root, directory)
     yield from _in_overlay("image.preload", settings.image.preload, root, directory)
+
+
+def _excluded_compose_file(key: str, patterns: tuple[str, ...], directory: Path) -> Iterator[Fault]:
+    for index, pattern in enumerate(patterns):
+        names = host_module("applications.compose_files").MAIN
+        main = next((name for name in names if os.access(directory / name, os.F_OK)), "")
+        if main and host_module("applications.data_files").is_excluded(main, [pattern]):
+            reason = f"{pattern!r} names the Compose file {main}, which hosts need; write a narrower pattern"
+            yield Fault(f"{key}.{index}", reason)
 
 
 def _in_overlay(key: str, images: tuple[str, ...], root: Path, directory: str) -> Iterator[Fault]:

@@ -396,6 +396,7 @@ class Application(Table):
     name: ApplicationName
     directory: v.Text
     images: tuple[v.Text, ...] = ()
+    exclude: tuple[Annotated[v.Text, AfterValidator(v.exclude_pattern)], ...] = ()
 
     @field_validator("name")
     @classmethod

@@ -121,6 +121,23 @@ def service_name(value: str) -> str:
     return matched(value, pattern, "a service name; use at most 63 letters, digits, _ and -, with no - at either end")
 
 
+def exclude_pattern(value: str) -> str:
+    """Accept a pattern for some of the paths in an application's directory."""
+    remedy = 'write a path within the application\'s directory, such as "data"'
+    parts = [part for part in value.split("/") if part not in {"", "."}]
+    if not value.strip():
+        raise ValueError(f"is empty; {remedy}")
+    if value.startswith("/"):
+        raise ValueError(f"{value!r} is an absolute path; {remedy}")
+    if ".." in parts:
+        raise ValueError(f"{value!r} has ..; {remedy}")
+    if value.startswith("!"):
+        raise ValueError(f"{value!r} begins with !, but exclude has no exceptions; name only what to leave out")
+    if not any(part.strip("*") for part in parts) and parts.count("*") < 2:
+        raise ValueError(f"{value!r} names the whole directory; {remedy}")
+    return value
+
+
 def datacenter(value: str) -> str:
     """Return a datacenter's name in lower case, as Consul does."""
     reason = "a datacenter name; it may contain only letters, digits, - and _, at most 64 of them"

@@ -1,0 +1,46 @@
+"""Warn where a Compose project has another name than its application, because the name selects its volumes."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+from consul_docker_host.compose.project import ENV, Project
+from consul_docker_host.compose.project_name import VARIABLE, name_in_env_file
+from consul_docker_host.compose.variables import UNKNOWN, as_far_as_known
+from consul_docker_host.settings.positions import find_lines
+from consul_docker_host.settings.sources import Source
+
+
+def name_warnings(
+    name: str, project: Project, directory: Path, variables: Mapping[str, str], sources: Sequence[Source]
+) -> Iterator[str]:
+    """Yield a warning for each place that gives the project another name; ``variables`` are test.variables."""
+    top, (line, in_file) = project.top.get("name"), name_in_env_file(directory)
+    places = (
+        (top.place, "name:", top.text),
+        (f"{project.shown}/{ENV}:{line}", VARIABLE, in_file),
+        (_place_in_settings(sources), f"test.variables.{VARIABLE}", variables.get(VARIABLE, "")),
+        ("the build's environment", VARIABLE, os.environ.get(VARIABLE, "")),
+    )
+    for place, key, written in places:
+        other = as_far_as_known(written, variables)
+        # Where that variable has a value, its own place gets the warning.
+        if other.lower() in {"", name, f"{UNKNOWN}{VARIABLE}}}".lower()}:
+            continue
+        wanted = "that project's name" if UNKNOWN in other else f'name = "{other.lower()}"'
+        yield (
+            f"{place}: {key} is {other!r}, but hosts use the application's name {name!r},"
+            " which selects its volumes, directory and secrets\n"
+            f"  a project that runs as {other!r} is not taken over, and its volumes are not used\n"
+            f"  to take it over, write {wanted} in [[applications]]; otherwise remove {key} or set it to {name}"
+        )
+
+
+def _place_in_settings(sources: Sequence[Source]) -> str:
+    for source in reversed(sources):
+        if VARIABLE in source.tables.get("test", {}).get("variables", {}):
+            line = find_lines(source.text).get(("test", "variables", VARIABLE))
+            return f"{source.name}:{line}" if line else source.name
+    return "the settings"
