@@ -1,6 +1,7 @@
 """`cdh test` passes a user's package that keeps the promises of its settings, and fails one that does not."""
 
 import contextlib
+import json
 import re
 import select
 import socket
@@ -169,11 +170,18 @@ def test_applications_pass_and_what_is_left_out_is_named(project, distribution, 
     save_image(engine, project / "shop.tar")
     variables = {"GIVEN": "${GIVEN}", "SECRET": "${SECRET}", "SERVICE_81_IGNORE": "1"}
     command = f"""test "$$GIVEN" = 'a $$b "c"' && test -n "$$SECRET" && httpd -p 81 && {SERVE}"""
+    shop = application("shop", command, archive="", ports=["80", "81", "82"], environment=variables)
+    web = json.loads(shop["shop/compose.yaml"])["services"]["web"]
+    # Nothing listens at port 82, and the job takes longer than a container may take to start.
+    web["labels"]["SERVICE_82_IGNORE"] = "1"
+    web["depends_on"] = {"migrate": {"condition": "service_completed_successfully"}}
+    migrate = {"image": web["image"], "command": ["sleep", "100"]}
+    shop["shop/compose.yaml"] = json.dumps({"services": {"web": web, "migrate": migrate}}, indent=1)
     write(
         project,
         {"cdh.toml": """[docker]\napplications = ["none"]\n[test]\nneeds_network = ["sync"]\n"""},
         {"cdh.toml": """variables = { GIVEN = 'a $b "c"' }\n[[services]]\nname = "ssh"\nport = 22\n"""},
-        application("shop", command, archive="", ports=["80", "81"], environment=variables),
+        shop,
         application("sync", "exit 1", archive=""),
     )
     cdh_test(distribution)
@@ -183,6 +191,7 @@ def test_applications_pass_and_what_is_left_out_is_named(project, distribution, 
     if distribution.name == "debian-13":
         assert of_shop == {"passed"}
         assert "port 81 of shop-web-1 has no name: SERVICE_IGNORE is set" in said
+        assert "port 82 of shop-web-1 has no name: SERVICE_IGNORE is set" in said
     else:
         assert of_shop == {"skipped"}
         assert "; use --distro debian-13" in said

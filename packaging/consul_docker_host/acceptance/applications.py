@@ -23,6 +23,8 @@ Container = dict[str, Any]
 LEFT_OUT = f"{WORK}/left-out"
 # Counted from the moment at which the cluster works: what is broken may have lacked it until then.
 BROKEN_SECONDS, STARTING_SECONDS, HEALTHCHECK_SECONDS = 15.0, 30.0, 150.0
+# So long may a unit create containers, and wait for jobs and dependencies. The limits above do not run meanwhile.
+WORK_SECONDS = 900.0
 # How long a container has to run, and how long if it has crashed before.
 UP_SECONDS, UP_AGAIN_SECONDS = 15.0, 30.0
 LOG_LINES = 5
@@ -138,27 +140,66 @@ def containers(host: InstalledHost, name: str) -> list[Container]:
     return found
 
 
+def _is_at_work(item: dict[str, str]) -> bool:
+    """Return whether an item of `check` is an application whose unit has not started all containers yet."""
+    is_starting = (item["name"], item["state"]) == ("application", "starting")
+    return is_starting and item["text"].partition(": ")[2].startswith("its unit ")
+
+
+def await_units(host: InstalledHost) -> None:
+    """Wait until no application's unit is at work, whatever its result, or until the time for that is over."""
+    end = time.monotonic() + WORK_SECONDS
+    while any(map(_is_at_work, findings(host))) and time.monotonic() < end:
+        time.sleep(1)
+
+
 def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> dict[str, Start]:
-    """Wait until `check` finds that each application serves, or until its time, counted from ``since``, is over."""
-    waiting, starts = list(names), {}
+    """Wait until `check` finds that each application serves, or until its time is over.
+
+    That time is counted from ``since``, or from the end of its unit's work.
+    """
+    begins, starts, failed = dict.fromkeys(names, since), {}, set()
     # A busy machine gets more time, but a mistake must not cost many minutes.
     factor = min(speed.slowness(), 2.0)
-    while waiting:
-        waited = (time.monotonic() - since) / factor
+    first = last = time.monotonic()
+    while begins:
+        # An application's last line has its state.
         lines = {each["text"].partition(": ")[0]: each for each in findings(host) if each["name"] == "application"}
-        for name in waiting:
-            line = lines.get(name, {"state": "broken", "text": f"{name}: {PROJECT} check does not list it"})
+        now = time.monotonic()
+        for name, begin in begins.items():
+            unlisted = {"name": "application", "state": "broken", "text": f"{PROJECT} check does not list it"}
+            line, waited = lines.get(name, unlisted), (now - begin) / factor
+            text = line["text"].removeprefix(f"{name}: ")
+            if line["state"] == "broken":
+                failed.add(name)
             if line["state"] in {"ok", "warn"}:
                 starts[name] = Start("", containers(host, name))
+            elif _is_at_work(line):
+                # A unit repeats a failed start without end, so a further attempt only stops the clock.
+                begins[name] = begin + now - last if name in failed else now
+                if now - first > WORK_SECONDS:
+                    starts[name] = _failure(
+                        host, f"after {WORK_SECONDS / 60:g} minutes, {text}", containers(host, name)
+                    )
             elif waited > (BROKEN_SECONDS if line["state"] == "broken" else STARTING_SECONDS):
                 found = containers(host, name)
                 is_awaited = any((each["State"].get("Health") or {}).get("Status") == "starting" for each in found)
                 if line["state"] == "broken" or not is_awaited or waited > HEALTHCHECK_SECONDS:
-                    text = line["text"].removeprefix(f"{name}: ")
-                    starts[name] = Start(text + "".join(_logs(host, each, without=text) for each in found), found)
-        if waiting := [name for name in waiting if name not in starts]:
+                    starts[name] = _failure(host, text, found)
+        last = now
+        if begins := {name: begin for name, begin in begins.items() if name not in starts}:
             time.sleep(1)
     return starts
+
+
+def _failure(host: InstalledHost, text: str, found: list[Container]) -> Start:
+    return Start(text + "".join(_logs(host, each, without=text) for each in found), found)
+
+
+def notes(host: InstalledHost) -> list[str]:
+    """Return the warnings of `check` about how an upgraded host's applications and data differ from a new host's."""
+    items = (each for each in findings(host) if each["name"] in {"application", "data"} and each["state"] == "warn")
+    return [f"{each['name']}: {each['text']}" for each in items]
 
 
 def _logs(host: InstalledHost, container: Container, without: str = "") -> str:

@@ -27,8 +27,8 @@ Starts = dict[str, list[applications.Start]]
 FIRST_RUN_SECONDS = 15.0
 # A service that was refused before its token existed is sent again at the agent's next full sync, within two minutes.
 FULL_SYNC_SECONDS = 130.0
-# These items of `check` belong to the tests of applications and units.
-OWN_TESTS = ("application", "units")
+# These items of `check` belong to the tests of applications, of the upgrade, and of units.
+OWN_TESTS = ("application", "data", "units")
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

@@ -10,6 +10,8 @@ from pyinfra_deploy.sources import host_module
 
 # `init` and `join` wait longer for a host that does not work, and `check` then has the cause.
 COMMAND_SECONDS = 30.0
+# Both run `apply`, which waits so long for an application that it has started.
+APPLICATIONS_SECONDS = 60.0
 LOG, CODE = f"{WORK}/command.log", f"{WORK}/command.code"
 
 
@@ -47,8 +49,9 @@ def _begin(host: InstalledHost, command: str) -> None:
 
 def _await(host: InstalledHost, command: str, enough: str = "") -> None:
     """Wait until the command has ended well, or until the expression ``enough`` of test(1) is true."""
+    seconds = COMMAND_SECONDS + (APPLICATIONS_SECONDS if host.subject.applications else 0)
     try:
-        host.wait_until(f"test -s {CODE}" + (enough and f" -o {enough}"), COMMAND_SECONDS)
+        host.wait_until(f"test -s {CODE}" + (enough and f" -o {enough}"), seconds)
     except AssertionError:
         raise AssertionError(f"{host.name}: {PROJECT} {command} does not get a working host") from None
     if host.run(["cat", CODE], check=False).stdout.strip() not in {"", "0"}:
@@ -62,7 +65,7 @@ def _join_by_address(server: InstalledHost, client: InstalledHost) -> None:
     client.put(TOKEN_HEADER, server.file(TOKEN_HEADER).text, mode=0o600)
     # Only now: an agent that finds no server tries again after half a minute.
     provision.write_host_keys(client, joining=provision.host_address(server.settings))
-    client.run([PROJECT, "apply"], check=False, seconds=120)
+    client.run([PROJECT, "apply"], check=False, seconds=provision.APPLY_SECONDS)
     provision.use_daemon_dns(client)
     eventually(client, lambda: client.api("/v1/status/leader"), "the client joins the server", COMMAND_SECONDS)
 

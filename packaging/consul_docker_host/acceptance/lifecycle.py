@@ -4,14 +4,25 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterator
 
 import pytest
 
 from consul_docker_host.acceptance import applications, provision
-from consul_docker_host.acceptance.checks import assert_green
+from consul_docker_host.acceptance.checks import Record, assert_green
 from consul_docker_host.acceptance.host import InstalledHost, on_each
 from consul_docker_host.acceptance.plugin import connected
 from consul_docker_host.core.workspace import PROJECT
+
+# For the summary. The signature of test_upgrade is released, so it cannot take record_property itself.
+_notes: list[str] = []
+
+
+@pytest.fixture(autouse=True)
+def _record_notes(record_property: Record) -> Iterator[None]:
+    yield
+    while _notes:
+        record_property("note", _notes.pop(0))
 
 
 def test_removal(host: InstalledHost) -> None:
@@ -63,6 +74,9 @@ def test_upgrade(host: InstalledHost) -> None:
         newer = (*provision.SWITCHED_OFF, "APPLICATIONS")
         provision.write_host_keys(spare, without=[key for key in newer if f"{key}=" not in known])
         provision.start(spare)
+        if running:
+            # The upgrade would otherwise interrupt a job of the earlier package.
+            applications.await_units(spare)
         spare.api("/v1/kv/cdh-test", method="PUT", data="before")
         before = installed_package(spare)
         provision.write_host_keys(spare)
@@ -74,4 +88,5 @@ def test_upgrade(host: InstalledHost) -> None:
         for name, start in applications.await_serving(spare, running, time.monotonic()).items():
             if start.fault:
                 pytest.fail(f"{name} does not serve after the upgrade: {start.fault}", pytrace=False)
+        _notes.extend(applications.notes(spare))
         assert spare.api("/v1/kv/cdh-test?raw") == "before"

@@ -31,6 +31,8 @@ WRONG_SECONDS = 3.0
 # Has the applications that the test runs.
 SELECTED = f"{WORK}/selected"
 INSTALL_SECONDS = 300.0
+# `apply` waits up to a minute for Consul, and another one for the applications.
+APPLY_SECONDS = 180.0
 # The host keys that run the user's commands, or name what only the user's hosts have, with their settings.
 SWITCHED_OFF = {
     "JOIN_TOKEN_FILE": ("consul", "join_token_file"),
@@ -174,19 +176,19 @@ def start(host: InstalledHost) -> None:
     # It reports the missing tokens as a failure, and only a running Consul can create them. An application that fails
     # has a check of its own.
     is_checked = not host.subject.applications
-    host.run([PROJECT, "apply"], check=is_checked and not token_files(host.settings), seconds=120)
+    host.run([PROJECT, "apply"], check=is_checked and not token_files(host.settings), seconds=APPLY_SECONDS)
     use_daemon_dns(host)
     eventually(host, lambda: host.api("/v1/status/leader"), "Consul elects a leader")
     if token_files(host.settings) and not host.file(f"{WORK}/has-tokens").exists:
         _write_tokens(host)
-        host.run([PROJECT, "apply"], check=is_checked, seconds=120)
+        host.run([PROJECT, "apply"], check=is_checked, seconds=APPLY_SECONDS)
     await_server_name(host)
 
 
 def use_daemon_dns(host: InstalledHost) -> None:
     """Restart Docker if the settings put the resolver into daemon.json."""
     if host.subject.is_deb and host.settings["docker"]["dns"] == "daemon":
-        host.run([PROJECT, "apply"], check=False, seconds=120)
+        host.run([PROJECT, "apply"], check=False, seconds=APPLY_SECONDS)
         host.run(["systemctl", "restart", "docker"])
 
 
