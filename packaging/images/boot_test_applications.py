@@ -17,8 +17,12 @@ from typing import Any
 PROGRAM = "consul-docker-host"
 ROUNDS = Path(__file__).with_name("rounds.json")
 # A container often crashes until its database is up, and an emulated machine is slow.
-BROKEN_SECONDS, STARTING_SECONDS, NAME_SECONDS, COMMAND_SECONDS = 90.0, 600.0, 120.0, 600.0
+BROKEN_SECONDS, STARTING_SECONDS, NAME_SECONDS, COMMAND_SECONDS = 90.0, 600.0, 120.0, 900.0
+# So long may a unit create containers, and wait for jobs and dependencies. The limits above do not run meanwhile.
+WORK_SECONDS = 1800.0
 PAUSE = 3.0
+# The registrar's key, for all ports, one, or a range, and maybe for one protocol.
+IGNORE = re.compile(r"SERVICE_(\d+(-\d+)?_(TCP_)?)?IGNORE", re.IGNORECASE)
 
 
 def run(*argv: str) -> subprocess.CompletedProcess[str]:
@@ -40,7 +44,9 @@ def report(state: str, check: str, reason: str = "") -> bool:
 
 def await_serving(names: list[str]) -> dict[str, str]:
     """Wait until `check` finds that all serve, or until the time of one is over; return the faults by name."""
-    begin = time.monotonic()
+    begin = last = time.monotonic()
+    # Each application's own clock, which stands still while its unit is at work.
+    waited = dict.fromkeys(names, 0.0)
     broken_since: dict[str, float] = {}
     while True:
         items = [item for item in ask("check").get("links", ()) if item["name"] == "application"]
@@ -48,12 +54,19 @@ def await_serving(names: list[str]) -> dict[str, str]:
         now, faults, is_over = time.monotonic(), {}, False
         for name in names:
             item = found.get(name, {"state": "broken", "text": f"{name}: {PROGRAM} check does not list it"})
-            if item["state"] not in {"ok", "warn"}:
-                faults[name] = item["text"].partition(": ")[2]
-                is_lasting = item["state"] == "broken" and now - broken_since.setdefault(name, now) > BROKEN_SECONDS
-                is_over = is_over or is_lasting or now - begin > STARTING_SECONDS
+            state, text = item["state"], item["text"].partition(": ")[2]
+            if state == "starting" and text.startswith("its unit "):
+                is_late = now - begin > WORK_SECONDS
+                faults[name] = f"after {WORK_SECONDS / 60:g} minutes, {text}" if is_late else text
+                is_over = is_over or is_late
+            elif state not in {"ok", "warn"}:
+                faults[name] = text
+                waited[name] = clock = waited[name] + now - last
+                is_lasting = state == "broken" and clock - broken_since.setdefault(name, clock) > BROKEN_SECONDS
+                is_over = is_over or is_lasting or clock > STARTING_SECONDS
         if is_over or not faults:
             return faults
+        last = now
         time.sleep(PAUSE)
 
 
@@ -70,7 +83,7 @@ def judge_names(name: str, domain: str) -> tuple[str, str]:
         reasons = "; ".join(each["reason"] for each in listed["not_published"] if each["container"] == own)
         has_port = any(at for port, at in (container["NetworkSettings"]["Ports"] or {}).items() if port.endswith("tcp"))
         keys = (*(config["Labels"] or ()), *(config["Env"] or ()))
-        if has_port and reasons and not named and not any(re.match(r"SERVICE_(\d+_)?IGNORE", key) for key in keys):
+        if has_port and reasons and not named and not any(map(IGNORE.match, keys)):
             return "broken", f"{own} gets no name: {reasons}; if that is intended, give it the label SERVICE_IGNORE=1"
         services |= named
     options = ["--rm", "--volume=/usr:/usr:ro", *run(PROGRAM, "env", "--docker").stdout.split()]

@@ -27,6 +27,8 @@ from consul_docker_host.snippets.cloudinit import APPEND
 
 # A machine that is busy with other work emulates a boot at a fifth of its speed.
 BOOT_SECONDS = 1800.0
+# So long boot_test_applications.py waits for the units of a round, before and again after the round's boot.
+WORK_SECONDS = 1800.0
 MEMORY_MIB, APPLICATIONS_MIB = 1024, 3072
 GROWN_GIB = 1
 LINE = re.compile(r"proof: (ok|broken|skipped) (.*?)\r?$", re.MULTILINE)
@@ -133,7 +135,7 @@ def run_boot_test(work: Workspace, request: Request, image: Path, *, scratch: Pa
     total = len(CHECK.findall(text_of(work.packaging / "images" / "boot-test.sh"))) + trial.checks
     lines = (f"proof: skipped {name}: not tested, because test.needs_network names it\n" for name in trial.left_out)
     (folder / "report").write_text("".join(lines), encoding="utf-8")
-    seconds = BOOT_SECONDS * (1 + len(trial.rounds))
+    seconds = BOOT_SECONDS + (BOOT_SECONDS + 2 * WORK_SECONDS) * len(trial.rounds)
     with stage(f"booting {image.name}"):
         boot_to_end(machine.argv(folder, disk, folder / "seed.img"), folder, total=total, seconds=seconds)
     report = text_of(folder / "report")
