@@ -16,11 +16,14 @@ from pyinfra_deploy.facts import Check, LacksCompose
 CHOOSE, COMPOSE = "Choose the applications", "Install Docker Compose"
 # The state of each application before the steps, by which `cdh deploy` plans its waves.
 STATES = "consul_docker_host_applications"
+# The host's latest check, whose warnings about applications and data `cdh deploy` shows.
+LAST_CHECK = "consul_docker_host_check"
 
 
 def note_states() -> None:
     """Record which applications the host runs, and how they are."""
-    host.connector_data[STATES] = operations.application_states(known(Check))
+    host.connector_data[LAST_CHECK] = check = known(Check)
+    host.connector_data[STATES] = operations.application_states(check)
 
 
 def choose(data: Mapping[str, Any]) -> list[OperationMeta]:

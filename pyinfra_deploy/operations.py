@@ -60,7 +60,7 @@ BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy
 INSTALL_SECONDS = 900
 # A server waits for its turn before it restarts.
 APPLY_SECONDS = 900
-# So long may a host pull images, in addition to cdh_patience.
+# So long may a host pull images, create containers, and wait for jobs and dependencies, in addition to cdh_patience.
 PULL_SECONDS = 900
 FINE = ("ok", "warn")
 # Every file that a deploy may write, so that one question about all of them is enough.
@@ -108,7 +108,7 @@ def is_fine(check: Mapping[str, Any] | None, may_break: Iterable[str], must_be_o
 
 
 def application_states(check: Mapping[str, Any] | None) -> dict[str, str]:
-    """Return the state of each application that a host runs, by its check."""
+    """Return the state of each application that a host runs, by its check; its last line has that state."""
     lines = (item for item in (check or {}).get("links", ()) if item["name"] == "application")
     return {found[1]: item["state"] for item in lines if (found := re.match(r"([a-z0-9_-]+): ", item["text"]))}
 
@@ -406,7 +406,12 @@ def restart_reasons() -> list[str]:
 
 def has_outdated_application() -> bool:
     """Return whether an application runs with former files or secrets, and report it."""
-    names = [name for name, state in application_states(known(Check)).items() if state == "warn"]
+    # Other warnings, such as that of a kept file, outlast `apply`, and would make every deploy change the host.
+    check = known(Check) or {}
+    cured = [
+        item for item in check.get("links", ()) if item["state"] == "warn" and item.get("remedy") == f"{NAME} apply"
+    ]
+    names = list(application_states({"links": cured}))
     if names:
         note_difference("applications with changed files or secrets", *names)
     return bool(names)
@@ -442,7 +447,8 @@ def healthy(patience: int, may_break: tuple[str, ...], must_be_ok: tuple[str, ..
         host.noop("the host is healthy")
         return
     may, must = json.dumps(list(may_break)), json.dumps(list(must_be_ok))
-    yield run_script("healthy.py", str(patience), may, must, str(PULL_SECONDS), _timeout=patience + PULL_SECONDS + 60)
+    # The script's last check may take a minute, and its lines say what is still awaited.
+    yield run_script("healthy.py", str(patience), may, must, str(PULL_SECONDS), _timeout=patience + PULL_SECONDS + 120)
 
 
 def mark_as_health_check(meta: OperationMeta) -> None:

@@ -2,7 +2,8 @@
 
     MAY    names of items that may be broken, or be starting or stopping, a JSON list
     MUST   names of items where a warning is not enough, a JSON list
-    PULL   for up to so many seconds, the time in which an application gets its images does not count
+    PULL   for up to so many seconds, the time in which an application's unit is at work does not count:
+           it gets images, creates containers, or waits for a job or a dependency
 
 The package does not wait for restarts, which are systemd jobs, so this waits until none is left: until then the check
 may report the former state. A program that keeps crashing is well in between, so the same ones must still run at a
@@ -12,14 +13,16 @@ second look.
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 import time
+from typing import NamedTuple
 
 CHECK_SECONDS = 60.0
 LOOK_SECONDS = 5.0
-# What the check says of an application until its containers are started.
-PULLING = "its unit gets the images"
+# How the check begins the line of a starting application until its containers are started.
+AT_WORK = re.compile(r"([a-z0-9_-]+: )(its unit .*)", re.DOTALL)
 UNITS = (
     "consul.service",
     "dnsmasq.service",
@@ -37,24 +40,43 @@ def output_of(*argv: str, seconds: float = 30.0) -> str:
     return done.stdout.decode(errors="replace")
 
 
-def bad_items(may: list[str], must: list[str]) -> list[str]:
-    """Return a line for each item that is not in the required state."""
+class Bad(NamedTuple):
+    """An item that is not in the required state."""
+
+    name: str
+    text: str
+    remedy: str = "consul-docker-host check"
+    state: str = ""
+
+    @property
+    def is_at_work(self) -> bool:
+        """Whether it is an application whose unit has not started all containers yet."""
+        return (self.name, self.state) == ("application", "starting") and bool(AT_WORK.match(self.text))
+
+    def line(self, waited: float) -> str:
+        """Return its line in the report of a failure."""
+        text = AT_WORK.sub(rf"\1after {waited:.0f} s, \2", self.text) if self.is_at_work else self.text
+        return f"{self.name}: {text} -> {self.remedy}"
+
+
+def bad_items(may: list[str], must: list[str]) -> list[Bad]:
+    """Return each item that is not in the required state."""
     check = output_of("consul-docker-host", "check", "--json", seconds=CHECK_SECONDS)
     if not check:
-        return ["check: gives no answer -> consul-docker-host check"]
+        return [Bad("check", "gives no answer")]
     try:
         links = json.loads(check)["links"]
         bad = [
-            f"{item['name']}: {item['text']} -> {item['remedy']}"
+            Bad(item["name"], str(item["text"]), item["remedy"], item["state"])
             for item in links
             if (item["state"] not in {"ok", "warn"} and item["name"] not in may)
             or (item["state"] != "ok" and item["name"] in must)
         ]
         # While an agent leaves its cluster, the check has no such link.
         absent = set(must) - {item["name"] for item in links}
-        return bad or [f"{name}: gives no answer yet -> consul-docker-host check" for name in sorted(absent)]
+        return bad or [Bad(name, "gives no answer yet") for name in sorted(absent)]
     except (ValueError, KeyError, TypeError) as error:
-        return [f"check: its answer cannot be read: {type(error).__name__}: {error} -> consul-docker-host check"]
+        return [Bad("check", f"its answer cannot be read: {type(error).__name__}: {error}")]
 
 
 def running_programs() -> str:
@@ -70,22 +92,28 @@ def has_restart() -> bool:
 
 def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
     """Wait until the host is healthy, and print the remaining lines when ``timeout`` is over."""
-    end = time.monotonic() + int(timeout)
+    begin = last = time.monotonic()
+    end = begin + int(timeout)
     latest = end + int(pull)
-    former = ""
+    former, failed = "", set()
     while True:
         before = running_programs()
         is_restarting = has_restart()
         bad = bad_items(json.loads(may), json.loads(must))
-        if any(PULLING in line for line in bad):
-            end = min(time.monotonic() + int(timeout), latest)
+        now = time.monotonic()
+        failed |= {each.text.partition(": ")[0] for each in bad if (each.name, each.state) == ("application", "broken")}
+        if working := {each.text.partition(": ")[0] for each in bad if each.is_at_work}:
+            # A unit repeats a failed start without end, so a further attempt only stops the clock.
+            end = min(end + now - last if working <= failed else now + int(timeout), latest)
+        last = now
         is_well = not bad and not is_restarting and not has_restart() and running_programs() == before
         if is_well and before == former:
             return 0
         former = before if is_well else ""
         # A host that has just become well gets its second look.
         if time.monotonic() >= end + (LOOK_SECONDS if is_well else 0):
-            for line in bad or ["a restart does not finish, or a program keeps crashing"]:
+            lines = [each.line(now - begin) for each in bad]
+            for line in lines or ["a restart does not finish, or a program keeps crashing"]:
                 printable = "".join(each if each.isprintable() else " " for each in line)
                 sys.stderr.buffer.write(f"{printable.rstrip()}\n".encode())
             return 1

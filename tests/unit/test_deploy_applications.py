@@ -6,10 +6,11 @@ import json
 
 import pytest
 
-from pyinfra_deploy import script
 from pyinfra_deploy.data import PROJECT, applications_of, mistakes, settings_lines, with_defaults
 from pyinfra_deploy.operations import application_states, is_fine
 from pyinfra_deploy.project import read_project
+from pyinfra_deploy.scripts import healthy
+from tests.unit.acceptance.test_applications import CRASHED, DEAF, JOB, SERVES, Clock
 from tests.unit.kit import fake_program
 from tests.unit.test_deploy_script import log_of, logging, on_host
 
@@ -62,15 +63,40 @@ def test_each_application_s_line_counts():
 
 
 @pytest.mark.parametrize(
-    ("text", "pull", "code"), [(PULLING, "60", 0), (PULLING, "0", 1), ("does not listen", "60", 1)]
+    ("text", "pull", "code"), [(PULLING, "60", 0), (JOB[1], "60", 0), (PULLING, "0", 1), ("does not listen", "60", 1)]
 )
-def test_the_timeout_does_not_run_while_images_are_pulled(tmp_path, text, pull, code):
-    assert PULLING in (script.HOST_PROGRAM / "health/checks/application.py").read_text()
+def test_the_timeout_does_not_run_while_the_unit_is_at_work(tmp_path, text, pull, code):
     starting, serving = json.dumps(report(("starting", f"shop: {text}"))), json.dumps(report(("ok", "shop: serves")))
     body = f"""if [ "$(wc -l <"$HOME/log")" -le 2 ]; then echo '{starting}'; else echo '{serving}'; fi"""
     logging(tmp_path, "consul-docker-host", body)
     fake_program(tmp_path / "bin", "systemctl", "")
     assert on_host(tmp_path, "healthy.py", "1", "[]", "[]", pull).returncode == code
+
+
+@pytest.mark.parametrize(
+    ("phases", "said", "seconds"),
+    [
+        ([(800, JOB), (80, DEAF), (1, SERVES)], "", 880),
+        ([(100, JOB), (1, CRASHED)], CRASHED[1], 190),
+        ([(30, CRASHED), (5, JOB)] * 100, CRASHED[1], 105),
+        ([(1, ("broken", "web has stopped; its log: a: its unit waits"))], "web has stopped", 90),
+        ([(1, JOB)], f"application: shop: after 990 s, {JOB[1]}", 990),
+    ],
+    ids=["slow job", "crash after it", "endless attempts", "words in a log", "endless job"],
+)
+def test_the_work_of_the_unit_has_a_limit_of_its_own(monkeypatch, capsys, phases, said, seconds):
+    clock = Clock()
+    lines = [line for length, line in phases for _ in range(length)]
+
+    def output_of(program, *_, **__):
+        state, text = lines[min(int(clock.now), len(lines) - 1)]
+        return "same" if program == "systemctl" else json.dumps(report((state, f"shop: {text}")))
+
+    monkeypatch.setattr(healthy, "time", clock)
+    monkeypatch.setattr(healthy, "output_of", output_of)
+    assert healthy.main("90", "[]", "[]", "900") == bool(said)
+    assert said in capsys.readouterr().err
+    assert clock.now == pytest.approx(seconds, abs=2)
 
 
 @pytest.mark.parametrize(

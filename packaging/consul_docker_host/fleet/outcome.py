@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from enum import StrEnum
+from typing import Any
 
 from consul_docker_host.core.report import table
+from pyinfra_deploy.script import printable
 
 
 class State(StrEnum):
@@ -62,6 +64,30 @@ REMEDIES = (
     ("no answer within", "the connection was lost: rerun the deploy when the host is back"),
 )
 OTHERWISE = "fix it on the host and rerun the deploy; it resumes where it stopped"
+# The items of a host's check whose warnings say that an update has left something as it was.
+WARNING_ITEMS = ("application", "data")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HostWarning:
+    """A warning of a host's check; ``name`` is that of its item."""
+
+    name: str
+    text: str
+    remedy: str
+
+    def lines(self, host: str) -> tuple[str, ...]:
+        """Return its lines in a report."""
+        return f"{host}: warning: {self.name}: {self.text}", *([f"  {self.remedy}"] if self.remedy else [])
+
+
+def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
+    """Return the warnings of a host's check about applications and their data."""
+    return tuple(
+        HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
+        for item in (check or {}).get("links", ())
+        if item["name"] in WARNING_ITEMS and item["state"] == "warn"
+    )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -70,7 +96,7 @@ class Outcome:
 
     ``differences`` are how it differed from the inventory; ``node`` is its agent in the cluster as NODE@ADDRESS.
     ``kept`` are the overlay's files that it has not taken. ``applications_before`` has the state of each application
-    that it ran before the steps.
+    that it ran before the steps, and ``warnings`` are those of its check after them.
     """
 
     host: str
@@ -85,6 +111,7 @@ class Outcome:
     step: str = ""
     reason: str = ""
     applications_before: dict[str, str] = field(default_factory=dict, hash=False)
+    warnings: tuple[HostWarning, ...] = ()
 
     @property
     def is_good(self) -> bool:
@@ -114,7 +141,7 @@ class Outcome:
 
 
 def summary(outcomes: Sequence[Outcome]) -> tuple[str, ...]:
-    """Return the table of all hosts, and below it the faults with their remedies."""
+    """Return the table of all hosts, and below it the warnings and the faults with their remedies."""
     headers = ("host", "version", "changed", "healthy", "seconds", "state")
     lines = table(headers, [outcome.row() for outcome in outcomes])
     faults = []
@@ -128,7 +155,8 @@ def summary(outcomes: Sequence[Outcome]) -> tuple[str, ...]:
             reason = outcome.reason.replace("\n", "\n  | ")
             faults.append(f"{outcome.host}: {outcome.state.value}{step}: {reason}")
             faults.append(f"  {outcome.remedy}")
-    return (*lines, *kept_files(outcomes), *faults)
+    warnings = (line for outcome in outcomes for each in outcome.warnings for line in each.lines(outcome.host))
+    return (*lines, *kept_files(outcomes), *warnings, *faults)
 
 
 def kept_files(outcomes: Sequence[Outcome]) -> list[str]:

@@ -28,11 +28,11 @@ from pyinfra.api.state import StateStage
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.outcome import Outcome, State, warnings_of
 from consul_docker_host.fleet.ssh_config import why_unreachable
 from consul_docker_host.fleet.waves import LARGEST
-from pyinfra_deploy.applications import STATES
-from pyinfra_deploy.facts import Itself
+from pyinfra_deploy.applications import LAST_CHECK, STATES
+from pyinfra_deploy.facts import Check, Itself
 from pyinfra_deploy.host import package_name
 from pyinfra_deploy.operations import DIFFERENCES, installed, is_health_check
 from pyinfra_deploy.script import UnusableHostError, one_line, printable
@@ -216,6 +216,7 @@ def run_steps(
                 after[host.name] = note_package(host)
             if after[host.name] and steps_with_commands(opened, host, dry=False):
                 nodes[host.name] = node_of(opened.fact(host, Itself))
+                host.connector_data[LAST_CHECK] = opened.fact(host, Check)
 
         state.set_stage(StateStage.Prepare)
         opened.each(prepare, step="compare")
@@ -297,6 +298,8 @@ def conclude(opened: Session, host: Host, before: Mapping[str, str], after: Mapp
         step=fault.step if fault else "",
         reason=fault.reason if fault else "",
         applications_before=host.connector_data.get(STATES, {}),
+        # After a fault, the last check is the one from before the steps.
+        warnings=() if fault else warnings_of(host.connector_data.get(LAST_CHECK)),
     )
     if not fault:
         opened.tell(host.name, "planned" if dry and outcome.changed else "ok")

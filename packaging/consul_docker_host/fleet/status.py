@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from dataclasses import asdict
 from typing import Any
 
 from pyinfra.api.host import Host
 
 from consul_docker_host.core.report import say, table
-from consul_docker_host.fleet.outcome import Outcome, kept_files
+from consul_docker_host.fleet.outcome import HostWarning, Outcome, kept_files, warnings_of
 from consul_docker_host.fleet.session import Session, ask, run_steps, silent
 from pyinfra_deploy.facts import Check, Itself
 from pyinfra_deploy.host import consul_docker_host
@@ -33,8 +34,12 @@ def report_status(hosts: Mapping[str, Mapping[str, Any]], *, as_json: bool) -> i
     for line in kept_files(list(compared.values())):
         say(line)
     for row in rows:
-        if row["reason"]:
+        warnings = [HostWarning(**each) for each in row["warnings"]]
+        repeated = {one_line(f"{each.name}: {each.text} -> {each.remedy}") for each in warnings}
+        if row["reason"] and row["reason"] not in repeated:
             say(f"{row['host']}: {row['reason']}")
+        for line in (line for each in warnings for line in each.lines(row["host"])):
+            say(line)
     return 0 if is_ok else 1
 
 
@@ -44,12 +49,13 @@ def has_other_consul(compared: Outcome) -> bool:
 
 
 def look(opened: Session, host: Host) -> dict[str, Any]:
-    """Return who the host's agent is, the state that its own check finds, and the first item in that state."""
+    """Return who the host's agent is, the state that its own check finds, the first such item, and the warnings."""
     check = opened.fact(host, Check) or {}
     state = str(check.get("state") or "")
     item = next((each for each in check.get("links", ()) if each["state"] == state != "ok"), None)
     reason = f"{item['name']}: {item['text']} -> {item['remedy']}" if item else ""
-    return {**opened.fact(host, Itself), "health": one_line(state), "reason": one_line(reason)}
+    found = {"health": one_line(state), "reason": one_line(reason), "warnings": warnings_of(check)}
+    return {**opened.fact(host, Itself), **found}
 
 
 def described(compared: Outcome, seen: Mapping[str, Any]) -> dict[str, Any]:
@@ -65,6 +71,7 @@ def described(compared: Outcome, seen: Mapping[str, Any]) -> dict[str, Any]:
         "drift": list(compared.changed) or (["Consul's version"] if has_other_consul(compared) else []),
         "differences": list(compared.differences),
         "kept": list(compared.kept),
+        "warnings": [asdict(each) for each in seen.get("warnings", ())],
         "reason": compared.reason or seen.get("reason", ""),
     }
 

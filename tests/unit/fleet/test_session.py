@@ -10,11 +10,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from pyinfra.context import host as current
 
-from consul_docker_host.fleet.outcome import Outcome, State, summary
+from consul_docker_host.fleet.outcome import Outcome, State, as_json, summary
 from consul_docker_host.fleet.session import ask, run_steps
+from host_program.settings import APPLY
 from pyinfra_deploy import operations
 from pyinfra_deploy.cluster import ENTRY, Entry
+from pyinfra_deploy.facts import Check
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 
 FINE = json.dumps({"version": 1, "ok": True, "state": "ok", "links": [{"name": "joined", "state": "ok"}]})
@@ -226,3 +229,42 @@ def test_a_host_that_has_answered_is_no_longer_shown_at_work(tmp_path):
     steps = {}
     assert ask({"@fake/a": fake(tmp_path, {})}, lambda _opened, _host: 1, steps.__setitem__) == ({"@fake/a": 1}, ())
     assert steps == {"@fake/a": ""}
+
+
+LEFT = {"name": "data", "state": "warn", "text": "db has left db_data", "remedy": f"docker volume rm {'x' * 300}"}
+KEPT = {"name": "application", "state": "warn", "text": "shop: keeps its own a.db", "remedy": "rm  'a.db'"}
+BACKUP = {"name": "backup", "state": "warn", "text": "is old", "remedy": "consul-docker-host backup"}
+
+
+def check_of(*items):
+    return json.dumps({"state": "warn", "links": list(items)})
+
+
+def test_the_warnings_that_an_update_has_caused_are_reported(tmp_path, monkeypatch):
+    def process(_fact, _output):
+        return json.loads(check_of(BACKUP, KEPT, LEFT) if current.state.is_executing else FINE)
+
+    monkeypatch.setattr(Check, "process", process)
+    done = list(plan({"@fake/a": fake(tmp_path, as_it_should_be(), cdh_datacenter="eu-1")}, dry=False).values())
+    assert summary(done)[2:] == (
+        "@fake/a: warning: application: shop: keeps its own a.db",
+        "  rm  'a.db'",
+        "@fake/a: warning: data: db has left db_data",
+        f"  {LEFT['remedy']}",
+    )
+    report = json.loads(as_json(done, ""))
+    assert report["ok"]
+    assert [each | {"state": "warn"} for each in report["hosts"][0]["warnings"]] == [KEPT, LEFT]
+
+
+def test_a_warning_that_apply_does_not_end_is_reported_and_changes_nothing(tmp_path):
+    forged = LEFT | {"text": FORGED, "remedy": FORGED}
+    one = plan({"@fake/a": fake(tmp_path, as_it_should_be() | {"check.sh": check_of(KEPT, forged)})})["@fake/a"]
+    assert (one.changed, len(one.warnings)) == ((), 2)
+    assert all(line.isprintable() for line in summary([one]))
+
+
+def test_an_application_with_changed_secrets_needs_apply_whatever_line_follows(tmp_path):
+    changed = KEPT | {"text": "shop: serves, but its files or secrets have changed", "remedy": APPLY}
+    one = plan({"@fake/a": fake(tmp_path, as_it_should_be() | {"check.sh": check_of(changed, KEPT)})})["@fake/a"]
+    assert one.differences == ("applications with changed files or secrets: shop",)

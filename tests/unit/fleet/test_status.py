@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.fleet.status import report_status
-from tests.unit.fleet.test_session import as_it_should_be, fake
+from tests.unit.fleet.test_session import KEPT, LEFT, as_it_should_be, check_of, fake
 
 ITSELF = {
     "node": "n",
@@ -42,3 +42,19 @@ def test_a_host_that_is_not_ok_has_its_reason(tmp_path, capsys):
     assert report_status({"@fake/a": fake(tmp_path, as_it_should_be() | answers)}, as_json=False) == 1
     last = capsys.readouterr().out.splitlines()[-1]
     assert last == "@fake/a: backup: is three days old -> consul-docker-host backup"
+
+
+def test_each_warning_about_applications_and_data_is_shown_once(tmp_path, capsys):
+    answers = {"agent.py": json.dumps(ITSELF), "check.sh": check_of(KEPT, LEFT)}
+    hosts = {"@fake/a": fake(tmp_path, as_it_should_be() | answers)}
+    report_status(hosts, as_json=False)
+    assert capsys.readouterr().out.splitlines()[2:] == [
+        "@fake/a: warning: application: shop: keeps its own a.db",
+        "  rm  'a.db'",
+        "@fake/a: warning: data: db has left db_data",
+        f"  {LEFT['remedy']}",
+    ]
+    report_status(hosts, as_json=True)
+    (row,) = json.loads(capsys.readouterr().out)["hosts"]
+    assert [each | {"state": "warn"} for each in row["warnings"]] == [KEPT, LEFT]
+    assert (row["drift"], row["reason"]) == ([], "application: shop: keeps its own a.db -> rm 'a.db'")
