@@ -28,6 +28,8 @@ def check(facts: Facts) -> Iterator[Finding]:
         )
     elif docker.askable and not facts.has_dns:
         yield warn("skipped: the host itself gets no answer", 'fix "dnsmasq" first')
+    elif docker.ended and not docker.asked:
+        yield ok(f"{docker.ended[0]} has ended or restarted during the test, so no container was tested")
     elif not docker.asked:
         yield ok("there is no container on a bridge network to test from")
     elif not docker.are_answered:

@@ -73,7 +73,7 @@ class Docker(NamedTuple):
     ``may_ask`` is false if its unit does not run, because asking its socket would start it against its administrator's
     will. ``asked`` is None if no container was asked; ``has_stopped`` whether Docker answered the first question but
     not a later one; ``is_beside_podman`` whether Podman runs containers as well; ``lacks_rules`` whether its
-    firewall rules were flushed.
+    firewall rules were flushed. ``ended`` are the containers that ended or restarted while they were asked.
     """
 
     invalid: str
@@ -90,6 +90,7 @@ class Docker(NamedTuple):
     engine: Engine = Engine()
     is_beside_podman: bool = False
     lacks_rules: bool = False
+    ended: tuple[str, ...] = ()
 
     @property
     def is_answering(self) -> bool:
@@ -150,21 +151,33 @@ def ask_inside(host: Host, engine: Docker, name: str, *, has_api: bool) -> Docke
     if inspected is None:
         return engine._replace(has_stopped=True)
     asked: list[Asked] = []
+    ended: list[str] = []
     for container in inspected:
         process = container.get("State", {}).get("Pid")
         if not isinstance(process, int) or process < 1:
             continue
-        has_dns, lacks_api = netns.inside(
-            host.path(f"/proc/{process}/ns/net"), lambda: _ask_from_here(host, name, has_api=has_api)
-        ) or (False, False)
+        network = host.path(f"/proc/{process}/ns/net")
+        answers = netns.inside(network, lambda: _ask_from_here(host, name, has_api=has_api))
+        has_dns, lacks_api = answers or (False, False)
         is_answered = has_dns and not lacks_api
         container_name = str(container.get("Name", "")).lstrip("/")
+        # Docker learns only a moment later that a process is gone.
+        is_gone = answers is None and not os.path.exists(network)
+        if not is_answered and (is_gone or has_ended(container_name, process)):
+            ended.append(container_name)
+            continue
         asked.append(
             Asked(container_name, is_answered, _is_led(host, container), _address(container), lacks_api, process)
         )
         if not is_answered:
             break
-    return engine._replace(asked=tuple(asked))
+    return engine._replace(asked=tuple(asked), ended=tuple(ended))
+
+
+def has_ended(name: str, process: int) -> bool:
+    """Return whether Docker says that a container no longer runs as this process, which takes its network away."""
+    found = docker.inspect([name], seconds=SECONDS)
+    return found is not None and all(each.get("State", {}).get("Pid") != process for each in found)
 
 
 def _ask_from_here(host: Host, name: str, *, has_api: bool) -> tuple[bool, bool]:

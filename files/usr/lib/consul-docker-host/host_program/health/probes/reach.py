@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from host_program.firewall.trace.result import Blocked
-from host_program.health.probes.docker import Asked
+from host_program.health.probes.docker import Asked, has_ended
 from host_program.health.probes.published import Target
 from host_program.settings import Host
 from host_program.system import netns
@@ -47,7 +47,7 @@ def look(host: Host, asked: Sequence[Asked], targets: Sequence[Target]) -> Reach
     failed = next((container for container, result in tried if result.get() is False), None)
     if failed is None:
         return Reach(target)
-    if not connects():
+    if not connects() or has_ended(failed.name, failed.process):
         return None
     from host_program.firewall.trace import drops  # noqa: PLC0415 - a healthy host does not need it
 
