@@ -3,20 +3,14 @@
 from __future__ import annotations
 
 import json
-import shutil
-import sys
-from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
 
-from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.images import put_file
+from tests.install import compose_kit
+from tests.install.compose_kit import ELSEWHERE
 from tests.support.containers import application
-from tests.support.containers.settled import ready_image
-from tests.support.machines.hosts import image_tar
-from tests.support.packages import NAME, SERVER_SETTINGS, wait_for_consul
+from tests.support.packages import NAME, wait_for_consul
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
 UNIT = f"{NAME}-application@shop.service"
@@ -54,46 +48,14 @@ OVERLAY = {
     "acme.service": "[Service]\nExecStart=/bin/sh -c '[ -e /etc/acme ] || { echo no /etc/acme; exit 1; }; sleep 1d'\n",
     f"{NAME}.target.d/acme.conf": "[Unit]\nWants=acme.service\n",
 }
-ELSEWHERE = {"Node": "other", "Address": "192.0.2.9", "Service": {"Service": "web", "Port": 8080}}
 
 
-@dataclass
-class Site:
-    """The host, and the project that its packages are built from."""
-
-    host: object
-    project: Path
-    outputs: list = field(default_factory=list)
+class Site(compose_kit.Site):
+    """The host with the applications shop and blog."""
 
     def install(self, version, files, names=("shop", "blog")):
         """Build a version in which these files have changed, install it, and return apt's output."""
-        tables = "".join(f'[[applications]]\nname = "{name}"\ndirectory = "{name}"\n' for name in names)
-        settings = f'[package]\nversion = "{version}"\n[overlay]\ndirectory = "files"\n{tables}'
-        for name, text in {"cdh.toml": settings, **files}.items():
-            (self.project / name).parent.mkdir(parents=True, exist_ok=True)
-            (self.project / name).unlink() if text is None else (self.project / name).write_text(text)
-        cdh = [sys.executable, "-c", "from consul_docker_host.commands.cdh import main; main()"]
-        run([*cdh, "build.deb", "--backend=nfpm"], cwd=self.project, env={"PYTHONPATH": f"{ROOT}/packaging:{ROOT}"})
-        put_file(self.host.container, "/var/tmp/own.deb", self.project / f"dist/{NAME}_{version}_all.deb")
-        return self.host.run("apt-get install --yes /var/tmp/own.deb", seconds=300).output
-
-    def items(self, name):
-        """Return the lines of an item of `check`, by what they are about."""
-        report = json.loads(self.host.run([NAME, "check", "--json"], check=False).stdout)
-        return {each["text"].partition(":")[0]: each for each in report["links"] if each["name"] == name}
-
-    def wait_for(self, state, text="", name="shop", item="application"):
-        """Wait until a line of `check` has this state and text, and return it."""
-
-        def is_met():
-            self.outputs[:] = [self.items(item).get(name, {})]
-            return self.outputs[0].get("state") == state and text in self.outputs[0]["text"]
-
-        try:
-            self.host.wait_until(is_met, 45)
-        except AssertionError:
-            pytest.fail(f"{name} is not {state} with {text!r}: {self.outputs}\n{self.host.report()}")
-        return self.outputs[0]
+        return super().install(version, files, names, settings='[overlay]\ndirectory = "files"\n')
 
     def secrets(self, text=""):
         """Write the secrets of shop, with further lines."""
@@ -114,13 +76,7 @@ class Site:
 
 @pytest.fixture(scope="module")
 def site(lab, upstream, installer, tmp_path_factory):
-    image = ready_image(lab, application.engine_image(lab, "docker"), "application-docker", installer)
-    with lab.host(image, name="host-1", resolv_conf=upstream.resolv_conf) as host:
-        files = {"bin/busybox": Path(str(shutil.which("busybox"))).read_bytes(), "bin/app": PROGRAM}
-        links = {f"bin/{name}": "busybox" for name in ("httpd", "nslookup", "sh", "sleep")}
-        host.put("/var/tmp/app.tar", image_tar(files, links=links))
-        host.run(["docker", "import", "--change", 'CMD ["/bin/sh", "/bin/app"]', "/var/tmp/app.tar", "app"])
-        host.put(f"/etc/default/{NAME}", f"{SERVER_SETTINGS}CONSUL_ACCESS=full\nDRAIN_SECONDS=1\nAPPLICATIONS=shop\n")
+    with compose_kit.host_with_docker(lab, upstream, installer, "host-1", PROGRAM, "APPLICATIONS=shop") as host:
         site = Site(host, tmp_path_factory.mktemp("project"))
         units = {f"files/etc/systemd/system/{name}": text for name, text in OVERLAY.items()}
         pages = {"shop/www/index.html": "one", "shop/www/old.html": "old"}

@@ -17,13 +17,13 @@ HOST = SimpleNamespace(root="")
 UNHEALTHY = {"Status": "unhealthy", "Log": [{"Output": "no database\n"}]}
 
 
-def container(*, age=600, restarts=0, port=0, **state):
+def container(*, age=600, restarts=0, port=0, labels=None, **state):
     started = (datetime.now(UTC) - timedelta(seconds=age)).isoformat()
     return {
         "Id": "0123456789abcdef",
         "Name": "/shop-web-1",
         "RestartCount": restarts,
-        "Config": {"Labels": {held.SERVICE: "web"}},
+        "Config": {"Labels": {held.SERVICE: "web", **(labels or {})}},
         "State": {"Status": "running", "ExitCode": 0, "Pid": os.getpid(), "StartedAt": started, **state},
         "NetworkSettings": {"Ports": {f"{port}/tcp": [{"HostPort": "80"}], "9/tcp": None} if port else {}},
     }
@@ -45,6 +45,9 @@ def container(*, age=600, restarts=0, port=0, **state):
         ({"Health": UNHEALTHY}, {}, "fails its healthcheck: no database", False),
         ({"age": 30, "port": 1}, {}, "does not listen at its published port 1", True),
         ({"age": 99999, "port": 1}, {}, "does not listen at its published port 1", False),
+        ({"port": 1, "labels": {"SERVICE_1_IGNORE": "yes"}}, {}, "", False),
+        ({"age": 99999, "port": 1, "labels": {"SERVICE_2_IGNORE": "yes"}}, {}, "does not listen", False),
+        ({}, {"replicas": 2, "is_job": True}, "", False),
         ({}, {"replicas": 2}, "has 1 of 2 containers", False),
     ],
 )

@@ -66,6 +66,11 @@ class Program:
             shutil.copyfile(Path(folder, "env", "bin", self.name), target)
 
 
+COMPOSE = Program(
+    name="docker-compose",
+    version="5.5.1",
+    sha256="3e0d851dd1a79de75ae7b07d4821179dac2724d870a76b207a6832670bec1bc0",
+)
 COREDNS = Program(
     name="coredns",
     version="1.8.4",
@@ -108,4 +113,4 @@ VAULT = Program(
     sha256="c76ca68dffd0ef1a685e5261e1e4ab9b40afc7e45ddc599b39cd65eddaef3f95",
     is_hashicorps=True,
 )
-PROGRAMS = (COREDNS, NOMAD, PACKER, PROMETHEUS, TERRAFORM, TRAEFIK, VAULT)
+PROGRAMS = (COMPOSE, COREDNS, NOMAD, PACKER, PROMETHEUS, TERRAFORM, TRAEFIK, VAULT)

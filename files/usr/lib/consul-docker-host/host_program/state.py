@@ -169,3 +169,5 @@ REGISTRAR_STOPPING = _runtime("registrar-stopping.json", "containers")  # contai
 APPLICATIONS_RUN = _runtime("applications", "applications")
 # Their copies and mounted data. It is beside our own directory, which a purge deletes.
 APPLICATIONS = StateFile(f"{STATE}-applications")
+LEFT_DATA = StateFile(f"{APPLICATIONS}/left.json")  # volumes and directories that applications have stopped using
+LEFT_DATA_LOCK = _runtime("left-data.lock", "applications")

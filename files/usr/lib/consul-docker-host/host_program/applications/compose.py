@@ -10,16 +10,31 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program.applications import compose_files
-from host_program.applications.project import Application, Service, read_list
+from host_program.applications.project import Application, Difference, Service, read_list
 from host_program.system.files import read_text, replace_file
-from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.output import FOREIGN_LIMIT, PROGRAM, Failure, clean, say
 from host_program.system.process import Done, run
 
 DIGEST = f"{PROGRAM}.digest"
-SECONDS, UP_SECONDS, PULL_SECONDS = 60, 900, 3600
+# `up` lasts as long as the jobs that it awaits, and a migration may take hours.
+SECONDS, UP_SECONDS, PULL_SECONDS = 60, 86400, 3600
+STOP_SECONDS = 900
 UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set|required variable (\w+) is missing')
 # Compose quotes the line that it cannot read, which may have a secret.
 UNREADABLE = re.compile(r"failed to (?:read|load) \S*/\.env: (line \d+)?")
+# The remedy for a failed pull, by words of Docker's message.
+PULL_REMEDIES = (
+    ("no space left|quota exceeded", "free disk space: docker system df shows what Docker uses"),
+    ("toomanyrequests|rate limit", "wait for the registry's limit to end, or as root: docker login REGISTRY"),
+    ("x509|certificate|HTTP response to HTTPS", "put the registry's CA into /etc/docker/certs.d/REGISTRY/ca.crt"),
+    (
+        "dial tcp|no such host|timed out|timeout|deadline exceeded|connection re|unreachable|status:? 5\\d\\d",
+        "make the registry reachable from this host",
+    ),
+    ("no matching manifest|platform", "push the image for this host's architecture"),
+    ("manifest unknown|not found", "correct the image's name or tag, or push it"),
+    ("", "correct the image's name, or as root: docker login REGISTRY"),
+)
 Config = dict[str, Any]
 
 
@@ -42,7 +57,10 @@ def call(application: Application, *words: str, directory: str = "", seconds: fl
 
 def last_line(done: Done) -> str:
     """Return why a command of Docker has failed."""
-    return shorten(done.err.strip().rpartition("\n")[2]) or f"docker exited with {done.code}"
+    line = clean(done.err.strip().rpartition("\n")[2])
+    # Docker wraps an error in each layer, so the cause is at the end.
+    shown = line if len(line) <= FOREIGN_LIMIT else f"{line[:100]} ... {line[105 - FOREIGN_LIMIT :]}"
+    return shown or f"docker exited with {done.code}"
 
 
 def read_config(application: Application, directory: str) -> Config:
@@ -50,11 +68,9 @@ def read_config(application: Application, directory: str) -> Config:
     done = call(application, "config", "--format=json", directory=directory)
     secrets, again = application.secrets, f"then: {PROGRAM} apply"
     if unset := sorted({"".join(names) for names in UNSET.findall(done.err)}):
-        remedy = f"write {unset[0]}=VALUE into {secrets} (mode 0600), {again}"
-        raise StartError(f"the variable {', '.join(unset)} has no value", remedy)
+        raise unset_error(application, unset)
     if done.is_ok:
-        config: Config = json.loads(done.out)
-        return config
+        return _usable(application, json.loads(done.out))
     if not run("docker", "compose", "version", seconds=SECONDS).is_ok:
         raise StartError("Docker Compose 2 is not installed", _how_to_install(application))
     if f"{directory}/.env" in done.err and not os.path.exists(f"{directory}/.env"):
@@ -65,6 +81,34 @@ def read_config(application: Application, directory: str) -> Config:
     raise StartError(f"Compose refuses the project: {reason}", "correct it, and install the new package")
 
 
+def unset_error(application: Application, names: list[str]) -> StartError:
+    """Return the error for variables that have no value."""
+    remedy = f"write {names[0]}=VALUE into {application.secrets} (mode 0600), then: {PROGRAM} apply"
+    return StartError(f"the variable {', '.join(names)} has no value", remedy)
+
+
+def _usable(application: Application, config: Config) -> Config:
+    """Return the project, unless the host's variables have chosen services that cannot run here."""
+    remedy = f"correct the package, or COMPOSE_PROFILES in {application.secrets}"
+    if not config.get("services"):
+        raise StartError("it has no service that starts", remedy)
+    for name, service in config["services"].items():
+        if not service.get("image") or service.get("pull_policy") == "build":
+            raise StartError(f"the service {name} needs an image, because hosts build none", remedy)
+    return config
+
+
+def resolve(application: Application, directory: str, environment: dict[str, str | None]) -> dict[str, str | None]:
+    """Return what Compose makes of a service's `environment`; None is the variable of that name, if it is set."""
+    text = json.dumps({"services": {"probe": {"image": "probe", "environment": environment}}})
+    options = (f"--project-name={application.name}", f"--project-directory={directory}", "--file=-")
+    done = run("docker", "compose", *options, "config", "--format=json", text=text, seconds=SECONDS, directory="/")
+    if not done.is_ok:
+        raise StartError(f"Compose cannot read {application.secrets}", f"correct it, then: {PROGRAM} apply")
+    values = json.loads(done.out)["services"]["probe"].get("environment") or {}
+    return {name: values.get(name) and values[name].replace("$$", "$") for name in environment}
+
+
 def _how_to_install(application: Application) -> str:
     system = read_text(application.host.path("/etc/os-release"))
     if os.path.exists(application.host.path("/usr/share/doc/docker.io")) and "bookworm" not in system:
@@ -73,35 +117,65 @@ def _how_to_install(application: Application) -> str:
 
 
 def get_images(application: Application, directory: str, config: Config) -> dict[str, str]:
-    """Pull what is missing or has pull_policy "always", and return the ID of each service's image.
+    """Pull what is missing or has pull_policy "always", and return the ID of each service's image."""
+    idents, _ = pull_images(application, directory, config)
+    return {name: idents[service["image"]] for name, service in config["services"].items()}
+
+
+def pull_images(application: Application, directory: str, config: Config) -> tuple[dict[str, str], list[Difference]]:
+    """Pull as get_images does; return the ID of every image by its name, and the pulls that left an older image.
 
     Compose's own "missing" asks the registry for the tag "latest", which a preloaded host may not reach.
     """
-    idents = {}
+    idents, differences = {}, []
     for name, service in config["services"].items():
-        image, policy = service["image"], service.get("pull_policy")
-        ident, reason = _image_id(image), 'pull_policy is "never"'
-        if policy == "always" or (not ident and policy != "never"):
-            say(f"pulling {image}")
-            reason = last_line(call(application, "pull", "--quiet", name, directory=directory, seconds=PULL_SECONDS))
-            ident = _image_id(image)
-        if not ident:
-            remedy = f"correct the image's name, or as root: docker login REGISTRY; to try it: docker pull {image}"
-            raise StartError(f"the image {image} cannot be pulled: {reason}", remedy)
-        idents[name] = ident
-    return idents
+        policy = service.get("pull_policy")
+        for image in _images_of(service):
+            if policy == "always" or (policy != "never" and not _image_id(image)):
+                say(f"pulling {image}")
+                done = (
+                    call(application, "pull", "--quiet", name, directory=directory, seconds=PULL_SECONDS)
+                    if image == service["image"]
+                    else run("docker", "pull", "--quiet", image, seconds=PULL_SECONDS)
+                )
+            else:
+                done = Done(0, "", 'pull_policy is "never"')
+            idents[image] = _image_id(image)
+            advice = next(text for pattern, text in PULL_REMEDIES if re.search(pattern, done.err, re.IGNORECASE))
+            reason = f"the image {image} cannot be pulled: {last_line(done)}"
+            if not idents[image]:
+                raise StartError(reason, f"{advice}; to try it: docker pull {image}")
+            if not done.is_ok:
+                again = f"{advice}, then: systemctl restart {application.unit}"
+                differences.append(Difference(f"{name} runs the image that this host had, because {reason}", again))
+    return idents, differences
+
+
+def _images_of(service: Config) -> list[str]:
+    """Return a service's image, then those of its hooks and of its mounts."""
+    hooks = (each.get("image") for each in service.get("pre_start") or ())
+    mounts = (each.get("source") for each in service.get("volumes") or () if each.get("type") == "image")
+    return list(dict.fromkeys(filter(None, (service["image"], *hooks, *mounts))))
 
 
 def _image_id(image: str) -> str:
     return run("docker", "image", "inspect", "--format={{.Id}}", image, seconds=SECONDS).out.strip()
 
 
-def describe(application: Application, directory: str, config: Config, images: dict[str, str]) -> dict[str, Service]:
-    """Return the services. Compose does not notice a changed file that is mounted, so the digest has those too."""
-    files = read_list(application.host.path(f"{application.shipped}.files"))
-    needs = [pair for each in config["services"].values() for pair in (each.get("depends_on") or {}).items()]
-    awaited = {name for name, need in needs if need.get("condition") == "service_completed_successfully"}
-    services = {}
+def describe(
+    application: Application,
+    directory: str,
+    config: Config,
+    images: dict[str, str],
+    files: dict[str, str] | None = None,
+) -> dict[str, Service]:
+    """Return the services. Compose does not notice a changed file that is mounted, so the digest has those too.
+
+    ``files`` is the list of what the package installs. Containers of release 0.4.0 have this digest as their label,
+    so a change of its parts would replace them.
+    """
+    files = read_list(application.host.path(f"{application.shipped}.files")) if files is None else files
+    awaited, services = awaited_jobs(config), {}
     for name, service in config["services"].items():
         used = [config[kind][each["source"]] for kind in ("configs", "secrets") for each in service.get(kind) or ()]
         used += [config["networks"][network] for network in service.get("networks") or ()]
@@ -116,6 +190,12 @@ def describe(application: Application, directory: str, config: Config, images: d
             is_job=may_end or name in awaited,
         )
     return services
+
+
+def awaited_jobs(config: Config) -> set[str]:
+    """Return the services whose successful end another one waits for."""
+    needs = [pair for each in config["services"].values() for pair in (each.get("depends_on") or {}).items()]
+    return {name for name, need in needs if need.get("condition") == "service_completed_successfully"}
 
 
 def dependents(config: Config, names: set[str]) -> set[str]:

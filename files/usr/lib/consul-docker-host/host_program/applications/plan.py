@@ -9,7 +9,7 @@ from host_program.applications.project import Application
 from host_program.settings import Host
 from host_program.system import changes, systemd
 from host_program.system.changes import Change
-from host_program.system.output import PROGRAM, Failure, say, warn
+from host_program.system.output import Failure
 from host_program.system.process import run
 
 SUBJECT = "application"
@@ -25,10 +25,12 @@ def outdated(host: Host) -> list[Application]:
         unit, fingerprint = units.get(application.unit) or systemd.Unit(application.unit), application.fingerprint()
         if unit.is_masked or not (fingerprint or application.started.exists(host) or application.requested.read(host)):
             return False
-        is_removed = not fingerprint and unit.sub == "exited"
-        return fingerprint != application.requested.read(host) or unit.active not in systemd.UP or is_removed
+        # Release 0.4.0 has kept no memory, and may have left a container with a former secret.
+        is_due = unit.sub == "exited" and not (fingerprint and application.memory.exists(host))
+        return fingerprint != application.requested.read(host) or unit.active not in systemd.UP or is_due
 
-    return list(filter(is_outdated, every))
+    # A removal comes first, because the application that takes its place waits for it.
+    return sorted(filter(is_outdated, every), key=lambda each: each.name in project.selected(host))
 
 
 def restart(application: Application) -> Change:
@@ -50,18 +52,14 @@ def restart(application: Application) -> Change:
 
 def wait(applications: list[Application], seconds: float) -> bool:
     """Report what becomes of applications whose units were restarted; return False if an attempt has failed."""
-    end, is_ok = time.monotonic() + seconds, True
-    for application in applications:
-        name, unit = application.name, _result(application, end)
-        if unit is None:
-            warn(f"{name} is still starting; see {PROGRAM} check")
-        elif unit.sub == "exited":
-            say(f"{name} serves" if application.fingerprint() else f"{name} does not run on this host any more")
-        else:
-            reason = "; ".join(application.error.read(application.host).splitlines()) or f"see {PROGRAM} check"
-            warn(f"{name} has not come up, and systemd keeps trying: {reason}")
-            is_ok = False
-    return is_ok
+    if not applications:
+        return True
+    from host_program.applications import outcome  # noqa: PLC0415 - most runs update no application
+
+    end = time.monotonic() + seconds
+    results = [outcome.report(application, _result(application, end)) for application in applications]
+    outcome.report_left_data(applications[0].host)
+    return all(results)
 
 
 def _result(application: Application, end: float) -> systemd.Unit | None:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from host_program import state
 from host_program.settings import Host, Problem
 from host_program.state import StateFile
-from host_program.system.files import matching, read_bytes, read_text
+from host_program.system.files import matching, read_bytes, read_text, replace_file
 from host_program.system.output import PROGRAM
 
 KEY = "APPLICATIONS"
@@ -30,6 +30,14 @@ class Record(NamedTuple):
 
     fingerprint: str
     services: dict[str, Service]
+
+
+class Difference(NamedTuple):
+    """How this host differs from a new one, and the remedy. With a ``path``, it lasts only while that exists."""
+
+    text: str
+    remedy: str
+    path: str = ""
 
 
 class Application(NamedTuple):
@@ -73,13 +81,30 @@ class Application(NamedTuple):
         """Why the last attempt did not start its containers, and in a second line the remedy."""
         return StateFile(f"{state.APPLICATIONS_RUN}/{self.name}.error")
 
+    @property
+    def memory(self) -> StateFile:
+        """The file of memory.py."""
+        return StateFile(f"{self.directory}.memory")
+
+    @property
+    def watched(self) -> StateFile:
+        """The host's other files that its containers are made of, such as a secret with `file`, one in each line."""
+        return StateFile(f"{self.directory}.watched")
+
+    def write(self, path: StateFile, text: str) -> None:
+        """Write one of its state files for root alone, because a secret could be guessed from a digest."""
+        os.makedirs(os.path.dirname(self.host.path(path)), exist_ok=True)
+        replace_file(self.host.path(path), text.encode(errors="surrogateescape"), mode=0o600, name=path)
+
     def fingerprint(self) -> str:
         """Return a digest of its files and secrets; empty if this host is not to run it."""
         import hashlib  # noqa: PLC0415 - most hosts have no application
 
         if self.name not in selected(self.host):
             return ""
-        parts = [read_bytes(self.host.path(path)) or b"" for path in (f"{self.shipped}.files", self.secrets)]
+        paths = (f"{self.shipped}.files", self.secrets, *self.watched.read(self.host).splitlines())
+        parts = [read_bytes(self.host.path(path)) or b"" for path in paths]
+        parts += filter(None, [read_bytes(self.host.path(f"{self.shipped}.exclude"))])
         return hashlib.sha256(b"\0".join([self.host.built_in.address.encode(), *parts])).hexdigest()
 
     def record(self) -> Record | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -10,7 +11,7 @@ from typing import Any, NamedTuple
 from host_program.applications.project import Application, Service
 from host_program.consul import api
 from host_program.consul.admin.maintenance import OF_SERVICE
-from host_program.containers.registrar import UnansweredError, engine, held, listening
+from host_program.containers.registrar import UnansweredError, engine, held, keys, listening
 from host_program.containers.registrar.contract import CONTAINER
 from host_program.system import docker
 from host_program.system.output import shorten
@@ -21,22 +22,34 @@ START_SECONDS = 120
 # How long it must have run: after its start, and after Docker has restarted it.
 SETTLE_SECONDS, RECOVERY_SECONDS = 2, 15
 LOG_LINES = 3
+# The cause is often followed by its context, so the last such line among so many is shown as well.
+CAUSE, SEARCHED_LINES = re.compile("error|fatal|exception|panic|denied|refused", re.IGNORECASE), 50
+# Compose stops or holds back the containers that depend on a failed job or on an unhealthy container.
+OF_RESTARTING_JOB, OF_JOB, OF_RUNNING, OF_STOPPED, OF_UNSTARTED = range(5)
 Container = dict[str, Any]
 
 
 class Fault(NamedTuple):
-    """Why an application does not serve, the container concerned, and whether that is usual during a start."""
+    """Why an application does not serve, the container concerned, and whether that is usual during a start.
+
+    Of several faults, the one with the lowest ``rank`` is the likeliest cause of the others.
+    """
 
     text: str
     container: str = ""
     is_starting: bool = False
+    rank: int = OF_RUNNING
 
     def with_log(self) -> str:
         """Return the text with the container's last lines."""
         if not self.container:
             return self.text
-        done = run("docker", "logs", "--timestamps", f"--tail={LOG_LINES}", self.container)
-        lines = [line.partition(" ")[2] for line in sorted([*done.out.splitlines(), *done.err.splitlines()])]
+        done = run("docker", "logs", "--timestamps", f"--tail={SEARCHED_LINES}", self.container)
+        every = [line.partition(" ")[2] for line in sorted([*done.out.splitlines(), *done.err.splitlines()])]
+        every = [line for line in every if any(map(str.isalnum, line))]
+        lines = every[-LOG_LINES:]
+        if not any(map(CAUSE.search, lines)):
+            lines[:0] = list(filter(CAUSE.search, every))[-1:]
         return f"{self.text}; its log: {' | '.join(map(shorten, lines))}" if lines and done.is_ok else self.text
 
 
@@ -62,21 +75,32 @@ def label(container: Container, name: str) -> str:
 
 
 def faults(application: Application, services: dict[str, Service]) -> list[Fault]:
-    """Return all reasons why it does not serve, the lasting ones first."""
+    """Return all reasons why it does not serve, the lasting ones first. The container of a job may have been pruned."""
     found, failing = containers(application), _failing_checks(application)
     result = []
     for name, service in services.items():
         own = [each for each in found if label(each, held.SERVICE) == name]
-        if len(own) < service.replicas:
-            result.append(Fault(f"the service {name} has {len(own)} of {service.replicas} containers"))
+        if len(own) < service.replicas and not service.is_job:
+            text = f"the service {name} has {len(own)} of {service.replicas} containers"
+            result.append(Fault(text, rank=OF_UNSTARTED))
         for container in own:
             age = time.time() - engine.nanoseconds(container["State"].get("StartedAt") or "") / 1e9
             reasons = (
                 _of_running(application, container, age, failing) if _runs(container) else _of_ended(container, service)
             )
             if first := next(reasons, None):
-                result.append(Fault(f"{name_of(container)} {first[0]}", name_of(container), first[1]))
-    return sorted(result, key=lambda fault: fault.is_starting)
+                rank = _rank(container, service)
+                result.append(Fault(f"{name_of(container)} {first[0]}", name_of(container), first[1], rank))
+    return sorted(result, key=lambda fault: (fault.is_starting, fault.rank))
+
+
+def _rank(container: Container, service: Service) -> int:
+    status = container["State"]["Status"]
+    if status == "created":
+        return OF_UNSTARTED
+    if service.is_job and (container.get("RestartCount") or status == "exited"):
+        return OF_JOB if status == "exited" else OF_RESTARTING_JOB
+    return OF_STOPPED if status == "exited" else OF_RUNNING
 
 
 def _runs(container: Container) -> bool:
@@ -104,7 +128,7 @@ def _of_running(
     if health.get("Status") == "unhealthy":
         last = (health.get("Log") or [{}])[-1]
         yield f"fails its healthcheck: {shorten(last.get('Output') or '') or 'no output'}", False
-    for reason in listening.closed_ports(application.host, container).values():
+    for reason in listening.closed_ports(application.host, container, _needed_ports(container)).values():
         yield reason, is_young
     if health.get("Status") == "starting":
         yield "has not passed its healthcheck yet", True
@@ -112,6 +136,16 @@ def _of_running(
         yield f"is not in DNS, because its check in Consul fails: {shorten(output)}", is_young
     if age < SETTLE_SECONDS:
         yield "has just started", True
+
+
+def _needed_ports(container: Container) -> list[int]:
+    """Return the published TCP ports, except those with a SERVICE_<port>_IGNORE of their own."""
+    settings = keys.read_settings(container)
+    return [
+        port
+        for port in listening.published_ports(container)
+        if not keys.for_port(settings, port, "tcp")[1].get("ignore")
+    ]
 
 
 def _failing_checks(application: Application) -> dict[str, str]:

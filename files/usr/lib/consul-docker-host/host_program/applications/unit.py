@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-import json
+import contextlib
 import os
 import time
+import traceback
+from collections.abc import Iterator
 
-from host_program.applications import compose, directory, serving, traffic
+from host_program.applications import compose, left_data, progress, serving, traffic
 from host_program.applications.compose import StartError
-from host_program.applications.project import Application, Record, Service
+from host_program.applications.project import Application, Service
+from host_program.applications.update import Update
 from host_program.containers.registrar import UnansweredError, held
 from host_program.settings import Host
 from host_program.system import changes, systemd
@@ -35,25 +38,57 @@ def main(host: Host, arguments: list[str]) -> int:
 def start(application: Application) -> None:
     """Make the containers match the package and the settings, and return when they serve."""
     host, fingerprint = application.host, application.fingerprint()
+    former = progress.last_step(application)
     if application.requested.read(host) != fingerprint:
         application.error.remove(host)
+        former = progress.DONE
     write_private(application, application.requested, fingerprint)
     if not fingerprint:
         _remove(application)
         return
-    try:
-        services = _replace(application, fingerprint)
-    except (Failure, OSError) as error:
-        other = StartError(str(error), f"journalctl -u {application.unit}")
-        reported = error if isinstance(error, StartError) else other
-        write_private(application, application.error, f"{reported.reason}\n{reported.remedy}")
-        raise
+    progress.enter(application, progress.PREPARE, former)
+    with _reporting(application):
+        update = Update(application)
+        if update.watched != application.watched.read(host):
+            # These files count for the fingerprint, which must be older than what is read from them.
+            application.write(application.watched, update.watched)
+            write_private(application, application.requested, fingerprint := application.fingerprint())
+            update = Update(application)
+        update.replace(fingerprint)
+        # The error of a job stays while it is repeated.
+        if former != progress.UP:
+            application.error.remove(host)
+        progress.enter(application, progress.UP, former, compose.awaited_jobs(update.config))
+        update.start()
+    progress.enter(application, progress.SERVE, former)
     application.error.remove(host)
-    _wait(application, services)
+    _wait(application, update.services)
     traffic.undrain(application)
     # Consul runs its own checks only once a container is registered.
-    _wait(application, services)
-    say(f"{application.name} serves")
+    _wait(application, update.services)
+    update.finish()
+    progress.enter(application, progress.DONE, former)
+    say(f"{application.name} serves", *(f"{text} -> {remedy}" for text, remedy, _ in update.memory.differences))
+
+
+@contextlib.contextmanager
+def _reporting(application: Application) -> Iterator[None]:
+    """Leave the reason of a failure for `check` and `apply`."""
+    try:
+        yield
+    # Compose adds keys with each release. A traceback would help nobody, and its values may be secrets.
+    except Exception as error:
+        is_known = isinstance(error, (Failure, OSError, UnansweredError))
+        reason = str(error) if is_known else f"the project has a form that is not supported ({_position(error)})"
+        remedy = f"journalctl -u {application.unit}" if is_known else "report this with the Compose file"
+        reported = error if isinstance(error, StartError) else StartError(reason, remedy)
+        write_private(application, application.error, f"{reported.reason}\n{reported.remedy}")
+        raise reported from None
+
+
+def _position(error: Exception) -> str:
+    frame = traceback.extract_tb(error.__traceback__)[-1]
+    return f"{type(error).__name__} in {os.path.basename(frame.filename)}:{frame.lineno}"
 
 
 def stop(application: Application) -> None:
@@ -69,25 +104,6 @@ def write_private(application: Application, path: str, text: str) -> None:
     changes.execute(changes.write(application.host, "application", path, text.encode(), mode=0o600))
 
 
-def _replace(application: Application, fingerprint: str) -> dict[str, Service]:
-    """Get all that the new version needs while the former one still serves, then replace what differs."""
-    preview = directory.preview(application)
-    config = compose.read_config(application, preview)
-    services = compose.describe(application, preview, config, compose.get_images(application, preview, config))
-    wanted = {(name, service.digest) for name, service in services.items()}
-    present = {
-        (serving.label(each, held.SERVICE), serving.label(each, compose.DIGEST))
-        for each in serving.containers(application)
-    }
-    if replaced := {name for name, _ in present - wanted}:
-        say(f"replacing {' '.join(sorted(replaced))}")
-        traffic.drain(application, compose.dependents(config, replaced))
-    directory.install(application)
-    write_private(application, application.started, json.dumps(Record(fingerprint, services)))
-    compose.up(application, config, services)
-    return services
-
-
 def _wait(application: Application, services: dict[str, Service]) -> None:
     end = time.monotonic() + GRACE_SECONDS * timeout_factor()
     while faults := serving.faults(application, services):
@@ -99,6 +115,7 @@ def _wait(application: Application, services: dict[str, Service]) -> None:
 def _remove(application: Application) -> None:
     """Remove the containers and networks, if they are ours; volumes and the directory stay."""
     if application.started.exists(application.host):
+        left_data.note_removal(application, serving.containers(application))
         _end(application, "down")
         os.unlink(application.host.path(application.started))
         say(f"{application.name} is removed; its volumes and {application.directory} stay")
@@ -106,7 +123,7 @@ def _remove(application: Application) -> None:
 
 def _end(application: Application, command: str) -> None:
     traffic.drain(application, {serving.label(each, held.SERVICE) for each in serving.containers(application)})
-    done = compose.call(application, command, seconds=compose.UP_SECONDS)
+    done = compose.call(application, command, seconds=compose.STOP_SECONDS)
     if not done.is_ok:
         raise Failure(f"{application.name} still runs: {compose.last_line(done)}; see {PROGRAM} check")
     held.release(application.host, application.name)

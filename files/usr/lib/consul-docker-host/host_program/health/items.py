@@ -22,5 +22,6 @@ NAMES = (
     "exposure",
     "container",
     "application",
+    "data",
     "units",
 )

@@ -157,6 +157,11 @@ def inspect(host: Host, idents: Collection[str]) -> dict[str, dict[str, Any] | N
     return dict(described)
 
 
+def look_up(host: Host, path: str) -> dict[str, Any] | None:
+    """Return the description of an object, such as /volumes/NAME; None if it does not exist."""
+    return _get(host, path, read_object)
+
+
 def read_object(parts: Iterable[bytes]) -> dict[str, Any]:
     """Return the JSON object that arrives in parts; raise ValueError if it is not one, or too long."""
     text = bytearray()

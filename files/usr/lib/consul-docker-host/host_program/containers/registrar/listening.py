@@ -23,12 +23,15 @@ def count_sockets(host: Host, process: int) -> str:
     return " ".join(line.split()[2] for text in tables for line in text.splitlines() if line.startswith("TCP"))
 
 
+def published_ports(container: dict[str, Any]) -> list[int]:
+    """Return the TCP ports of a container that are published."""
+    bindings = (container.get("NetworkSettings") or {}).get("Ports") or {}
+    return [port for port, kind in split_ports(name for name in bindings if bindings[name]) if kind == "tcp"]
+
+
 def closed_ports(host: Host, container: dict[str, Any], wanted: Iterable[int] | None = None) -> dict[int, str]:
     """Return the ``wanted`` or else the published TCP ports that take no connection from outside, with the reason."""
-    if wanted is None:
-        bindings = (container.get("NetworkSettings") or {}).get("Ports") or {}
-        wanted = (port for port, kind in split_ports(name for name in bindings if bindings[name]) if kind == "tcp")
-    ports, listeners, outward = sorted(wanted), [], set()
+    ports, listeners, outward = sorted(published_ports(container) if wanted is None else wanted), [], set()
     for each in sockets.read(host.root, process=container["State"]["Pid"]) if ports else ():
         listeners.append(each)
         if not _is_loopback(each.address):

@@ -5,19 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.applications import project
-from host_program.health.finding import Finding, broken, ok, starting, warn
+from host_program.health.finding import OK, Finding, broken, ok, starting, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.applications import Seen
 from host_program.settings import APPLY, SET
 
 
 def check(facts: Facts) -> Iterator[Finding]:
-    """Yield a line for each application."""
+    """Yield the lines of each application; its last line has its state."""
     if problem := project.key_problem(facts.host):
         yield broken(str(problem), f"{SET} {project.KEY}=NAME,NAME (or all, or none)")
     for seen in facts.applications:
         finding = _evaluate(facts, seen)
-        yield finding._replace(text=f"{seen.name}: {finding.text}")
+        serves = "serves, but " if finding.state == OK else ""
+        lines = [warn(f"{serves}{each.text}", each.remedy) for each in seen.differences]
+        for each in lines if lines and serves else (*lines, finding):
+            yield each._replace(text=f"{seen.name}: {each.text}")
 
 
 def _evaluate(facts: Facts, seen: Seen) -> Finding:
@@ -26,17 +29,14 @@ def _evaluate(facts: Facts, seen: Seen) -> Finding:
         return warn("only root can check this", "sudo consul-docker-host check")
     if unit.is_masked:
         return broken(f"{unit.name} is masked", f"systemctl unmask {unit.name} && {APPLY}")
-    is_lasting = bool(seen.fault) and not seen.is_starting
     if seen.error:
-        also = (
-            "the former version still serves" if not (seen.fault or seen.is_current) else seen.container and seen.fault
-        )
+        is_former = not (seen.fault or seen.is_current)
+        # While Compose is at work, some containers are stopped or missing.
+        is_new = seen.container and not seen.awaited and seen.container not in seen.error
+        also = "the former version still serves" if is_former else seen.fault if is_new else ""
         return broken("; ".join(filter(None, (seen.error, also))), seen.remedy)
-    # While the unit replaces the containers, some of them are stopped or missing.
-    if seen.is_queued or (
-        unit.is_running and not unit.restarts and not (is_lasting and seen.is_current and seen.container)
-    ):
-        return starting(seen.fault if seen.is_starting else "its unit gets the images and starts the containers")
+    if seen.is_queued or seen.awaited:
+        return starting(seen.awaited or "its unit gets the images and starts the containers")
     return _of_containers(facts, seen)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
+from host_program.applications.project import Difference
 from host_program.consul import access
 from host_program.consul.config import effective, endpoints
 from host_program.consul.rendering import upstream_fallback
@@ -92,6 +93,7 @@ class Facts(NamedTuple):
     failed_units: tuple[Failed, ...] = ()
     outage: Outage | None = None
     cache: Cache = Cache()
+    left_data: tuple[Difference, ...] = ()
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -204,6 +206,7 @@ def gather(host: Host) -> Facts:
         failed_units=failed_future.get(),
         outage=outage_future.get(),
         cache=cache_future.get(),
+        left_data=applications.look_at_left_data(host, is_root=is_root),
     )
 
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from host_program import state
 from host_program.applications import project
-from host_program.applications.project import Application
+from host_program.applications.project import Application, Difference
 from host_program.settings import Host
 from host_program.system import docker, systemd
 from host_program.system.systemd import Unit
@@ -16,7 +17,7 @@ class Seen(NamedTuple):
 
     ``error`` is why its unit did not start the containers, with the ``remedy``. ``is_current``: they were started with
     today's files and secrets. ``fault`` is why they do not serve, ``container`` the one concerned, and ``is_starting``
-    whether that is usual during a start.
+    whether that is usual during a start. ``awaited`` is what its unit waits for before all containers are started.
     """
 
     name: str
@@ -28,6 +29,8 @@ class Seen(NamedTuple):
     fault: str = ""
     container: str = ""
     is_starting: bool = False
+    awaited: str = ""
+    differences: tuple[Difference, ...] = ()
 
 
 def look(host: Host, *, is_root: bool) -> tuple[Seen, ...]:
@@ -40,22 +43,38 @@ def look(host: Host, *, is_root: bool) -> tuple[Seen, ...]:
     return tuple(map(_inside, applications, seen)) if is_root else tuple(seen)
 
 
+def look_at_left_data(host: Host, *, is_root: bool) -> tuple[Difference, ...]:
+    """Return the data that applications have left behind; nothing if Docker cannot be asked."""
+    if not (is_root and state.LEFT_DATA.exists(host) and docker.may_ask()):
+        return ()
+    from host_program.applications import left_data  # noqa: PLC0415 - few hosts have any
+
+    return tuple(left_data.warnings(host))
+
+
 def _inside(application: Application, seen: Seen) -> Seen:
-    from host_program.applications import serving  # noqa: PLC0415 - most hosts have no application
+    # Most hosts have no application.
+    from host_program.applications import differences, progress, serving  # noqa: PLC0415
     from host_program.containers.registrar import UnansweredError  # noqa: PLC0415
 
     error, _, remedy = application.error.read(application.host).partition("\n")
     record = application.record()
-    seen = seen._replace(error=error, remedy=remedy)
-    if record is None:
-        return seen._replace(fault="has not been started")
-    seen = seen._replace(is_current=record.fingerprint == application.fingerprint())
+    is_current = bool(record and record.fingerprint == application.fingerprint())
+    seen = seen._replace(error=error, remedy=remedy, is_current=is_current)
+    if not docker.may_ask():
+        return seen._replace(fault="Docker is stopped" if record else "has not been started")
     try:
-        faults = (
-            serving.faults(application, record.services) if docker.may_ask() else [serving.Fault("Docker is stopped")]
-        )
+        seen = seen._replace(awaited=progress.awaited(application, seen.unit))
+        if record is None:
+            return seen._replace(fault="has not been started")
+        faults = serving.faults(application, record.services)
+        if is_current and not seen.awaited:
+            seen = seen._replace(differences=tuple(differences.current(application, is_serving=not faults)))
     except UnansweredError as unanswered:
         return seen._replace(fault=str(unanswered))
+    # Compose would wait for ever for a job that Docker keeps restarting.
+    if seen.awaited != progress.PREPARING and any(each.rank == serving.OF_RESTARTING_JOB for each in faults):
+        seen = seen._replace(awaited="")
     if not faults:
         return seen
     return seen._replace(fault=faults[0].with_log(), container=faults[0].container, is_starting=faults[0].is_starting)

@@ -1,0 +1,162 @@
+"""Decide what an update writes, removes and keeps in an application's directory, before anything is drained."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from shlex import quote
+
+from host_program.applications import compose_files, data_files
+from host_program.applications.compose import StartError
+from host_program.applications.mounts import is_below
+from host_program.applications.project import Application, Difference, read_list
+from host_program.applications.stored_data import database_at, digest_of, files_below
+from host_program.system.files import SUFFIX, read_text
+from host_program.system.output import PROGRAM
+
+# The mode in the list for a file that the host had already, with the package's content. It is never removed.
+FOUND = "0000"
+
+
+class CopyPlan:
+    """The plan for one update; ``writable`` are the paths of the host that containers can write.
+
+    ``listed`` is the list of the package's files afterwards. What the host keeps has its former entry there, so a
+    container that mounts it is not replaced. Raise StartError if the update cannot keep a file.
+    """
+
+    def __init__(self, application: Application, writable: Sequence[str]) -> None:
+        self._application, self._writable = application, writable
+        self.directory, shipped = (application.host.path(path) for path in (application.directory, application.shipped))
+        self.former, self.wanted = read_list(f"{self.directory}.files"), read_list(f"{shipped}.files")
+        self.listed: dict[str, str] = {}
+        self.removed: set[str] = set()
+        self.written: list[str] = []
+        self.differences: list[Difference] = []
+        self._databases: dict[str, str] = {}
+        self._again = f"systemctl restart {application.unit}"
+        excluded = read_text(f"{shipped}.exclude").splitlines()
+        for name in sorted(self.former.keys() - self.wanted.keys()):
+            if data_files.is_excluded(name, excluded):
+                self.listed[name] = self.former[name]
+            elif not self._has_link(name):
+                self._plan_removal(name)
+        for name in self.wanted:
+            self._plan_file(name)
+
+    def path(self, name: str) -> str:
+        """Return a file's path. A container may have put a link above it, which root must not follow."""
+        if self._has_link(name):
+            link = next(path for path in self._above(name) if os.path.islink(path))
+            remedy = f"move it away, or name it in the application's exclude; then: {PROGRAM} apply"
+            raise StartError(f"{link} is a link, where the package has a directory", remedy)
+        return f"{self.directory}/{name}"
+
+    def is_unchanged(self, name: str) -> bool:
+        """Return whether the host's file has the content of the former or of the new package."""
+        digests = {entries[name].split()[1] for entries in (self.former, self.wanted) if name in entries}
+        return bool(digests) and digest_of(f"{self.directory}/{name}") in digests
+
+    def _plan_removal(self, name: str) -> None:
+        path = self.path(name)
+        if database := self._database_of(name):
+            self.listed[name] = self.former[name]
+            self._report_database(database, "although the package has dropped it")
+        elif self.is_unchanged(name) and not self.former[name].startswith(FOUND):
+            self.removed.add(name)
+        elif os.path.lexists(path):
+            text = f"keeps {path}, which the package has dropped, because this host has written it"
+            self.differences.append(Difference(text, f"if nothing needs it: rm {quote(path)}", path))
+
+    def _plan_file(self, name: str) -> None:
+        path, entry, former = self.path(name), self.wanted[name], self.former.get(name)
+        is_writable = self._is_writable(path) and name not in compose_files.choose(self.wanted)
+        database, obstacle = self._database_of(name), self._obstacle(name)
+        if database or obstacle:
+            self.listed.update({name: former} if former else {})
+            if obstacle and not database:
+                self._keep_foreign(obstacle, is_writable=is_writable)
+            elif entry != former and digest_of(path) != entry.split()[1]:
+                self._report_database(database, "and does not use the package's copy")
+        elif entry == former and os.path.isfile(path):
+            self.listed[name] = entry
+            if not is_writable and not self.is_unchanged(name):
+                remedy = f"to restore the package's version: {self._move_away(path)} && {self._again}"
+                self.differences.append(Difference(f"uses {path}, which was changed on this host", remedy))
+        elif is_writable and (former or FOUND).startswith(FOUND) and digest_of(path) == entry.split()[1]:
+            self.listed[name] = f"{FOUND} {entry.split()[1]}"
+        else:
+            self.listed[name] = entry
+            self.written.append(name)
+
+    def _keep_foreign(self, path: str, *, is_writable: bool) -> None:
+        """Keep what may be a container's data. Any other file would make the new version run with a wrong one."""
+        if not is_writable:
+            reason = f"{path} did not come from the package, which has another version of it"
+            raise StartError(reason, f"{self._move_away(path)} && {PROGRAM} apply")
+        text = f"keeps {path} in place of the package's version, because the package did not install it"
+        self._report(text, path, f"to use the package's version: {self._move_away(path)} && {self._again}")
+
+    def _report_database(self, path: str, detail: str) -> None:
+        stop = f"systemctl stop {self._application.unit}"
+        remedy = f"to give up this host's database: {stop} && {self._move_away(path)} && {PROGRAM} apply"
+        self._report(f"keeps its {self._databases[path]} database in {path}, {detail}", path, remedy)
+
+    def _report(self, text: str, path: str, otherwise: str) -> None:
+        name = os.path.relpath(path, self.directory)
+        difference = Difference(text, f'add "{name}" to the application\'s exclude in the package; or {otherwise}')
+        if difference not in self.differences:
+            self.differences.append(difference)
+
+    @staticmethod
+    def _move_away(path: str) -> str:
+        return f"mv {quote(path)} {quote(free_name(path))}"
+
+    def _above(self, name: str) -> list[str]:
+        """Return the directories between the application's and a file, the outermost first."""
+        parts = name.split("/")
+        return ["/".join((self.directory, *parts[:end])) for end in range(1, len(parts))]
+
+    def _has_link(self, name: str) -> bool:
+        return any(map(os.path.islink, self._above(name)))
+
+    def _is_writable(self, path: str) -> bool:
+        return any(is_below(path, top) for top in self._writable)
+
+    def _obstacle(self, name: str) -> str:
+        """Return what the host has in the way of a file, if the package did not install it."""
+        path = self.path(name)
+        if os.path.isfile(path) and not os.path.islink(path):
+            return "" if name in self.former or self.is_unchanged(name) else path
+        found = (*(each for each in self._above(name) if os.path.isfile(each)), *files_below(path))
+        foreign = next((each for each in found if os.path.relpath(each, self.directory) not in self.removed), "")
+        return path if foreign and is_below(foreign, path) else foreign
+
+    def _database_of(self, name: str) -> str:
+        """Return the path of the host's own database that a file belongs to, or would be written into."""
+        for path in (*self._above(name), f"{self.directory}/{name}", data_files.main_file(f"{self.directory}/{name}")):
+            if path not in self._databases:
+                kind = database_at(path)
+                self._databases[path] = kind if kind and not self._is_plain_copy(path) else ""
+            if self._databases[path]:
+                return path
+        return ""
+
+    def _is_plain_copy(self, path: str) -> bool:
+        """Return whether a database is only the package's: one that is read, or a first copy that was interrupted."""
+        companions = [f"{path}{ending}" for ending in data_files.COMPANIONS]
+        files = (each for top in (path, *companions) for each in files_below(top) if SUFFIX not in each)
+        for file in files:
+            name = os.path.relpath(file, self.directory)
+            if (name in self.former and self._is_writable(file)) or not self.is_unchanged(name):
+                return False
+        return True
+
+
+def free_name(path: str) -> str:
+    """Return the name under which a file can be saved without overwriting an earlier copy."""
+    saved, number = f"{path}.saved", 1
+    while os.path.lexists(saved):
+        number += 1
+        saved = f"{path}.saved.{number}"
+    return saved

@@ -1,0 +1,51 @@
+"""Print what has become of the applications that `apply` or the package manager has updated."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable
+
+from host_program.applications import differences, left_data, progress
+from host_program.applications.project import Application, Difference
+from host_program.containers.registrar import UnansweredError
+from host_program.settings import Host
+from host_program.system import docker, systemd
+from host_program.system.output import PROGRAM, say, warn
+
+
+def report(application: Application, unit: systemd.Unit | None) -> bool:
+    """Print the result of a unit, which is None if it is still at work; return False if an attempt has failed."""
+    name = application.name
+    if unit is None:
+        warn(f"{name} is still starting{_awaited(application)}; see {PROGRAM} check")
+        return True
+    if unit.sub != "exited":
+        reason = "; ".join(application.error.read(application.host).splitlines()) or f"see {PROGRAM} check"
+        warn(f"{name} has not come up, and systemd keeps trying: {reason}")
+        return False
+    if application.fingerprint():
+        say(f"{name} serves")
+        with contextlib.suppress(UnansweredError):
+            _warn(differences.current(application), f"{name}: ")
+    else:
+        left = ", ".join(left_data.of_application(application))
+        say(f"{name} does not run on this host any more{left and '; its data stays in '}{left}")
+    return True
+
+
+def report_left_data(host: Host) -> None:
+    """Print the data that applications have left behind."""
+    _warn(left_data.warnings(host) if docker.may_ask() else ())
+
+
+def _awaited(application: Application) -> str:
+    unit = systemd.show(application.unit).get(application.unit)
+    with contextlib.suppress(UnansweredError):
+        if unit and (text := progress.awaited(application, unit)):
+            return f": {text}"
+    return ""
+
+
+def _warn(found: Iterable[Difference], prefix: str = "") -> None:
+    for each in found:
+        warn(f"{prefix}{each.text} -> {each.remedy}")

@@ -1,0 +1,27 @@
+"""Give a host the files of an application, and read its copy of them."""
+
+from __future__ import annotations
+
+import hashlib
+import shutil
+
+from host_program.applications import project
+from host_program.applications.project import Application
+from host_program.settings import load_host
+
+COPY = "var/lib/consul-docker-host-applications"
+
+
+def ship(host, files, name="shop"):
+    shipped = f"{project.SHIPPED[1:]}/{name}"
+    shutil.rmtree(host.root / shipped, ignore_errors=True)
+    for path, text in files.items():
+        host.write(f"{shipped}/{path}", text)
+    lines = (f"0644 {hashlib.sha256(text.encode()).hexdigest()} {path}\n" for path, text in files.items())
+    host.write(f"{shipped}.files", "".join(lines))
+    return Application(load_host(str(host.root)), name)
+
+
+def copied(host):
+    top = host.root / COPY / "shop"
+    return {str(path.relative_to(top)): path.read_text() for path in top.rglob("*") if path.is_file()}
