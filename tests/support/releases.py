@@ -13,9 +13,9 @@ from consul_docker_host.core.workspace import ROOT, Workspace, built_once, cache
 from consul_docker_host.maintainers.release.version import current_version
 from consul_docker_host.testbed.distributions import Family
 
-FIRST, SECOND, THIRD, FOURTH = "7ecead3", "b12270f", "a5ff597", "5f246b5f"
+FIRST, SECOND, THIRD, FOURTH, FIFTH = "7ecead3", "b12270f", "a5ff597", "5f246b5f", "fff1f3a2"
 # The version that each released commit gives its packages.
-RELEASES = {FIRST: "0.1.0", SECOND: "0.1.0", THIRD: "0.2.0", FOURTH: "0.3.0"}
+RELEASES = {FIRST: "0.1.0", SECOND: "0.1.0", THIRD: "0.2.0", FOURTH: "0.3.0", FIFTH: "0.4.0"}
 TASK_SECONDS = 300.0
 
 
