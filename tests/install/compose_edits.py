@@ -140,11 +140,15 @@ EDITS = {
     ),
     "new-network": Edit("", web("networks: [default, back]", "networks: {back: {internal: true}}")),
     "subnet": Edit(
-        SUBNET % "10.201.1.0/24", SUBNET % "10.201.2.0/24", reported="differs from the Compose file in ipam"
+        SUBNET % "10.201.1.0/24",
+        SUBNET % "10.201.2.0/24",
+        unnoticed=("web",),
+        reported="differs from the Compose file in ipam",
     ),
     "network-option": Edit(
         "networks: {default: {driver_opts: {com.docker.network.driver.mtu: '1400'}}}",
         "",
+        unnoticed=("web",),
         reported="differs from the Compose file in driver_opts",
     ),
 }

@@ -61,7 +61,7 @@ def choose(
             label = os.urandom(32).hex() if is_cut_off or version.secrets[name] else service.digest
         choice.services[name] = service._replace(digest=label)
         choice.known[name] = [service.digest, inputs, label]
-        # Compose may stop a container for a change that leaves its label, such as a smaller scale or a new subnet.
+        # Compose may stop a container for a change that leaves its label, such as a smaller scale.
         if own and description != service.digest:
             choice.disturbed.add(name)
     wanted = {(name, service.digest) for name, service in choice.services.items()}
@@ -71,9 +71,12 @@ def choose(
 
 
 def _only_inputs(config: Config) -> Config:
+    """Return the project without NOT_INPUTS.
+
+    A network's definition stays an input: Compose 5.5 connects a container to the new network without its aliases.
+    """
     services = {}
     for name, service in config["services"].items():
         deploy = {key: value for key, value in (service.get("deploy") or {}).items() if value and key != "replicas"}
         services[name] = {key: value for key, value in service.items() if key not in NOT_INPUTS} | {"deploy": deploy}
-    networks = {key: each["name"] for key, each in (config.get("networks") or {}).items()}
-    return config | {"services": services, "networks": {key: {"name": name} for key, name in networks.items()}}
+    return config | {"services": services}
