@@ -26,7 +26,7 @@ class World:
     def __init__(self, host, patch):
         self.host, self.now, self.started, self.active = host, 1000.0, 1.0, "active"
         self.leader, self.reachable, self.cloud, self.mistake, self.is_gossip_open = None, [], [], "", True
-        self.actions = []
+        self.actions, self.strange = [], []
         patch.setattr(time, "monotonic", lambda: self.now)
         patch.setattr(time, "sleep", self._sleep)
         patch.setattr(systemd, "show", self._show)
@@ -35,10 +35,13 @@ class World:
         patch.setattr(lookout, "leader", lambda _: self.leader)
         patch.setattr(lookout, "run", lambda *_: self.actions.append("upkeep"))
         patch.setattr(cache, "_reload", lambda _: self.actions.append("reload"))
-        patch.setattr(servers, "has_leader", lambda _, address: address in self.reachable)
+        patch.setattr(servers, "probe", self._probe)
         patch.setattr(servers, "accepts_gossip", lambda *_: self.is_gossip_open)
         patch.setattr(autojoin, "ask_again", lambda _, entries: self.cloud if CLOUD in entries else [])
         patch.setattr(restart_checks, "require_safe", self._validate)
+
+    def _probe(self, _, address):
+        return servers.Reply(address in self.reachable, "the moon is down" if address in self.strange else "")
 
     def _sleep(self, seconds):
         self.now += seconds
@@ -129,6 +132,18 @@ def test_each_return_of_a_leader_gets_one_restart(world):
     assert world.upkeep() == []
     world.reachable = [LEADER]
     assert world.upkeep() == ["restart"]
+
+
+def test_an_unknown_answer_gets_one_late_restart_and_leaves_that_for_a_leader(world, capsys):
+    world.strange = [LEADER]
+    assert world.upkeep() == ["restart"]
+    assert world.started - 1000 > reconnect.UNKNOWN_SECONDS
+    assert "does not know: the moon is down" in capsys.readouterr().out
+    assert world.upkeep() == []
+    world.strange, world.reachable = [], [LEADER]
+    assert world.upkeep() == ["restart"]
+    world.strange, world.reachable = [LEADER], []
+    assert world.upkeep() == []
 
 
 def test_a_slow_start_is_not_interrupted(world):

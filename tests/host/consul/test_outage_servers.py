@@ -53,7 +53,7 @@ def cluster(tmp_path_factory):
             command = [consul_program(), "agent", f"-config-file={folder}/{address}.json"]
             stack.callback(stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL)).kill)
         end = time.monotonic() + 60
-        while not servers.has_leader(servers.Access(port, servers.WITHOUT_CERTIFICATE), LEADING):
+        while not servers.has_leader(servers.Access(port, servers.WITHOUT_CERTIFICATE, datacenter="dc1"), LEADING):
             assert time.monotonic() < end, "no leader"
             time.sleep(0.2)
         yield folder, port
@@ -63,7 +63,9 @@ def found_by(rendered, root, port, document):
     host = new_host(rendered, root, f"RETRY_JOIN='{SILENT} {LEADERLESS} {LEADING}:8301'\n")
     write(host, "/etc/consul.d/own.json", json.dumps({**document, "ports": {"server": port}}))
     assert execute(render.plan(load_host(host.root), mode="now").changes)
-    return servers.with_leader(host, effective.read(host))
+    found = servers.survey(host, effective.read(host))
+    assert not found.unknown
+    return found.leading
 
 
 def test_a_client_with_a_certificate_finds_the_server_that_has_a_leader(rendered, tmp_path, cluster):
@@ -81,3 +83,8 @@ def test_a_client_that_waits_for_its_certificate_does_so_too(rendered, tmp_path,
 def test_a_server_of_another_ca_does_not_count(rendered, tmp_path, cluster):
     document = {"auto_encrypt": {"tls": True}, "ca_file": f"{make_certificates(tmp_path)}/consul-agent-ca.pem"}
     assert found_by(rendered, tmp_path / "host", cluster[1], document) == []
+
+
+def test_a_client_of_another_datacenter_gets_the_servers_words(cluster):
+    access = servers.Access(cluster[1], servers.WITHOUT_CERTIFICATE, datacenter="west" * 10)
+    assert "datacenter" in servers.probe(access, LEADING).unknown

@@ -41,6 +41,10 @@ CLOUD_SECONDS = 30.0
 RUN_SECONDS = 600.0
 # The content of state.CONSUL_OUTAGE after the one restart that each return of a leader gets.
 ATTEMPTED = "attempted\n"
+# Servers whose answers are unknown for this long may have a leader. They get one restart, which is noted differently,
+# so that a leader that is recognised later still gets its own.
+UNKNOWN_SECONDS = 60.0
+GUESSED = "guessed\n"
 
 
 def run(host: Host) -> None:
@@ -60,6 +64,7 @@ class Search:
     def __init__(self) -> None:
         self.due = 0.0
         self._was_gone = False
+        self._unknown_since = 0.0
         # The checksum of files with which Consul could not start.
         self._refused = ""
         self._cloud: list[str] = []
@@ -86,34 +91,40 @@ class Search:
             return 0
         cache.resume(host)
         systemd.report_ready()
-        found = self._find(host, config) if leader is None else []
+        if leader is not None:
+            self._unknown_since = 0.0
+        found = self._find(host, config) if leader is None else None
         if not found or age < (START_SECONDS if self._was_gone else SLOW_START_SECONDS):
             self.due = 0.0
             return PAUSE
         return self._restart_when_due(host, config, found)
 
-    def _find(self, host: Host, config: Effective) -> list[str]:
-        """Return the servers that have a leader; empty if none has one for some seconds."""
+    def _find(self, host: Host, config: Effective) -> servers.Survey | None:
+        """Return the servers that have a leader, or may have one; None if there is none for some seconds."""
         for number in range(PROBES):
             time.sleep(PAUSE if number else 0)
-            if found := servers.with_leader(host, config, self._cloud):
+            found, now = servers.survey(host, config, self._cloud), time.monotonic()
+            self._unknown_since = (self._unknown_since or now) if found.unknown else 0.0
+            if found.leading or (found.unknown and now - self._unknown_since >= UNKNOWN_SECONDS):
                 return found
             self._was_gone, self.due = True, 0.0
-        _note(host, "")
+        if not self._unknown_since:
+            _note(host, "")
         if time.monotonic() >= self._cloud_due:
             self._cloud = autojoin.ask_again(host, servers.entries(host, config))
             self._cloud_due = time.monotonic() + CLOUD_SECONDS
-        return []
+        return None
 
-    def _restart_when_due(self, host: Host, config: Effective, found: list[str]) -> float:
+    def _restart_when_due(self, host: Host, config: Effective, found: servers.Survey) -> float:
         files, now = restarts.fingerprint(host, restarts.consul(host)), time.monotonic()
-        if state.CONSUL_OUTAGE.read(host) == ATTEMPTED or files == self._refused:
+        spent = {ATTEMPTED} if found.leading else {ATTEMPTED, GUESSED}
+        if state.CONSUL_OUTAGE.read(host) in spent or files == self._refused:
             return LONG_PAUSE
         self.due = self.due or now + random.uniform(*GRACE)  # noqa: S311 - it is no secret
         if now < self.due:
             return min(PAUSE, self.due - now)
         self.due = 0.0
-        if not any(servers.accepts_gossip(host, config, each) for each in found):
+        if not any(servers.accepts_gossip(host, config, each) for each in found.leading or found.unknown):
             return LONG_PAUSE
         try:
             _restart(host, config, found)
@@ -123,7 +134,7 @@ class Search:
         return PAUSE
 
 
-def _restart(host: Host, config: Effective, found: list[str]) -> None:
+def _restart(host: Host, config: Effective, found: servers.Survey) -> None:
     """Restart the agent, unless it could not start again or has found a server meanwhile."""
     inputs = restarts.consul(host)
     # Only its own start validates the files of an agent in a container.
@@ -135,9 +146,11 @@ def _restart(host: Host, config: Effective, found: list[str]) -> None:
             return
         # The agent asks one server after the other for its certificate, and waits 10 s for each that is gone.
         if current.member:
-            store.replace(current, membership.SERVERS, peers.as_text(dict.fromkeys((*found, *current.member.servers))))
-        say(f"consul reaches no server, although {found[0]} answers and has a leader")
-        _note(host, ATTEMPTED)
+            ordered = dict.fromkeys((*found.leading, *current.member.servers))
+            store.replace(current, membership.SERVERS, peers.as_text(ordered))
+        reason = f"although {found.leading[0]} answers and has a leader" if found.leading else f"and {found.doubt}"
+        say(f"consul reaches no server, {reason}")
+        _note(host, ATTEMPTED if found.leading else GUESSED)
         restarts.restart(current, inputs, is_forced=True).execute()
     _cut_stop_short(inputs.unit)
 

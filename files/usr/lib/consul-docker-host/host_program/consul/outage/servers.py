@@ -9,9 +9,10 @@ from __future__ import annotations
 import contextlib
 import re
 import socket
+import ssl
 from collections.abc import Iterable
 from functools import partial
-from typing import NamedTuple
+from typing import IO, NamedTuple
 
 from host_program.consul.advertise import join_addresses
 from host_program.consul.config.effective import Effective
@@ -19,6 +20,7 @@ from host_program.consul.quorum import is_listening
 from host_program.consul.rendering.autojoin import PROVIDER
 from host_program.settings import Host, membership
 from host_program.system.http import tls_context, with_port
+from host_program.system.output import shorten
 from host_program.system.process import timeout_factor
 from host_program.system.threads import Future
 
@@ -30,10 +32,15 @@ CALLS, WITH_TLS, WITHOUT_CERTIFICATE = b"\x00", b"\x03", b"\x07"
 # request with these words.
 SIGN, REFUSED_BY_LEADER = b"AutoEncrypt.Sign", re.compile(b"no PEM-encoded data")
 LEADER, ENDS_WITH_ADDRESS = b"Status.Leader", re.compile(rb":[0-9]+\Z")
+NO_LEADER = "No cluster leader"
+NOT_RPC = "not an RPC answer"
+# MessagePack's first bytes. A short map or string adds its length, and a longer string has it in the next bytes.
+MAP, ARRAY, STRING, SHORT = 0x80, 0x90, 0xA0, 32
+LENGTH_BYTES = {0xD9: 1, 0xDA: 2}
 
 
 class Access(NamedTuple):
-    """How this agent calls a server: the port, the first byte, and the files of TLS."""
+    """How this agent calls a server: the port, the first byte, the files of TLS, and its datacenter."""
 
     port: int
     kind: bytes
@@ -41,6 +48,27 @@ class Access(NamedTuple):
     ca_path: str = ""
     cert_file: str = ""
     key_file: str = ""
+    datacenter: str = ""
+
+
+class Reply(NamedTuple):
+    """A server's answer. ``unknown`` has its words if they say neither that it has a leader nor that it has none."""
+
+    has_leader: bool = False
+    unknown: str = ""
+
+
+class Survey(NamedTuple):
+    """The addresses of the servers that have a leader, and the words of those whose answer is unknown."""
+
+    leading: list[str]
+    unknown: dict[str, str]
+
+    @property
+    def doubt(self) -> str:
+        """The first unknown answer as a sentence; empty if there is none."""
+        form = "answers in a form that this package does not know"
+        return next((f"{address} {form}: {words}" for address, words in self.unknown.items()), "")
 
 
 def entries(host: Host, config: Effective) -> list[str]:
@@ -49,31 +77,95 @@ def entries(host: Host, config: Effective) -> list[str]:
     return list(dict.fromkeys((*known, *join_addresses(host.values["RETRY_JOIN"]), *config.config.texts("retry_join"))))
 
 
-def with_leader(host: Host, config: Effective, more: Iterable[str] = ()) -> list[str]:
-    """Return the addresses of the servers that answer now and have a leader; names are resolved again."""
-    access = _access(host, config)
+def survey(host: Host, config: Effective, more: Iterable[str] = ()) -> Survey:
+    """Return what the servers answer now; names are resolved again."""
+    # Consul itself uses the name in lower case.
+    datacenter = host.member.datacenter if host.member else str(config.get("datacenter")).lower()
+    access = _access(host, config)._replace(datacenter=datacenter)
     names = dict.fromkeys(split_port(each)[0] for each in (*entries(host, config), *more) if PROVIDER not in each)
     resolved = [Future(partial(_resolve, name)) for name in names]
     addresses = dict.fromkeys(address for each in resolved for address in each.get())
-    probes = {address: Future(partial(has_leader, access, address)) for address in addresses}
-    return [address for address, probe in probes.items() if probe.get()]
+    probes = {address: Future(partial(probe, access, address)) for address in addresses}
+    replies = {address: each.get() for address, each in probes.items()}
+    return Survey(
+        [address for address, reply in replies.items() if reply.has_leader],
+        {address: reply.unknown for address, reply in replies.items() if reply.unknown},
+    )
+
+
+def with_leader(host: Host, config: Effective, more: Iterable[str] = ()) -> list[str]:
+    """Return the addresses of the servers that are known to have a leader now."""
+    return survey(host, config, more).leading
 
 
 def has_leader(access: Access, address: str) -> bool:
-    """Return whether a server answers, with a certificate of the CA if there is one, and has a leader."""
-    method, expected = (SIGN, REFUSED_BY_LEADER) if access.kind == WITHOUT_CERTIFICATE else (LEADER, ENDS_WITH_ADDRESS)
-    # {"ServiceMethod": method, "Seq": 1}, and {} for the arguments.
-    call = b"\x82\xadServiceMethod" + bytes([0xA0 + len(method)]) + method + b"\xa3Seq\x01\x80"
-    with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
-        link = stack.enter_context(socket.create_connection((address, access.port), CONNECT_SECONDS * timeout_factor()))
-        link.sendall(access.kind)
-        if access.kind != CALLS:
-            context = tls_context(access.ca_file, access.ca_path, access.cert_file, access.key_file)
-            link = stack.enter_context(context.wrap_socket(link))
-        link.settimeout(ANSWER_SECONDS)
-        link.sendall(CALLS + call if access.kind == WITH_TLS else call)
-        return expected.search(link.recv(4096)) is not None
-    return False
+    """Return whether a server is known to have a leader."""
+    return probe(access, address).has_leader
+
+
+def probe(access: Access, address: str) -> Reply:
+    """Ask a server for its leader. One that is unreachable, silent, or not certified by the CA counts as having none."""
+    method = SIGN if access.kind == WITHOUT_CERTIFICATE else LEADER
+    # Since Consul 1.15, a server refuses to sign for a request without its datacenter.
+    call = b"\x82" + _pack(b"ServiceMethod") + _pack(method) + _pack(b"Seq") + b"\x01"
+    call += b"\x81" + _pack(b"Datacenter") + _pack(access.datacenter.encode(errors="replace"))
+    with contextlib.ExitStack() as stack:
+        try:
+            files = (access.ca_file, access.ca_path, access.cert_file, access.key_file)
+            context = None if access.kind == CALLS else tls_context(*files)
+            seconds = CONNECT_SECONDS * timeout_factor()
+            link = stack.enter_context(socket.create_connection((address, access.port), seconds))
+        except OSError:
+            return Reply()
+        try:
+            link.sendall(access.kind)
+            if context:
+                link = stack.enter_context(context.wrap_socket(link))
+            link.settimeout(ANSWER_SECONDS)
+            link.sendall(CALLS + call if access.kind == WITH_TLS else call)
+            return _read_reply(stack.enter_context(link.makefile("rb")), method)
+        except (socket.timeout, ssl.SSLCertVerificationError):
+            return Reply()
+        except (OSError, ValueError, RecursionError) as error:
+            return Reply(unknown=shorten(str(error)))
+
+
+def _read_reply(stream: IO[bytes], method: bytes) -> Reply:
+    header = _unpack(stream)
+    if not isinstance(header, dict) or "Error" not in header:
+        raise ValueError(NOT_RPC)
+    error, body = header["Error"], _unpack(stream)
+    words = str(error or body or "")
+    is_address = method == LEADER and not error
+    if (ENDS_WITH_ADDRESS if is_address else REFUSED_BY_LEADER).search(words.encode()):
+        return Reply(has_leader=True)
+    if NO_LEADER in words or (is_address and body == ""):
+        return Reply()
+    return Reply(unknown=shorten(words) or "an empty answer")
+
+
+def _pack(text: bytes) -> bytes:
+    return (bytes([STRING + len(text)]) if len(text) < SHORT else b"\xda" + len(text).to_bytes(2, "big")) + text
+
+
+def _unpack(stream: IO[bytes]) -> object:
+    """Read a value of the types that the known answers have: https://github.com/msgpack/msgpack/blob/master/spec.md."""
+
+    def read(count: int) -> bytes:
+        if len(data := stream.read(count)) < count:
+            raise ValueError("the connection was closed")
+        return data
+
+    kind = read(1)[0]
+    if kind < MAP:
+        return kind
+    if kind < ARRAY:
+        return {str(_unpack(stream)): _unpack(stream) for _ in range(kind - MAP)}
+    if STRING <= kind < STRING + SHORT:
+        return read(kind - STRING).decode(errors="replace")
+    if kind in LENGTH_BYTES:
+        return read(int.from_bytes(read(LENGTH_BYTES[kind]), "big")).decode(errors="replace")
+    raise ValueError(NOT_RPC)
 
 
 def accepts_gossip(host: Host, config: Effective, address: str) -> bool:

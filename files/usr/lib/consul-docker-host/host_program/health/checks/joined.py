@@ -156,8 +156,10 @@ def _by_servers(facts: Facts) -> Finding | None:
             f"gossip lists {facts.consul.agent.known_servers} servers, but none answers at {' '.join(outage.asked)}",
             f"start the servers, or open TCP port {_port(outage.asked[0])} to them",
         )
-    if not outage or not outage.leading or (error and error.cause not in PASSING):
+    if not outage or not (outage.leading or outage.unknown) or (error and error.cause not in PASSING):
         return None
+    if not outage.leading:
+        return broken(f"finds no leader, and {outage.unknown}", reasons.after_unknown_answer(facts, outage))
     remedy = reasons.returning(facts, outage)
     # With an outdated gossip key, Consul tries to reconnect without a word.
     if facts.host.member and outage.has_gossip:

@@ -107,6 +107,17 @@ def returning(facts: Facts, outage: Outage) -> str:
     return restart_unless_watched(facts, is_watched=outage.is_watched)
 
 
+def after_unknown_answer(facts: Facts, outage: Outage) -> str:
+    """Return what to do if the servers' answers do not show whether they have a leader."""
+    restart = f"systemctl restart {facts.host.built_in.consul_unit}"
+    if outage.is_watched and not outage.was_restarted:
+        restart = f"this host restarts Consul once within 2 minutes; or now: {restart}"
+    return (
+        f"{restart}; if that does not help, run consul-docker-host check on a server, compare the datacenter and TLS"
+        " settings, and upgrade this package"
+    )
+
+
 def restart_unless_watched(facts: Facts, *, is_watched: bool) -> str:
     """Return what ends the pause that Consul makes after an outage."""
     restart = f"systemctl restart {facts.host.built_in.consul_unit}"

@@ -17,6 +17,7 @@ class Outage(NamedTuple):
 
     ``leading`` is a server that has a leader, and ``has_gossip`` whether an agent could join there.
     ``is_watched``: the package restarts the agent once a leader is reachable, which it has if ``was_restarted``.
+    ``unknown`` describes an answer that does not show whether a server has a leader.
     """
 
     asked: tuple[str, ...] = ()
@@ -25,6 +26,7 @@ class Outage(NamedTuple):
     has_gossip: bool = False
     is_watched: bool = False
     was_restarted: bool = False
+    unknown: str = ""
 
 
 def look(host: Host, config: Effective) -> Outage | None:
@@ -40,7 +42,8 @@ def look(host: Host, config: Effective) -> Outage | None:
     port = config.config.number("ports.server", 8300)
     asked = tuple(dict.fromkeys(with_port(each, port) for each in addresses))
     probes = [Future(partial(is_listening, each)) for each in asked]
-    leading = servers.with_leader(host, config)
+    found = servers.survey(host, config)
+    leading = found.leading
     joinable = next((each for each in leading if servers.accepts_gossip(host, config, each)), "")
     return Outage(
         asked=asked,
@@ -49,4 +52,5 @@ def look(host: Host, config: Effective) -> Outage | None:
         has_gossip=bool(joinable),
         is_watched=lookout.is_watched(host),
         was_restarted=bool(state.CONSUL_OUTAGE.read(host)),
+        unknown=found.doubt,
     )
