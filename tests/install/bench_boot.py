@@ -11,12 +11,13 @@ from functools import partial
 
 import pytest
 
+from consul_docker_host.testbed.lab import shut_down
 from tests.install import article
 from tests.install.article import PEER
 from tests.install.traffic_kit import image_with_docker
 from tests.support import members
 from tests.support.containers import application
-from tests.support.containers.application import Consumer, load_application, shut_down
+from tests.support.containers.application import Consumer, load_application
 from tests.support.figures import OWN, compare, in_turn, tell
 
 pytestmark = pytest.mark.timeout(3600)

@@ -17,6 +17,7 @@ import yaml
 
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.testbed.images import put_file
+from consul_docker_host.testbed.lab import power_on
 from tests.install import article
 from tests.install.article import PEER
 from tests.install.traffic_kit import (
@@ -36,7 +37,7 @@ from tests.install.traffic_kit import (
 from tests.install.traffic_outages import LONGEST, OUTAGES
 from tests.support import members
 from tests.support.containers import application
-from tests.support.containers.application import load_application, power_on, reboot
+from tests.support.containers.application import load_application, reboot
 from tests.support.documented import written_file
 from tests.support.figures import OWN, compare, counted, tabulate, tell
 

@@ -7,10 +7,11 @@ import json
 import pytest
 
 from consul_docker_host.testbed.images import put_bytes
+from consul_docker_host.testbed.lab import power_on, shut_down
 from tests.install.fallback_kit import GUARD_TABLE, assert_guard_drops
 from tests.support import members
 from tests.support.containers import application
-from tests.support.containers.application import load_application, power_on, reboot, shut_down
+from tests.support.containers.application import load_application, reboot
 from tests.support.containers.namespace import NEIGHBOUR
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE

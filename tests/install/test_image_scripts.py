@@ -15,6 +15,7 @@ from consul_docker_host.image.ordering import PRELOAD_UNIT
 from consul_docker_host.image.trial import plan_trial
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.testbed.images import put_file
+from consul_docker_host.testbed.lab import power_on
 from consul_docker_host.testbed.speed import scaled
 from tests.image.kit import write_shop
 from tests.image.test_applications import FILES, SETTINGS
@@ -83,7 +84,7 @@ def test_applications_with_one_port_are_tested_one_after_the_other(host, project
     for _ in trial.rounds:
         # A container ends where a machine would boot again.
         host.container.wait(timeout=scaled(300))
-        application.power_on(host)
+        power_on(host)
     host.wait_until(lambda: "proof: end" in host.output("cat /root/report"), 200)
     checks = LINE.findall(host.output("cat /root/report"))
     assert [check for state, check in checks if state != "ok"] == []

@@ -11,10 +11,11 @@ from contextlib import ExitStack
 
 import pytest
 
+from consul_docker_host.testbed.lab import power_on, shut_down
 from consul_docker_host.testbed.speed import scaled
 from tests.support import members
 from tests.support.containers import application
-from tests.support.containers.application import Consumer, power_on, reboot, shut_down
+from tests.support.containers.application import Consumer, reboot
 from tests.support.packages import NAME
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1800)]

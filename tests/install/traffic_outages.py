@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.support.containers.application import power_on, shut_down
+from consul_docker_host.testbed.lab import power_on, shut_down
 from tests.support.packages import ADDRESS
 
 SECONDS = 180

@@ -71,6 +71,11 @@ def why_left_out(host: InstalledHost, name: str) -> tuple[str, str]:
     return outcome, reason
 
 
+def running(server: InstalledHost) -> list[str]:
+    """Return the names of the applications that the test runs."""
+    return [each.name for each in server.subject.applications if not why_left_out(server, each.name)[0]]
+
+
 def _put(server: InstalledHost, path: str, text: str) -> None:
     on_each(server, lambda host: host.put(path, text, mode=0o600))
 
@@ -213,17 +218,17 @@ def _logs(host: InstalledHost, container: Container, without: str = "") -> str:
 
 def await_staying(host: InstalledHost, name: str, before: list[Container]) -> str:
     """Wait until the containers that ran ``before`` have run long enough, and return what has become of one instead."""
-    running = [each for each in before if each["State"]["Running"]]
+    started = [each for each in before if each["State"]["Running"]]
     now = float(host.output(["date", "+%s.%N"]))
     ends = (
         datetime.fromisoformat(each["State"]["StartedAt"]).timestamp()
         + (UP_AGAIN_SECONDS if each["RestartCount"] else UP_SECONDS)
-        for each in running
+        for each in started
     )
     end = time.monotonic() + max(ends, default=now) - now
     while True:
         is_last, found = time.monotonic() >= end, {each["Id"]: each for each in containers(host, name)}
-        for former in running:
+        for former in started:
             if former["Id"] not in found:
                 return f"the container {former['Name'][1:]} is gone"
             if change := _change(former, found[former["Id"]]):

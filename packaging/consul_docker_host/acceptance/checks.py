@@ -79,7 +79,7 @@ def _shown(item: dict[str, str]) -> str:
 
 
 @contextlib.contextmanager
-def _with_causes(server: InstalledHost) -> Iterator[None]:
+def with_causes(server: InstalledHost) -> Iterator[None]:
     """Add to a failure what `check` and the journal have on the host that it names."""
     try:
         yield
@@ -115,7 +115,7 @@ def test_install(host: InstalledHost) -> None:
 def test_consul_starts(host: InstalledHost, record_property: Record) -> None:
     """Consul starts with the settings, and the client joins the server."""
     record_property("note", cluster.description(host))
-    with _with_causes(host):
+    with with_causes(host):
         cluster.form(host)
 
     def finish(each: InstalledHost) -> None:
@@ -156,8 +156,7 @@ def _assert_settings(host: InstalledHost) -> None:
 @pytest.fixture(scope="session")
 def starts(host: InstalledHost) -> Starts:
     """Give how each application that runs has started on each host."""
-    names = [each.name for each in host.subject.applications if not applications.why_left_out(host, each.name)[0]]
-    since = time.monotonic()
+    names, since = applications.running(host), time.monotonic()
     found = on_each(host, lambda each: applications.await_serving(each, names, since))
     return {name: [own[name] for own in found] for name in names}
 
@@ -251,11 +250,12 @@ def test_service_resolves(host: InstalledHost, service: dict[str, Any], record_p
         if host.subject.limits.is_on_real_hosts:
             pytest.fail(reason, pytrace=False)
         pytest.skip(reason)
-    for note in dict.fromkeys(note for notes in on_each(host, lambda each: _resolve(each, service)) for note in notes):
+    found = on_each(host, lambda each: resolve_service(each, service))
+    for note in dict.fromkeys(note for notes in found for note in notes):
         record_property("note", note)
 
 
-def _resolve(host: InstalledHost, service: dict[str, Any]) -> list[str]:
+def resolve_service(host: InstalledHost, service: dict[str, Any]) -> list[str]:
     """Fail unless this host's instance of a service is in DNS, and return the notes about it."""
     notes = []
     name = f"{service['name']}.service.{host.subject.consul['domain']}"

@@ -35,12 +35,18 @@ def form(server: InstalledHost) -> None:
     for client in clients:
         client.put(f"{WORK}/join.token", server.output([PROJECT, "token"]), mode=0o600)
         _begin(client, f"join {WORK}/join.token")
-    token = server.file(membership.path(membership.MANAGEMENT_TOKEN)).text.strip()
-    on_each(server, lambda host: host.put(TOKEN_HEADER, f"X-Consul-Token: {token}\n", mode=0o600))
+    use_management_token(server)
     _await(server, "init")
     for client in clients:
         _await(client, "join")
         provision.await_server_name(client)
+
+
+def use_management_token(server: InstalledHost) -> None:
+    """Let `api` on each host use the present management token of a cluster of `init`."""
+    membership = host_module("settings.membership")
+    token = server.file(membership.path(membership.MANAGEMENT_TOKEN)).text.strip()
+    on_each(server, lambda host: host.put(TOKEN_HEADER, f"X-Consul-Token: {token}\n", mode=0o600))
 
 
 def _begin(host: InstalledHost, command: str) -> None:

@@ -8,15 +8,19 @@ import ipaddress
 import itertools
 import json
 import os
+import shlex
 import time
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Any
 
+from consul_docker_host.acceptance import SCRIPTS
 from consul_docker_host.acceptance.host import CONTAINER, IMAGE, TOKEN_HEADER, WORK, InstalledHost, run_script
 from consul_docker_host.core.workspace import PROJECT
-from consul_docker_host.testbed import speed
-from consul_docker_host.testbed.images import put_file
+from consul_docker_host.testbed import lab, speed
+from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.host import Host
+from consul_docker_host.testbed.images import UNCONFINED, put_file
 
 # Of a range for documentation (RFC 5737). They exist only inside the test host.
 HOST_ADDRESS, GATEWAY = "198.51.100.2", "198.51.100.1"
@@ -42,6 +46,17 @@ SWITCHED_OFF = {
     "BACKUP_COMMAND": ("backup", "command"),
     "METRICS_FILE": ("metrics", "file"),
 }
+# The boot waits for the wire, so that the package finds a network as on a real host.
+NETWORK_UNIT = f"""[Unit]
+After=network-pre.target
+Before=network.target network-online.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh -c 'until [ -e /sys/class/net/cdh-link ]; do sleep 0.1; done; exec sh {WORK}/network'
+[Install]
+WantedBy=multi-user.target
+"""
 
 
 def host_address(settings: Mapping[str, Any]) -> str:
@@ -126,12 +141,60 @@ def write_host_keys(host: InstalledHost, *, without: Collection[str] = (), joini
     host.put(f"/etc/default/{PROJECT}", "".join(f"{key}={value}\n" for key, value in keys if key not in without))
 
 
+def link(server: Host, client: Host) -> None:
+    """Join two hosts by a veth pair. A network of Docker would also lead to this machine."""
+    server.container.client.containers.run(
+        server.container.attrs["Image"],
+        # It has the server's network, and its process 1 is the client's.
+        ["ip", "link", "add", "cdh-link", "type", "veth", "peer", "name", "cdh-link", "netns", "1"],
+        network_mode=f"container:{server.container.id}",
+        pid_mode=f"container:{client.container.id}",
+        cap_add=["SYS_ADMIN", "NET_ADMIN"],
+        security_opt=list(UNCONFINED),
+        labels={LABEL: str(os.getpid())},
+        remove=True,
+    )
+
+
+def _interface(host: InstalledHost) -> str:
+    return host.subject.consul.get("bind_interface") or "eth0"
+
+
+def _network_arguments(host: InstalledHost) -> list[str]:
+    others = [address_of(each) for each in host.cluster if each.role != host.role]
+    return [address_of(host), GATEWAY, _interface(host), host.role, *others]
+
+
+def shut_down(client: InstalledHost) -> None:
+    """Shut the client down, which destroys its network; its next boot sets up the same one."""
+    card = client.file(f"/sys/class/net/{_interface(client)}/address").text.strip()
+    before = f"ip link set cdh-link address {card}\nset -- {shlex.join(_network_arguments(client))}\n"
+    client.put(f"{WORK}/network", before + (SCRIPTS / "network.sh").read_text(encoding="utf-8"))
+    client.put("/etc/systemd/system/cdh-test-network.service", NETWORK_UNIT)
+    client.run(["systemctl", "enable", "cdh-test-network.service"])
+    lab.shut_down(client)
+
+
+def power_on(server: InstalledHost, client: InstalledHost) -> None:
+    """Boot the client after `shut_down`, with a new wire to the site and with the container of `in_container`."""
+
+    def connect() -> None:
+        # The kernel may not have removed the former wire yet.
+        server.run("ip -n site link delete cdh-link", check=False)
+        link(server, client)
+        server.run("ip link set cdh-link netns site && ip -n site link set cdh-link master uplink up")
+
+    lab.power_on(client, connect)
+    if client.subject.is_deb:
+        client.run(["docker", "start", CONTAINER])
+    else:
+        start_container(client)
+
+
 def prepare_host(host: InstalledHost, applications: Collection[str] = ()) -> None:
     """Give a booted host its network and its own keys, which select these applications."""
-    consul, others = host.subject.consul, [address_of(each) for each in host.cluster if each.role != host.role]
-    run_script(
-        host, "network.sh", address_of(host), GATEWAY, consul.get("bind_interface") or "eth0", host.role, *others
-    )
+    consul = host.subject.consul
+    run_script(host, "network.sh", *_network_arguments(host))
     if host.subject.applications:
         is_all = len(applications) == len(host.subject.applications)
         host.put(SELECTED, "all" if is_all else ",".join(applications) or "none")

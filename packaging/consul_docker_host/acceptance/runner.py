@@ -22,7 +22,7 @@ from docker.errors import DockerException
 from consul_docker_host.acceptance import SCRIPTS
 from consul_docker_host.acceptance.consul import Consul, limits_of
 from consul_docker_host.acceptance.images import ensure_tools, host_image
-from consul_docker_host.acceptance.provision import RESOLV_CONF
+from consul_docker_host.acceptance.provision import RESOLV_CONF, link
 from consul_docker_host.acceptance.report import Report
 from consul_docker_host.acceptance.subject import VARIABLE, Subject
 from consul_docker_host.core.errors import BuildError
@@ -31,9 +31,8 @@ from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import follow
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed import speed
-from consul_docker_host.testbed.engine import LABEL, answering, own_engine, running_engine
+from consul_docker_host.testbed.engine import answering, own_engine, running_engine
 from consul_docker_host.testbed.host import Host
-from consul_docker_host.testbed.images import UNCONFINED
 from consul_docker_host.testbed.lab import Lab
 
 HERE = Path(__file__).absolute().parent
@@ -68,7 +67,13 @@ def engine() -> Iterator[tuple[docker.DockerClient, str | None]]:
 
 
 def run_checks(
-    client: docker.DockerClient, subject: Subject, consul: Consul, *, own: OwnTests | None, keep: bool = False
+    client: docker.DockerClient,
+    subject: Subject,
+    consul: Consul,
+    *,
+    own: OwnTests | None,
+    keep: bool = False,
+    drills: bool = False,
 ) -> Report:
     """Test a package on its distribution; with ``keep``, wait after a failure with the hosts running."""
     report = Report(subject.distribution.name, consul)
@@ -88,7 +93,7 @@ def run_checks(
             lab.probe(image)
             hosts = list(pool.map(boot, ["host"] if subject.no_client else ["host", "client"]))
             if not subject.no_client:
-                _link(client, image, *hosts)
+                link(*hosts)
         limits = limits_of(subject.settings, consul.version, is_init=subject.is_init)
         placed = dict(zip(("container", "client"), (host.container.id for host in hosts), strict=False))
         subject = subject.model_copy(update={**placed, "consul_version": consul.version, "limits": limits})
@@ -100,6 +105,8 @@ def run_checks(
         else:
             if own:
                 _pytest(own.arguments, subject, report, title="own tests", cwd=own.project)
+            if drills:
+                _run_drills(subject, report)
             if keep and report.failed:
                 report.add("removal and upgrade", "skipped", "--keep leaves the failed hosts as they are")
             else:
@@ -114,19 +121,11 @@ def run_checks(
     return report
 
 
-def _link(client: docker.DockerClient, image: str, server: Host, other: Host) -> None:
-    """Join two hosts by a veth pair. A network of Docker would also lead to this machine."""
-    client.containers.run(
-        image,
-        # It has the server's network, and its process 1 is the other host's.
-        ["ip", "link", "add", "cdh-link", "type", "veth", "peer", "name", "cdh-link", "netns", "1"],
-        network_mode=f"container:{server.container.id}",
-        pid_mode=f"container:{other.container.id}",
-        cap_add=["SYS_ADMIN", "NET_ADMIN"],
-        security_opt=list(UNCONFINED),
-        labels={LABEL: str(os.getpid())},
-        remove=True,
-    )
+def _run_drills(subject: Subject, report: Report) -> None:
+    if report.failed:
+        report.add("the drills", "skipped", "they need hosts that pass all other tests")
+    else:
+        _run_ours("drills", subject, report)
 
 
 def _run_ours(module: str, subject: Subject, report: Report) -> None:

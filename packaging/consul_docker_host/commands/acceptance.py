@@ -36,6 +36,7 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
     args: str = "",
     consul: str = "",
     strict: bool = False,
+    drills: bool = False,
 ) -> None:
     """Build your package, then install, use and remove it in a container, and run your own tests there.
 
@@ -63,7 +64,7 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
         with engine() as (client, url):
             for subject in subjects:
                 placed = subject.model_copy(update={"engine": url})
-                reports.append(run_checks(client, placed, agent, own=own, keep=keep))
+                reports.append(run_checks(client, placed, agent, own=own, keep=keep, drills=drills))
                 if junit:
                     reports[-1].write(report_file(Path(junit), reports[-1].name))
     for line in ("== summary", *(line for report in reports for line in report.lines()), f"tested with {agent}"):

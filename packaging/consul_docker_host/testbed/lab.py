@@ -30,6 +30,7 @@ from consul_docker_host.testbed.sources import script
 from consul_docker_host.testbed.speed import scaled
 
 BOOT_SECONDS = 60.0
+SHUTDOWN_SECONDS = 120
 BOOTED = script("booted.sh")
 # How long one question for the boot's end may take, before it is seen whether the container still runs.
 ROUND_SECONDS = 5.0
@@ -181,6 +182,19 @@ def is_booted(host: Host, seconds: float = BOOT_SECONDS) -> bool:
         if host.run(BOOTED, check=False, seconds=ROUND_SECONDS).returncode == 0:
             return True
     return False
+
+
+def shut_down(host: Host) -> None:
+    """Shut the host down in order, with time for its containers to leave DNS."""
+    host.container.stop(timeout=int(scaled(SHUTDOWN_SECONDS)))
+
+
+def power_on(host: Host, connect: Callable[[], None] = lambda: None) -> None:
+    """Boot a host that is shut down; ``connect`` runs as soon as its container does."""
+    host.container.start()
+    connect()
+    if not is_booted(host, SHUTDOWN_SECONDS):
+        raise AssertionError(f"{host.name}: the boot does not end\n{host.report()}")
 
 
 def reboot(host: Host) -> None:

@@ -12,8 +12,7 @@ from pathlib import Path
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import select
 from consul_docker_host.testbed.images import SSHD, base_image, derived_image, prepare, system_recipe
-from consul_docker_host.testbed.lab import is_booted
-from consul_docker_host.testbed.speed import scaled
+from consul_docker_host.testbed.lab import power_on, shut_down
 from consul_docker_host.testbed.with_docker import with_engine
 from tests.support.containers.publishing import LIMITS
 from tests.support.containers.settled import ready_image, settled_image
@@ -63,7 +62,6 @@ ExecStartPre=-ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
 END"""
 CONSUMER = Path(__file__).parents[1] / "programs/consumer.py"
 GUIDE = Path(__file__).parents[3] / "docs/operate/application.md"
-SHUTDOWN_SECONDS = 120
 REQUEST_SECONDS = 3
 
 
@@ -115,15 +113,6 @@ def load_traefik(host):
     program = conda.TRAEFIK.path().read_bytes()
     loader = re.search(rb"/lib[\w/]*/ld-linux[\w.-]+", program)[0].decode()
     load(host, "traefik:v3.7", image_tar({"traefik": program, loader[1:]: Path(loader).read_bytes()}), '["/traefik"]')
-
-
-def shut_down(host):
-    host.container.stop(timeout=int(scaled(SHUTDOWN_SECONDS)))
-
-
-def power_on(host):
-    host.container.start()
-    assert is_booted(host, SHUTDOWN_SECONDS), host.report()
 
 
 def reboot(host):
