@@ -12,11 +12,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from consul_docker_host.core.run import find_program
-from consul_docker_host.core.workspace import cache_folder
 from consul_docker_host.testbed.speed import scaled
 from host_program.system import netns
 from tests.support.needs import need
+from tests.support.tested_consul import PROGRAM
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,9 +66,9 @@ class Judge:
 
 
 def consul_program() -> Path:
-    """Return Consul's program."""
+    """Return the program of the Consul under test."""
     need("consul")
-    return find_program("consul", first=[cache_folder("bin")])
+    return PROGRAM
 
 
 def start_judge(

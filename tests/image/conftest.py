@@ -7,10 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from consul_docker_host.core.workspace import file_digest
+from consul_docker_host.testbed.consul_binary import VERSION
 from tests.image.kit import Made, docker_archive, image_of, inv_image, own_options
 from tests.support.machines.hosts import REGISTRATOR_IMAGE, registrator_tar, tools_tar
 from tests.support.programs.registrator import standin_program
 from tests.support.tested import DIST
+from tests.support.tested_consul import PROGRAM
 from tests.unit.kit import copy_checkout
 
 TOOLS = "tools:latest"
@@ -49,4 +52,6 @@ def made(tmp_path_factory: pytest.TempPathFactory, suite: str, preload: tuple[Pa
         work, f"--suite={suite}", f"--preload={','.join(map(str, preload))}", "--no-proof", *own_options(work)
     )
     assert done.returncode == 0, done.output
-    return Made(work=work, image=image_of(work))
+    made = Made(work=work, image=image_of(work))
+    assert made.manifest.files["usr/bin/consul"].endswith(file_digest(PROGRAM)), f"the image lacks Consul {VERSION}"
+    return made

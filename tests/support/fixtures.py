@@ -11,8 +11,10 @@ import pytest
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.maintainers.runner.results import needs_reason
 from consul_docker_host.testbed.engine import running_engine
+from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab, allow_many_hosts, test_network
 from tests.support.keep import kept_if_failed
+from tests.support.tested_consul import assert_version
 
 
 @pytest.fixture(scope="session")
@@ -26,9 +28,16 @@ def engine() -> Iterator[docker.DockerClient]:
         yield client
 
 
+@contextlib.contextmanager
+def _around(host: Host) -> Iterator[None]:
+    with kept_if_failed(host):
+        assert_version(host, image=host.container.attrs["Image"])
+        yield
+
+
 @pytest.fixture(scope="session")
 def lab(engine: docker.DockerClient) -> Iterator[Lab]:
     """Give the network of this process, and hosts in it."""
     allow_many_hosts()
     with test_network(engine) as network:
-        yield Lab(client=engine, network=network, around=kept_if_failed)
+        yield Lab(client=engine, network=network, around=_around)

@@ -12,6 +12,7 @@ from consul_docker_host.maintainers.runner.results import NEEDS_CONSUL, needs_in
 from consul_docker_host.testbed import NeedsRootError, tools
 from consul_docker_host.testbed.consul_binary import VERSION
 from pyinfra_deploy.sources import host_module
+from tests.support.tested_consul import pin_program
 
 releases = host_module("consul.releases")
 is_present = functools.cache(tools.is_present)
@@ -24,6 +25,7 @@ def need(*names):
 
 
 def pytest_configure(config):
+    pin_program()
     config.addinivalue_line("markers", "needs(*names): root, fpm, consul, or entries of system-packages.toml")
     config.addinivalue_line("markers", "needs_consul(name): an entry of host_program/consul/releases.py")
 

@@ -19,6 +19,7 @@ from tests.support.machines.hosts import SETTINGS_PATH, Uplink, settings_text, s
 from tests.support.machines.lan import Lan, running_lan
 from tests.support.machines.snapshot import Scene, resumed
 from tests.support.tested import DIST
+from tests.support.tested_consul import assert_version
 
 HERE = Path(__file__).resolve().parent
 
@@ -53,6 +54,7 @@ def boot(guests: Sequence[Guest]) -> None:
 
     def wait(guest: Guest) -> None:
         assert guest.wait_for_boot() == "running", guest.report()
+        assert_version(guest, image=str(guest.plan.disk.root))
 
     with ThreadPoolExecutor(max_workers=len(guests)) as pool:
         list(pool.map(wait, guests))
@@ -105,7 +107,10 @@ class Lab:
     def resumed(self, name: str, *plans: Plan, settle: Callable[[Sequence[Guest]], object] = boot) -> tuple[Guest, ...]:
         """Give guests that were booted and settled once for this content, resumed from there (a scene)."""
         scene = Scene(name=name, plans=plans, settle=settle)
-        return self.stack.enter_context(resumed(scene, self.lan, self.folder))
+        guests = self.stack.enter_context(resumed(scene, self.lan, self.folder))
+        for guest in guests:
+            assert_version(guest, image=str(guest.plan.disk.root))
+        return guests
 
 
 @pytest.fixture(scope="module")

@@ -15,9 +15,8 @@ from typing import Any
 
 from consul_docker_host.compose.project_name import VARIABLE, name_in_env_file
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.programs import find_fpm
-from consul_docker_host.core.run import find_program
-from consul_docker_host.core.workspace import Workspace, cache_path, content_key, file_digest, write_text
+from consul_docker_host.core.programs import find_fpm, find_validator
+from consul_docker_host.core.workspace import Workspace, content_key, file_digest, write_text
 from consul_docker_host.package.overlay_files import overlay_key
 from consul_docker_host.settings.sources import PROJECT_FILE, Source
 
@@ -72,7 +71,7 @@ def build_key(work: Workspace, *, backend: str, targets: tuple[str, ...], settin
     parts: list[bytes | str] = [sys.version, os.environ.get("SOURCE_DATE_EPOCH", ""), backend, *targets]
     # `auto` depends on whether fpm is installed, so the fpm that it would use is part of the key.
     parts.append(str(find_fpm() if backend != "nfpm" else None))
-    parts += [str(find_program(name, first=[cache_path("bin")])) for name in PARSER_PROGRAMS]
+    parts += [str(find_validator(name)) for name in PARSER_PROGRAMS]
     for path in input_files(work):
         parts += [str(path.relative_to(work.root)), path.read_bytes()]
     for source in settings:

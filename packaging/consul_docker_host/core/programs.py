@@ -24,6 +24,8 @@ GEMS_VARIABLE = "FPM_GEMS"
 GEMS_HINT = f"without RubyGems, set {GEMS_VARIABLE} to a directory with the gems of locks/fpm.sha256"
 # The digest of each gem, as sha256sum prints it.
 GEMS_LOCK = ROOT / "locks" / "fpm.sha256"
+# Names the version of Consul for a run of the tests.
+CONSUL_VARIABLE = "CONSUL_DOCKER_HOST_TEST_CONSUL"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,6 +34,11 @@ class Fpm:
 
     program: Path
     environment: Mapping[str, str] = field(default_factory=dict)
+
+
+def find_validator(name: str) -> Path | None:
+    """Return the program that validates a build: that of the Consul under test, else the cache's, else the PATH's."""
+    return find_program(name, first=[cache_path("bin", os.environ.get(CONSUL_VARIABLE, "")), cache_path("bin")])
 
 
 def cached_fpm_folder() -> Path:

@@ -19,6 +19,7 @@ from consul_docker_host.core.architectures import ARCHITECTURES, own_architectur
 from consul_docker_host.core.download import check_digest, fetch
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
+from consul_docker_host.core.programs import CONSUL_VARIABLE
 from consul_docker_host.core.workspace import ROOT, cache_path, content_key, replacing
 from consul_docker_host.testbed.golang import build_program
 
@@ -26,7 +27,7 @@ from consul_docker_host.testbed.golang import build_program
 # "check" runs tests with the others.
 VERSIONS = ("1.14.11", "1.22.7", "2.0.4", "2.1.0")
 # Names another version for a run of the tests.
-VARIABLE = "CONSUL_DOCKER_HOST_TEST_CONSUL"
+VARIABLE = CONSUL_VARIABLE
 VERSION = os.environ.get(VARIABLE) or VERSIONS[0]
 SOURCE = ROOT / "packaging" / "testbed" / "consul"  # go.mod and go.sum, and the package's files
 RELEASES = "https://releases.hashicorp.com"

@@ -12,11 +12,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 from consul_docker_host.core import programs
 from consul_docker_host.core.errors import Mistakes
+from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import find_program, interrupt, run
 from consul_docker_host.core.workspace import ROOT, cache_folder, cache_path
 from consul_docker_host.testbed import system_packages
-from consul_docker_host.testbed.consul_binary import consul_binary
+from consul_docker_host.testbed.consul_binary import VERSION, VERSIONS, consul_binary, consul_folder
 from consul_docker_host.testbed.golang import actionlint_name, actionlint_program
 
 REMEDIES = {
@@ -40,11 +41,16 @@ def is_present(need: str) -> bool:
     probes: dict[str, Callable[[], object]] = {
         "root": lambda: os.geteuid() == 0 and run(["unshare", "--net", "--mount", "true"], check=False).returncode == 0,
         "fpm": programs.find_fpm,
-        "consul": lambda: find_program("consul", first=[cache_path("bin")]),
+        "consul": _has_consul,
         "actionlint": lambda: cache_path("go", actionlint_name()).exists(),
         "micromamba": lambda: find_program("micromamba"),
     }
     return bool(probes[need]()) if need in probes else packages()[need].is_present()
+
+
+def _has_consul() -> bool:
+    """Return whether the cache has the pinned Consul; one on the PATH may have any version."""
+    return (consul_folder() / "consul").exists()
 
 
 def remedies(needs: Collection[str]) -> Iterator[str]:
@@ -71,7 +77,7 @@ def install(needs: Sequence[str], meanwhile: Callable[[], None] = lambda: None) 
         other = pool.submit(meanwhile)
         try:
             for need, (title, installer) in installers.items():
-                # Containers get the pinned Consul, also where the machine has one of its own.
+                # A Consul that is in the cache may still lack its link.
                 if need in needs and (need == "consul" or not is_present(need)):
                     with mistakes.collected(), stage(title):
                         installer()
@@ -84,9 +90,15 @@ def install(needs: Sequence[str], meanwhile: Callable[[], None] = lambda: None) 
 
 
 def link_consul() -> None:
-    """Get the pinned Consul, and link it where the validators look for it unless the machine has its own."""
-    binary = consul_binary()
-    if not is_present("consul"):
-        link = cache_folder("bin") / "consul"
-        link.unlink(missing_ok=True)
-        link.symlink_to(binary)
+    """Get the pinned Consul, and link it where the validators of a tested build look for it.
+
+    Other builds get the default version, unless the machine has its own Consul.
+    """
+    binary, folders = consul_binary(), [cache_folder("bin", VERSION)]
+    if VERSIONS[0] == VERSION and not find_program("consul", first=[cache_path("bin")]):
+        folders.append(cache_folder("bin"))
+    with Lock(binary.parent / "lock"):
+        for link in (folder / "consul" for folder in folders):
+            if link.resolve() != binary.resolve():
+                link.unlink(missing_ok=True)
+                link.symlink_to(binary)

@@ -20,8 +20,9 @@ from functools import partial
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.programs import find_validator
 from consul_docker_host.core.run import Result, find_program, run
-from consul_docker_host.core.workspace import cache_path, content_key
+from consul_docker_host.core.workspace import content_key
 from consul_docker_host.package.plan import Entry, Plan
 from consul_docker_host.verify.memory import remember, was_accepted
 from consul_docker_host.verify.rules import UNIT_FOLDERS, Finding, is_own_unit
@@ -103,7 +104,7 @@ class Parser:
 
     def validate(self, plan: Plan) -> Answer:
         """Run the program on the tree, unless it accepted the same content before."""
-        program = find_program(self.program, first=[cache_path("bin")])
+        program = find_validator(self.program)
         if not program:
             return self._answer(Verdict.missing)
         key = self._key(plan, program)

@@ -10,13 +10,13 @@ import pytest
 
 from consul_docker_host.core.programs import find_program
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import cache_path
 from consul_docker_host.package.render import write_tree
 from consul_docker_host.package.standalone import UnsupportedError, render_standalone, unit_word
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.verify.parsers import check_rules
 from host_program.consul import access, advertise
 from host_program.consul.rendering import render
+from tests.host.judge import consul_program
 from tests.unit.kit import fake_program
 
 OWN = "etc/consul-standalone"
@@ -36,8 +36,6 @@ RICH = {
     "REGISTRATOR_OPTIONS": "-explicit",
 }
 TLS = {name: f"/etc/{name}" for name in ("CA_FILE", "CERT_FILE", "KEY_FILE")}
-# Taken before a fixture replaces the cache.
-CACHED = cache_path("bin")
 
 
 def files_of(plan, work, keys):
@@ -120,7 +118,7 @@ def test_a_token_is_left_out_if_the_host_s_consul_lacks_its_key(plan, shared_wor
 @pytest.mark.slow
 @pytest.mark.needs("consul")
 def test_consul_accepts_the_tokens_that_are_written_for_it(plan, shared_work, tmp_path):
-    consul = find_program("consul", first=[CACHED])
+    consul = consul_program()
     assert "agent" in prepared(plan, shared_work, tmp_path, consul.parent)[0]
     (tmp_path / "test.json").write_text(json.dumps({"data_dir": str(tmp_path), "bind_addr": "192.0.2.1"}))
     run([str(consul), "validate", str(tmp_path)])
@@ -142,7 +140,7 @@ def test_the_programs_accept_their_files(plan, shared_work, tmp_path, keys):
     run([str(find_program("dnsmasq")), "--test", f"--conf-file={tmp_path}/etc/dnsmasq.d/consul-standalone.conf"])
     # This machine may have no default route, and no user consul.
     (tmp_path / OWN / "test.json").write_text(json.dumps({"data_dir": str(tmp_path), "bind_addr": "192.0.2.1"}))
-    run([str(find_program("consul", first=[CACHED])), "validate", str(tmp_path / OWN)])
+    run([str(consul_program()), "validate", str(tmp_path / OWN)])
     rules = tmp_path / OWN / "guard.nft"
     rules.write_text(rules.read_text().replace('"consul"', "1"))
     assert check_rules(find_program("nft"), rules).output == ""

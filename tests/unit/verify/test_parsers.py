@@ -3,23 +3,20 @@
 from __future__ import annotations
 
 import json
-import os
 from pathlib import Path
 
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.run import find_program, run
-from consul_docker_host.core.workspace import Workspace, cache_path
+from consul_docker_host.core.run import run
+from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.plan import Plan
-from consul_docker_host.testbed.consul_binary import VARIABLE
 from consul_docker_host.verify import validate_tree, verdict_lines
 from consul_docker_host.verify.parsers import PARSERS, Answer, Verdict, validate_consul
 from host_program.consul.rendering.render import tls_settings
+from tests.host.judge import consul_program
 from tests.unit.kit import ARCHIVE_KEY, RICH, copy_checkout, fake_program, path_with, plan_of
 
-# Found before the tests get a cache of their own.
-CONSUL = find_program("consul", first=[cache_path("bin")])
 PROGRAMS = {parser.program: parser for parser in PARSERS}
 
 
@@ -257,8 +254,7 @@ def test_a_program_that_refuses_everything_refuses_no_package(
 @pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
 @pytest.mark.slow
 def test_files_that_only_a_host_has_are_judged_by_samples(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert CONSUL, "it is needed here: ./inv setup.system"
-    monkeypatch.setenv("PATH", path_with(CONSUL.parent))
+    monkeypatch.setenv("PATH", path_with(consul_program().parent))
     keys = ("gossip_key", "ca", "cert", "key", "agent_token", "dns_token", "services_token")
     plan = plan_of(work, "".join(["[consul]\nacl = 'deny'\n", *(f'{key}_file = "/etc/x/{key}"\n' for key in keys)]))
     assert answers(plan)["consul"].verdict is Verdict.accepted
@@ -267,9 +263,7 @@ def test_files_that_only_a_host_has_are_judged_by_samples(work: Workspace, monke
 @pytest.fixture
 def consul() -> Path:
     """Give Consul's program, in the version that this run of the tests may name."""
-    assert CONSUL, "it is needed here: ./inv setup.system"
-    assert f"v{os.environ.get(VARIABLE, '')}" in run([str(CONSUL), "version"]).stdout
-    return CONSUL
+    return consul_program()
 
 
 @pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")

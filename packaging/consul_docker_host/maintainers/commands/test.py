@@ -3,8 +3,10 @@
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
 from __future__ import annotations
 
+import contextlib
+import os
 import shlex
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -179,12 +181,27 @@ def _test(
     for error in suites.install_tools(needed, with_slow=not chosen.is_default, meanwhile=meanwhile).errors:
         say(f"warning: {error}")
     if any(suites.SUITES[name].takes_packages for name in needed if name in suites.SUITES):
-        build_into(suites.tested(work), *ALL, settings=settings)
+        with _pinned_validator():
+            build_into(suites.tested(work), *ALL, settings=settings)
     steps = {
         "lint": lambda: linters.lint(work, without=suites.lacking("lint")),
         "verify": lambda: _verify_step(settings),
     }
     return suites.run_suites(names, steps=steps, choice=chosen, args=args)
+
+
+@contextlib.contextmanager
+def _pinned_validator() -> Iterator[None]:
+    """Let a build validate with the Consul of the tests, also where the machine has one of its own."""
+    from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
+
+    is_named = bool(os.environ.get(VARIABLE))
+    os.environ[VARIABLE] = VERSION
+    try:
+        yield
+    finally:
+        if not is_named:
+            del os.environ[VARIABLE]
 
 
 def _make_base_images(names: Collection[str]) -> None:
@@ -202,7 +219,8 @@ def _verify_step(settings: Given) -> dict[str, str]:
     from consul_docker_host.maintainers.runner import suites
 
     try:
-        verify(settings=settings, strict=not suites.lacking("verify"))
+        with _pinned_validator():
+            verify(settings=settings, strict=not suites.lacking("verify"))
     except BuildError as error:
         say(str(error))
         return {"verify": str(error)}
@@ -217,7 +235,8 @@ def repeat_test(name: str, *, times: str = "20", load: str = "0", long: bool = F
     wanted = repeat.wanted(work, name, times=times, load=load, is_long=long)
     suites.prepare(work, (wanted.suite,))
     if suites.SUITES[wanted.suite].takes_packages:
-        build_into(suites.tested(work), *ALL)
+        with _pinned_validator():
+            build_into(suites.tested(work), *ALL)
     repeat.repeat(work, wanted)
 
 

@@ -10,7 +10,8 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.maintainers.runner.choices import Choice
 from consul_docker_host.maintainers.runner.results import Case, Outcome, SuiteResult
-from consul_docker_host.testbed.tools import remedies
+from consul_docker_host.testbed.consul_binary import VERSION
+from consul_docker_host.testbed.tools import is_present, remedies
 
 LISTED = 30  # failures
 
@@ -23,6 +24,8 @@ def conclude(results: Sequence[SuiteResult], choice: Choice, *, seconds: float) 
         say(f"== reports: {choice.junit}")
     took = ", ".join(f"{result.suite} {result.seconds:.0f} s" for result in results)
     say(f"== {took or 'nothing to run'}" + (f"; together {seconds:.0f} s" if len(results) > 1 else ""))
+    if any(result.suite != "lint" for result in results):
+        say(f"== tested with Consul {VERSION}" if is_present("consul") else f"== Consul {VERSION} is missing")
     cases = [case for result in results for case in result.cases]
     count = Counter(case.outcome for case in cases)
     bad = count[Outcome.failed] + count[Outcome.error]

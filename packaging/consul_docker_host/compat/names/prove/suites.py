@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from consul_docker_host.core.programs import find_validator
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.maintainers.runner.suites import SUITE_TIMEOUT, scenario_options
@@ -18,6 +19,6 @@ def story_options(work: Workspace, *, distro: str, story: str) -> str:
 
 def ensure_consul() -> None:
     """Link a Consul where the validators look for it, unless the machine has its own."""
-    if not tools.is_present("consul"):
+    if not find_validator("consul"):
         with stage("downloading or building Consul"):
             tools.link_consul()
