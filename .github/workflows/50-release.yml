@@ -1,7 +1,7 @@
 # A tag, which `./inv release` pushes: the packages and the builder's wheel and sdist are built on two runners, compared
 # byte for byte, attested, and published with the notes of CHANGELOG.md. The packages are also signed into the repository
-# on GitHub Pages, and installed from there. Nothing is published until the tests have passed with every Consul and on every
-# distribution. CONTRIBUTING.md has what it needs.
+# on GitHub Pages, and installed from there. Nothing is published until the tests have passed with every Consul, also the
+# newest, and on every distribution. CONTRIBUTING.md has what it needs.
 name: release
 
 on:
@@ -26,6 +26,11 @@ jobs:
 
   distributions:
     uses: ./.github/workflows/20-pr-install.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
+    permissions:
+      contents: read
+
+  consul:
+    uses: ./.github/workflows/45-weekly-consul.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
     permissions:
       contents: read
 
@@ -79,7 +84,7 @@ jobs:
           subject-path: dist-one/consul?docker?host*
 
   repository:
-    needs: [compare, check, distributions]
+    needs: [compare, check, distributions, consul]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     environment: release

@@ -44,6 +44,7 @@ HELP = {
     "test.own.consul": "Consul to test with: the program, HashiCorp's zip or a deb (default: that of consul.version)",
     "test.own.strict": "fail instead of testing with another Consul than that of the settings",
     "drills": "also reboot the client, take the server away, rotate the secrets, and restore a backup",
+    "test.consul.consul": "release such as 2.0.4, series such as 2.0, or latest (default: that of the other tests)",
     "upgrade_from": "an earlier .deb or .rpm from which the upgrade is tested",
     "tests": "your own pytest files or directories, separated by commas (default: the project's tests/)",
     "verify.strict": "fail if a validator is missing; as root, install all of them first",

@@ -1,9 +1,10 @@
-"""Find HashiCorp's site of releases, and the newest release of a series in its index."""
+"""Find HashiCorp's site of releases, and the newest release in its index, of all or of a series."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import tempfile
 from pathlib import Path
 
@@ -30,22 +31,30 @@ def release_of(version: str) -> str:
     """
     if version.count(".") != 1:
         return version
-    url = f"{mirror() or RELEASES}/index.json"
     exact = f'name a release instead of the series, such as consul.version = "{version}.0"'
+    return _newest(f"{version}.", what=f"Consul {version}", exact=exact)
+
+
+def latest_release() -> str:
+    """Return the newest free release of all series."""
+    return _newest("", what="Consul", exact="name a release")
+
+
+def _newest(prefix: str, *, what: str, exact: str) -> str:
+    url = f"{mirror() or RELEASES}/index.json"
     try:
         with tempfile.TemporaryDirectory(prefix="consul-") as scratch:
             index = json.loads(fetch(url, Path(scratch, "index.json"), connect=FIRST_ANSWER_SECONDS).read_bytes())
-        names = list(index["versions"].keys())
+        names: list[str] = list(index["versions"].keys())
     except OSError as error:
-        reason = f"cannot find the newest release of Consul {version}: {url}: {getattr(error, 'reason', error)}"
+        reason = f"cannot find the newest release of {what}: {url}: {getattr(error, 'reason', error)}"
         raise BuildError(reason, hint=f"set {MIRROR_VARIABLE} to a mirror of the site, or {exact}") from error
     except (ValueError, LookupError, TypeError, AttributeError) as error:
         raise BuildError(
             f"{url}: is not an index of releases", hint=f"check the proxy or mirror, or {exact}"
         ) from error
     # Enterprise builds and previews have a suffix: 2.0.5+ent, 2.1.0-rc1.
-    endings = [name.removeprefix(f"{version}.") for name in names if name.startswith(f"{version}.")]
-    patches = [int(ending) for ending in endings if ending.isdecimal()]
-    if not patches:
-        raise BuildError(f"{url}: has no free release of Consul {version}", hint="choose a series that it lists")
-    return f"{version}.{max(patches)}"
+    free = [name for name in names if name.startswith(prefix) and re.fullmatch(r"\d+\.\d+\.\d+", name, re.ASCII)]
+    if not free:
+        raise BuildError(f"{url}: has no free release of {what}", hint="choose a series that it lists")
+    return max(free, key=lambda name: [int(number) for number in name.split(".")])

@@ -41,6 +41,7 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "test": test.run_all_tests,
     "test.attack": test.run_attack_tests,
     "test.clients": test.run_client_tests,
+    "test.consul": test.run_consul_tests,
     "test.deploy": test.run_deploy_tests,
     "test.image": test.run_image_tests,
     "test.install": test.run_install_tests,

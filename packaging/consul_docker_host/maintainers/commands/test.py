@@ -154,6 +154,25 @@ def run_image_tests(*, long: bool = False, strict: bool = False, args: str = "")
     _test_suite("image", long=long, strict=strict, args=args)
 
 
+def run_consul_tests(*, consul: str = "") -> None:
+    """Test one version of Consul: the drills of `cdh test`, and the tests of its undocumented details.
+
+    docs/concepts/consul-internals.md names those tests. A version that cannot be downloaded is refused.
+    """
+    from consul_docker_host.maintainers.runner import consul as runner
+    from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
+
+    work = Workspace()
+    tests, release = runner.named_tests(work), runner.get_release(consul or VERSION)
+    if release != VERSION:
+        runner.run_again_with(work, release)
+        return
+    # The drills need the tools of the install suite.
+    _prepare_tests(work, {*tests, "install"}, with_slow=True, settings=NOTHING_GIVEN)
+    consul_binary()
+    runner.run_tests(work, tests)
+
+
 def _test_suite(name: str, *, long: bool, strict: bool, args: str, keep: bool = False) -> None:
     from consul_docker_host.maintainers.runner.choices import Choice
 
@@ -177,17 +196,23 @@ def _test(
         say(f"== shard {chosen.shard}: {', '.join(needed) or 'nothing'}")
     if chosen.is_flavour and (unaffected := [name for name in needed if name in OF_SOURCES]):
         say(f"== {chosen.settings}: has no effect on {', '.join(unaffected)}")
-    meanwhile = partial(_make_base_images, needed)
-    for error in suites.install_tools(needed, with_slow=not chosen.is_default, meanwhile=meanwhile).errors:
-        say(f"warning: {error}")
-    if any(suites.SUITES[name].takes_packages for name in needed if name in suites.SUITES):
-        with _pinned_validator():
-            build_into(suites.tested(work), *ALL, settings=settings)
+    _prepare_tests(work, needed, with_slow=not chosen.is_default, settings=settings)
     steps = {
         "lint": lambda: linters.lint(work, without=suites.lacking("lint")),
         "verify": lambda: _verify_step(settings),
     }
     return suites.run_suites(names, steps=steps, choice=chosen, args=args)
+
+
+def _prepare_tests(work: Workspace, names: Collection[str], *, with_slow: bool, settings: Given) -> None:
+    """Install the tools of these suites as far as possible, and build the packages if one of them takes any."""
+    from consul_docker_host.maintainers.runner import suites
+
+    for error in suites.install_tools(names, with_slow=with_slow, meanwhile=partial(_make_base_images, names)).errors:
+        say(f"warning: {error}")
+    if any(suites.SUITES[name].takes_packages for name in names if name in suites.SUITES):
+        with _pinned_validator():
+            build_into(suites.tested(work), *ALL, settings=settings)
 
 
 @contextlib.contextmanager

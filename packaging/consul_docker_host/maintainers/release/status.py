@@ -39,7 +39,8 @@ for name in release github-pages; do
   gh api --method PUT "$api/environments/$name" -F "${policy}[protected_branches]=false" \\
     -F "${policy}[custom_branch_policies]=true"
   gh api --method POST "$api/environments/$name/deployment-branch-policies" -f 'name=v*' -f type=tag
-done"""
+done
+sudo ./inv test.consul --consul latest  # first of all; or on GitHub: gh workflow run consul"""
 PLAIN = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+")
 # The two copies differ in their path, its length, and the time zone.
 COPIES = {"one": "UTC", "another directory": "Pacific/Kiritimati"}

@@ -62,6 +62,8 @@ def repeat_command(case: Case, *, is_long: bool = False) -> str:
     long = " --long" if is_long else ""
     if case.suite in {"lint", "verify"}:
         return f"./inv {case.suite}"
+    if case.suite == "drills":
+        return "./inv test.own --drills --strict"
     file, _, test = case.name.partition("::")
     if not file.startswith("tests/"):
         return f"./inv test.{case.suite}{long}"
