@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.core.workspace import file_digest
+from consul_docker_host.image.manifest import digest_of
 from consul_docker_host.testbed.consul_binary import VERSION
 from tests.image.kit import Made, docker_archive, image_of, inv_image, own_options
 from tests.support.machines.hosts import REGISTRATOR_IMAGE, registrator_tar, tools_tar
@@ -53,5 +53,5 @@ def made(tmp_path_factory: pytest.TempPathFactory, suite: str, preload: tuple[Pa
     )
     assert done.returncode == 0, done.output
     made = Made(work=work, image=image_of(work))
-    assert made.manifest.files["usr/bin/consul"].endswith(file_digest(PROGRAM)), f"the image lacks Consul {VERSION}"
+    assert made.manifest.files["usr/bin/consul"].endswith(digest_of(PROGRAM)), f"the image lacks Consul {VERSION}"
     return made
