@@ -79,7 +79,8 @@ def _catch_up(agent: Client) -> bool:
     if agent.read("agent/self").text("Stats", "raft", "state") != "Follower":
         return False
     # The transaction leaves no key, and its answer has its place in the log.
-    steps = [{"KV": {"Verb": verb, "Key": f"{PROGRAM}/backup"}} for verb in ("set", "delete")]
+    key = f"{PROGRAM}/backup"
+    steps = [{"KV": {"Verb": "set", "Key": key, "Value": "MQ=="}}, {"KV": {"Verb": "delete", "Key": key}}]
     status, body = agent.request("PUT", "txn", json.dumps(steps).encode())
     if status != http.OK:
         return False

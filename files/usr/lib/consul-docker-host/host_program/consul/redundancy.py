@@ -14,7 +14,9 @@ HAD_THREE = f"{PROGRAM}/three-servers"
 def note_count(host: Host, count: int) -> None:
     """Record in the cluster that it has had this many servers, if they survive the loss of one."""
     if count >= REDUNDANT and not had_three(host):
-        api.fetch(host, f"kv/{HAD_THREE}", method="PUT", token=api.read_token(host, "MANAGEMENT_TOKEN_FILE"))
+        token = api.read_token(host, "MANAGEMENT_TOKEN_FILE")
+        # Consul does not promise to accept an empty value.
+        api.fetch(host, f"kv/{HAD_THREE}", method="PUT", token=token, content=b"1")
 
 
 def had_three(host: Host) -> bool:
