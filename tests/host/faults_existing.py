@@ -330,11 +330,14 @@ FAULTS = {
         files=existing(f'client_addr = "{ADDRESS}"\nnode_name =\n'),
     ),
     "no server answers that a file of /etc/consul.d names": not_joined(
-        "nothing",
+        "nothing\n[INFO]  agent: (LAN) joined: number_of_nodes=1",
         "no answer from 10.0.0.7",
         "correct retry_join in /etc/consul.d/site.hcl:1",
         own="",
         site='retry_join = ["10.0.0.7"]\n',
+    ),
+    "the reason of a failed join is unknown": not_joined(
+        "the moon is down", "Consul's log: the reason has a form that this package", "see journalctl -u consul"
     ),
     "a server is down": not_joined(
         "Failed to join 10.0.0.9:8301: dial tcp 10.0.0.9:8301: connect: connection refused",

@@ -76,6 +76,13 @@ def test_consul_asks_itself_where_root_finds_nothing(cloud: FakeHost) -> None:
     assert not (cloud.root / "run/consul-docker-host/cloud-servers").exists()
 
 
+@pytest.mark.parametrize(("line", "is_unknown"), [(NOTHING, False), (NOTHING.replace("No servers", "Moon"), True)])
+def test_an_unknown_log_is_reported(cloud: FakeHost, capsys, line: str, is_unknown: bool) -> None:
+    answer(cloud, NEWER)
+    assert answer(cloud, line) == {"retry_join": [ASKED, "10.0.0.9"]}
+    assert ("does not know" in capsys.readouterr().err) == is_unknown
+
+
 @pytest.mark.parametrize("word", ["password=hunter2", "secret_access_key=hunter2", "my_token=hunter2"])
 def test_consul_gets_no_credentials_that_it_would_show(cloud: FakeHost, word: str) -> None:
     """Its API shows passwords to every container, and its log shows the keys as well."""

@@ -104,7 +104,7 @@ def has_leader(access: Access, address: str) -> bool:
 
 
 def probe(access: Access, address: str) -> Reply:
-    """Ask a server for its leader. One that is unreachable, silent, or not certified by the CA counts as having none."""
+    """Ask a server for its leader. One that is unreachable, silent, or not certified by the CA has none."""
     method = SIGN if access.kind == WITHOUT_CERTIFICATE else LEADER
     # Since Consul 1.15, a server refuses to sign for a request without its datacenter.
     call = b"\x82" + _pack(b"ServiceMethod") + _pack(method) + _pack(b"Seq") + b"\x01"

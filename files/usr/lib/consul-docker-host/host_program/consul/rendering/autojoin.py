@@ -23,6 +23,7 @@ from host_program.consul.config.redact import without_secrets
 from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.settings import Host, is_address
 from host_program.system.files import read_text, write_private
+from host_program.system.output import warn
 from host_program.system.process import background, have, timeout_factor
 
 PROVIDER = "provider="
@@ -34,6 +35,7 @@ ATTEMPTS = 20
 NO_SERVER = "the-cloud-has-named-no-server.invalid"
 JOINING = re.compile(r"\(LAN\) joining: (.*)\n")
 WITHOUT = re.compile("will retry|No servers to join|Join cluster failed")
+NONE_FOUND = "No servers to join"
 
 
 def find(host: Host) -> bool:
@@ -113,6 +115,8 @@ def _ask_cloud(asked: list[str], directory: str) -> list[str]:
                     words = re.findall(r"[0-9A-Fa-f.:]+", joining[1])
                     return [word for word in words if is_address(word)]
                 if WITHOUT.search(text):
+                    if NONE_FOUND not in text:
+                        warn("Consul logs the cloud's servers in a form that this package does not know; upgrade it")
                     break
                 time.sleep(0.05)
         return []

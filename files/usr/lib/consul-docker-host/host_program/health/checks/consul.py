@@ -239,10 +239,12 @@ def _why_unsigned(facts: Facts, error: JoinError) -> tuple[str, str]:
         )
     if is_refused:
         return ", and the servers refuse its token", f"{SET} AGENT_TOKEN_FILE=FILE (a token with node:write)"
-    if outage and outage.leading:
-        return f"; {outage.leading} answers now, and has a leader", reasons.returning(facts, outage)
-    if outage and outage.unknown:
-        return f"; {outage.unknown}", reasons.after_unknown_answer(facts, outage)
+    if outage and (outage.leading or outage.unknown):
+        return (
+            (f"; {outage.leading} answers now, and has a leader", reasons.returning(facts, outage))
+            if outage.leading
+            else (f"; {outage.unknown}", reasons.after_unknown_answer(facts, outage))
+        )
     if error.cause == join.OTHER:
         return f": {error.target}: {error.reason}", f"compare the clocks, and run {on_servers}"
     return ", and the servers have no leader", f"{on_servers} reports why"

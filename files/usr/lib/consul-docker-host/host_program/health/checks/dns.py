@@ -51,7 +51,8 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif not reply.is_known:
         yield warn(f"Consul's DNS answers at port {port}, but does not know {facts.consul_name}", nameless(facts))
     else:
-        yield from [*_truncation(facts), *_recursors(facts)] or [ok(f"Consul's DNS answers at port {port}")]
+        warnings = [*_unknown_error(facts), *_truncation(facts), *_recursors(facts)]
+        yield from warnings or [ok(f"Consul's DNS answers at port {port}")]
 
 
 def settings_of(facts: Facts) -> dict[str, Any]:
@@ -65,6 +66,14 @@ def _stale(facts: Facts) -> Finding:
         f"since an outage, Consul's cache gives outdated answers or none for: {shorten(', '.join(facts.cache.stale))}",
         restart_unless_watched(facts, is_watched=facts.cache.is_watched),
     )
+
+
+def _unknown_error(facts: Facts) -> Iterator[Finding]:
+    if error := facts.cache.unknown:
+        yield warn(
+            f"Consul's cache may be outdated; it logs an error that this package does not know: {error}",
+            f"if names are outdated: systemctl restart {facts.host.built_in.consul_unit}",
+        )
 
 
 def _truncation(facts: Facts) -> Iterator[Finding]:

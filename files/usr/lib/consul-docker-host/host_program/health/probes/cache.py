@@ -15,7 +15,7 @@ from host_program.health.probes.consul import Agent
 from host_program.settings import Host
 from host_program.system import dns_client
 from host_program.system.dns_client import Reply
-from host_program.system.output import Failure
+from host_program.system.output import Failure, shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
 from host_program.system.threads import Future
@@ -23,6 +23,9 @@ from host_program.system.threads import Future
 # A name without a connection tries again, and logs its failure, more often than this.
 RECENT = "--since=-200s"
 FAILED = re.compile(r'subscribe call failed.*?[ "]key(?:=|":")([A-Za-z0-9_-]{1,63})\b')
+# The part of Consul that keeps the cached services has no other error than the one above, whatever its key is.
+ERROR = re.compile(r"^(?:\S+ ){0,2}\[ERROR\]\s+agent\.rpcclient\.health: (.*)", re.MULTILINE)
+KNOWN = re.compile("subscribe call failed.* key=")
 NAMES_LIMIT = 16
 # The type, class, time to live and length of a record with an IPv4 address.
 ADDRESS = re.compile(rb"\0\x01\0\x01.{4}\0\x04(.{4})", re.DOTALL)
@@ -32,10 +35,14 @@ NEW_NAMES, NODES = "new names", "nodes"
 
 
 class Cache(NamedTuple):
-    """The services for which DNS differs from the catalogue, and whether the package corrects that by itself."""
+    """The services for which DNS differs from the catalogue, and whether the package corrects that by itself.
+
+    ``unknown`` is a recent error of the cache that does not show which names it concerns.
+    """
 
     stale: tuple[str, ...] = ()
     is_watched: bool = False
+    unknown: str = ""
 
 
 def look(host: Host, agent: Agent, unit: Unit, port: int) -> Cache:
@@ -45,7 +52,7 @@ def look(host: Host, agent: Agent, unit: Unit, port: int) -> Cache:
     log = run("journalctl", "-q", "-o", "cat", RECENT, "-n", "2000", f"_SYSTEMD_INVOCATION_ID={unit.invocation}").out
     names = list(dict.fromkeys(reversed(FAILED.findall(log))))[:NAMES_LIMIT]
     if not names:
-        return Cache()
+        return Cache(unknown=next((shorten(each) for each in ERROR.findall(log) if not KNOWN.match(each)), ""))
     from host_program.consul.outage import lookout  # noqa: PLC0415 - a healthy host does not need it
 
     domain = agent.itself.text("DebugConfig", "DNSDomain")

@@ -55,6 +55,10 @@ JOINED = re.compile(r"Join cluster completed|\(LAN\) joined")
 # With auto_encrypt, a client asks each server for its certificate before it serves anything.
 UNSIGNED = re.compile(r'AutoEncrypt.Sign RPC failed: addr(?:ess)?="?(?P<target>[^\s"]+)"? error="?(?P<reason>.*?)"?$')
 SIGNED = re.compile("automatically upgraded to TLS|Started (?:DNS|HTTP)")
+# Any other error of the part of Consul that asks for the certificate.
+NOT_SIGNED = re.compile(r"(?:\S+ ){0,2}\[ERROR\]\s+agent\.auto_config: (.*)")
+# This stands for the server if a failure is logged in an unknown form.
+LOG = "Consul's log"
 
 
 class JoinError(NamedTuple):
@@ -67,6 +71,9 @@ class JoinError(NamedTuple):
     target: str
     reason: str
     detail: str = ""
+
+
+UNKNOWN = JoinError(OTHER, LOG, "the reason has a form that this package does not know")
 
 
 def look(unit: Unit) -> JoinError | None:
@@ -93,15 +100,18 @@ def read_log(unit: Unit) -> str:
 def parse_unsigned(text: str) -> JoinError | None:
     """Return why no server has signed a client's certificate; a server's answer tells more than its silence."""
     last: dict[str, JoinError] = {}
+    unknown = None
     for line in text.splitlines():
         if SIGNED.search(line):
-            last = {}
+            last, unknown = {}, None
         elif match := UNSIGNED.search(line[:LENGTH_LIMIT]):
             down = re.search(f"connection refused|{UNREACHABLE}", match["reason"])
             cause = DOWN if down else NO_LEADER if "No cluster leader" in match["reason"] else OTHER
             reason = down[0] if down else match["reason"]
             last[match["target"]] = JoinError(cause, shorten(match["target"]), shorten(reason))
-    return min(last.values(), key=lambda error: error.cause == DOWN, default=None)
+        elif match := NOT_SIGNED.match(line[:LENGTH_LIMIT]):
+            unknown = JoinError(OTHER, LOG, shorten(match[1]))
+    return min(last.values(), key=lambda error: error.cause == DOWN, default=unknown)
 
 
 def _is_cloud_locked() -> bool:
@@ -114,17 +124,18 @@ def _is_cloud_locked() -> bool:
 
 def parse(text: str) -> JoinError | None:
     """Return the reason of the last attempt in Consul's log."""
-    conflict = None
+    conflict = unknown = None
     attempt: list[JoinError] = []
     for line in _lines(text):
         if JOINED.search(line) or ATTEMPT.search(line):
             attempt = []
+            unknown = None if JOINED.search(line) else UNKNOWN
         error = _parse_line(line)
         if error and error.cause == CONFLICT:
             conflict = error
         elif error:
             attempt.append(error)
-    return conflict or min(attempt, key=lambda error: ORDER.index(error.cause), default=None)
+    return conflict or min(attempt, key=lambda error: ORDER.index(error.cause), default=unknown)
 
 
 def _lines(text: str) -> Iterator[str]:
