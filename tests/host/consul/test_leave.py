@@ -23,9 +23,10 @@ from consul_docker_host.core.run import Result
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.speed import scaled
 from host_program.consul import admin_agent, releases
-from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, copy_tree
+from tests.host.conftest import COMMAND, REPOSITORY, SCRIPTS, FakeHost, copy_tree
 from tests.host.healthy import ADDRESS
 from tests.host.judge import consul_program
+from tests.support import documented
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root", "iproute2", "consul")]
 
@@ -175,6 +176,35 @@ def test_a_server_stays_if_the_rest_would_have_no_quorum(cluster: Cluster, level
     cluster.agents[2].kill()
     cluster.agents[2].wait()
     cluster.assert_refused(cluster.command("consul", "leave"), f"{ADDRESSES[2]}:8300 is down")
+
+
+def test_the_advice_removes_a_dead_server_that_is_no_member_after_a_power_cut(cluster: Cluster) -> None:
+    cluster.shared = {**FAST, "autopilot": {"min_quorum": 3}}
+    cluster.start("sss")
+    wait(lambda: [each["Voter"] for each in cluster.ask(0, "operator/raft/configuration")["Servers"]] == [True] * 3)
+    for agent in cluster.agents:
+        agent.kill()
+        agent.wait()
+    cluster.agents = [cluster.spawn(agent.args, subprocess.DEVNULL) for agent in cluster.agents[:2]]
+    cluster.host.replace("systemctl", SYSTEMCTL.format(pid=cluster.agents[0].pid))
+    wait(lambda: cluster.ask(0, "kv/before", "-XPUT"))
+    wait(lambda: sorted(each["Name"] for each in cluster.ask(0, "agent/members")) == ["n0", "n1"])
+    refused = cluster.command("consul", "leave")
+    cluster.assert_refused(refused, f"{ADDRESSES[2]}:8300 is down")
+    advice = refused.stderr.rpartition("remove it: ")[2].split()
+    assert advice == documented.block_with(REPOSITORY / "docs/operate/runbook.md", "remove-peer").split()
+    removed = cluster.command(*advice[1:])
+    assert removed.returncode == 0, removed.output
+    cluster.assert_left(cluster.command("consul", "leave"), ADDRESSES[1:2])
+
+
+def test_a_server_is_told_to_wait_for_a_new_one_that_does_not_vote_yet(cluster: Cluster) -> None:
+    cluster.start("s", autopilot={"server_stabilization_time": "10m"})
+    options = [f"-{name}={ADDRESSES[1]}" for name in ("bind", "client")]
+    options += ["-server", "-node=n1", f"-data-dir={cluster.host.root}/data1", f"-retry-join={ADDRESSES[0]}"]
+    cluster.spawn([*cluster.enter, str(consul_program()), "agent", *options], subprocess.DEVNULL)
+    wait(lambda: len(cluster.ask(0, "status/peers")) == 2)
+    cluster.assert_refused(cluster.command("consul", "leave"), f"{ADDRESSES[1]}:8300 does not vote yet; wait")
 
 
 @pytest.mark.needs_consul(releases.TRANSFER_LEADER)

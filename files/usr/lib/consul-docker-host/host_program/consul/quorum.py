@@ -32,18 +32,24 @@ def require_quorum_without(caller: Client, own: str, members: list[Any]) -> None
     # The list of peers needs no token, but does not say who votes.
     voters = [each["Address"] for each in servers if each["Voter"]] if servers else caller.items("status/peers")
     others = [str(each) for each in voters if each != own]
+    alive = {raft_address(each) for each in members if each.get("Status") == ALIVE}
     if voters and not others:
+        # Autopilot lets a new server vote once it has been healthy for 10 s.
+        if new := shorten(min(alive - {own, ""}, default="")):
+            raise Failure(f"not leaving: the server {new} does not vote yet; wait some seconds and try again; {stop}")
         raise Failure(f"not leaving: this is the cluster's only voting server; add another one first; {stop}")
     if not caller.read("status/leader").text():
         raise Failure(f"not leaving: the cluster has no leader that could remove this server; {stop}")
-    gone = {raft_address(each) for each in members if each.get("Status") != ALIVE}
-    gone -= {raft_address(each) for each in members if each.get("Status") == ALIVE}
+    gone = {raft_address(each) for each in members if each.get("Status") != ALIVE} - alive
     # Gossip takes several seconds to notice a failure.
     down = [each for each in others if each in gone or not is_listening(each)]
     if own in voters and len(others) - len(down) <= len(others) // 2:
+        # force-leave refuses a node that gossip does not know, as after a restart of the other servers.
+        unseen = [each for each in down if each not in alive | gone]
+        how = f"operator raft remove-peer -address={shorten(unseen[0])}" if unseen else "force-leave NODE"
         raise Failure(
             f"not leaving: the cluster would lose its quorum, because {shorten(', '.join(down))} is down;"
-            " start that server, or remove it: consul-docker-host consul force-leave NODE"
+            f" start that server, or remove it: consul-docker-host consul {how}"
         )
 
 
