@@ -13,7 +13,7 @@ import shutil
 import socket
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from typing import Any
 
 from host_program import state
@@ -25,13 +25,14 @@ from host_program.consul.config.effective import Effective
 from host_program.consul.stored import keyring
 from host_program.settings import FILE, Host
 from host_program.system import docker, sockets
-from host_program.system.files import read_text
+from host_program.system.files import read_text, write_private
 from host_program.system.http import Address, with_port
-from host_program.system.output import Failure, shorten
+from host_program.system.output import FOREIGN_LIMIT, Failure, shorten
 from host_program.system.process import background, have, pass_cleaned, pass_through
 from host_program.system.sockets import is_local
 
 START_SECONDS = 30.0
+START_ATTEMPTS = 3
 PAUSE = 0.1
 # How many of these commands may run at a time on a host.
 MOST = 4
@@ -105,12 +106,58 @@ def running(host: Host, *, join: list[str] | None = None) -> Iterator[RootAgent]
             yield RootAgent(socket_path, commands(host, directory)[1], variables)
 
 
+class TemporaryAgent(ExitStack):
+    """An agent with the settings of ``isolated`` that runs until the block ends; its log is DIRECTORY/log.
+
+    Any socket may take its port before the agent binds it, and may be gone again when the agent has failed. So whenever
+    it ends before its API has opened, ``poll`` starts it again with another port.
+    """
+
+    def __init__(
+        self, command: tuple[str, ...], directory: str, document: Mapping[str, Any], environment: Mapping[str, str]
+    ) -> None:
+        super().__init__()
+        self._command, self._directory, self._document, self._environment = command, directory, document, environment
+        self._attempts, self._is_starting = 0, True
+        self._start()
+
+    def _start(self) -> None:
+        self._attempts += 1
+        path, log = f"{self._directory}/agent.json", f"{self._directory}/log"
+        write_private(path, json.dumps(self._document).encode(), group=-1, mode=0o600)
+        self._process = self.enter_context(background(*self._command, log=log, environment=self._environment))
+
+    def poll(self) -> int | None:
+        """Return the exit code, or None while it runs; raise Failure with Consul's reason if it does not start."""
+        if os.path.exists(f"{self._directory}/http.sock"):
+            self._is_starting = False
+        code: int | None = self._process.poll()
+        if code is None or not self._is_starting:
+            return code
+        if self._attempts == START_ATTEMPTS:
+            lines = read_text(f"{self._directory}/log").strip().splitlines() or ["it is silent"]
+            # Consul names the cause at the end of a long line.
+            cause = shorten(([line for line in lines if "rror" in line] or lines)[-1][-FOREIGN_LIMIT:])
+            raise Failure(f"a temporary Consul agent did not start on this host, with {START_ATTEMPTS} ports: {cause}")
+        ports = {**self._document["ports"], "serf_lan": free_port(self._document["bind_addr"])}
+        self._document = {**self._document, "ports": ports}
+        self._start()
+        return None
+
+    def terminate(self) -> None:
+        """Tell the agent to end."""
+        self._is_starting = False
+        self._process.terminate()
+
+    def __getattr__(self, name: str) -> Any:
+        """Give everything else of the agent's process, such as ``pid`` and ``wait``."""
+        return getattr(self._process, name)
+
+
 def started(host: Host, directory: str, document: Mapping[str, Any]) -> AbstractContextManager[Any]:
     """Run an agent with this configuration until the block ends, and give its process; its log is DIRECTORY/log."""
-    with open(os.open(f"{directory}/agent.json", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-        json.dump(document, file)
     without_tokens = {name: value for name, value in os.environ.items() if not name.startswith("CONSUL_")}
-    return background(*commands(host, directory)[0], log=f"{directory}/log", environment=without_tokens)
+    return TemporaryAgent(commands(host, directory)[0], directory, document, without_tokens)
 
 
 @contextmanager

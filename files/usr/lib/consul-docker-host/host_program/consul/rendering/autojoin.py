@@ -23,8 +23,8 @@ from host_program.consul.config.redact import without_secrets
 from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.settings import Host, is_address
 from host_program.system.files import read_text, write_private
-from host_program.system.output import warn
-from host_program.system.process import background, have, timeout_factor
+from host_program.system.output import Failure, warn
+from host_program.system.process import have, timeout_factor
 
 PROVIDER = "provider="
 SECONDS = 15.0
@@ -100,14 +100,14 @@ def _ask_cloud(asked: list[str], directory: str) -> list[str]:
     """Return the addresses that an agent finds, which cannot join them from the loopback address."""
     import shutil  # noqa: PLC0415 - most starts of Consul ask no cloud
 
+    from host_program.consul.admin_agent import TemporaryAgent  # noqa: PLC0415
+
     shutil.rmtree(directory, ignore_errors=True)
     try:
         os.mkdir(directory, 0o700)
-        document = json.dumps(_configuration(directory, asked)).encode()
-        write_private(f"{directory}/agent.json", document, group=-1, mode=0o600)
         log = f"{directory}/log"
         command = ("consul", "agent", f"-config-file={directory}/agent.json")
-        with background(*command, log=log, environment=os.environ) as process:
+        with TemporaryAgent(command, directory, _configuration(directory, asked), os.environ) as process:
             end = time.monotonic() + SECONDS * timeout_factor()
             while time.monotonic() < end and process.poll() is None:
                 text = read_text(log)
@@ -119,9 +119,11 @@ def _ask_cloud(asked: list[str], directory: str) -> list[str]:
                         warn("Consul logs the cloud's servers in a form that this package does not know; upgrade it")
                     break
                 time.sleep(0.05)
-        return []
+    except Failure as failure:
+        warn(f"the cloud was not asked for the servers: {failure}")
     finally:
         shutil.rmtree(directory, ignore_errors=True)
+    return []
 
 
 def _configuration(directory: str, asked: list[str]) -> dict[str, Any]:
