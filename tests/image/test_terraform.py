@@ -23,7 +23,7 @@ from tests.image.terraform_kit import (
     user_data,
 )
 from tests.support.programs.cloud_init import unpacked
-from tests.support.releases import export_release
+from tests.support.releases import FIFTH, export_release
 
 __all__ = ["aws", "plugins", "requests"]  # pytest finds fixtures here
 
@@ -179,6 +179,29 @@ def test_a_state_of_the_former_module_keeps_its_servers_and_new_hosts_find_them(
         planned = base64.b64decode(hosts["change"]["after"]["user_data"])
         config = unpacked().merge(tmp_path / cluster, planned)
         assert config["runcmd"] == [[*start, "--tag", "server", "--hook", "check"]]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_a_state_of_0_4_keeps_its_instances_and_new_servers_accept_any_tag(project, requests, tmp_path):
+    """With tags in the metadata, EC2 refuses a key such as "Cost Center", which default_tags would give a server."""
+    former = export_release(FIFTH, tmp_path / "former") / FOLDER.relative_to(ROOT)
+    shop = TOKENS | {"name": "shop", "servers": 3, "size": 1, "backup_bucket": "kept"}
+    project.declare(former, shop=shop)
+    project.run("apply")
+    servers = instances("shop-server")
+    project.declare(shop=shop)
+    project.run("plan", "-out=plan")
+    changes = json.loads(project.run("show", "-json", "plan").stdout)["resource_changes"]
+    actions = {each["address"].removeprefix("module.shop."): each["change"]["actions"] for each in changes}
+    assert [actions[f"aws_instance.server[{number}]"] for number in range(3)] == [["no-op"]] * 3
+    assert actions['aws_launch_template.host["server"]'] == ["update"]
+
+    project.run("apply", "plan")
+    assert (len(servers), instances("shop-server")) == (3, servers)
+    assert "StartInstanceRefresh" not in dict(requests)
+    options = [template(f"cdh-shop.{role}")["MetadataOptions"] for role in ("server", "client")]
+    assert [each["InstanceMetadataTags"] for each in options] == ["disabled", "enabled"]
 
 
 @pytest.mark.long

@@ -3,7 +3,9 @@
 moto lacks the hook's actions, so the test adds them. The metadata service and the host's command are stand-ins.
 """
 
+import base64
 import grp
+import hashlib
 import http.server
 import importlib.util
 import json
@@ -20,6 +22,8 @@ from moto.autoscaling.exceptions import ValidationError
 from moto.autoscaling.responses import AutoScalingResponse
 from moto.core import enable_iam_authentication
 from moto.core.responses import EmptyResult
+from moto.s3.exceptions import S3ClientError
+from moto.s3.responses import S3Response
 
 from consul_docker_host.core.workspace import ROOT
 from tests.image.local_aws import REGION, aws, call
@@ -335,3 +339,25 @@ def test_backups_are_uploaded_listed_by_age_and_fetched(consul_ec2, monkeypatch,
     ):
         assert consul_ec2("fetch", name, str(tmp_path / "none"), place=place) == 1
         assert (reason in capfd.readouterr().err, (tmp_path / "none").exists()) == (True, False), reason
+
+
+def test_a_backup_reaches_a_bucket_with_object_lock(consul_ec2, monkeypatch, tmp_path):
+    """S3 refuses an upload without a checksum if the bucket has a default retention. moto checks only some of that."""
+    original, content = S3Response.put_object, b"\x1f\x8bbackup"
+
+    def put_object(response):
+        signed = response.headers["Authorization"].partition("SignedHeaders=")[2].partition(",")[0].split(";")
+        if "content-md5" not in signed:
+            raise S3ClientError("InvalidRequest", "Content-MD5 is required with Object Lock")
+        if base64.b64decode(response.headers["Content-MD5"]) != hashlib.md5(content, usedforsecurity=False).digest():
+            raise S3ClientError("BadDigest", "Content-MD5 does not match")
+        return original(response)
+
+    monkeypatch.setattr(S3Response, "put_object", put_object)
+    call("s3", "put_bucket_versioning", Bucket="kept", VersioningConfiguration={"Status": "Enabled"})
+    lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}}
+    call("s3", "put_object_lock_configuration", Bucket="kept", ObjectLockConfiguration=lock)
+    (tmp_path / "a.tar.gz").write_bytes(content)
+    assert consul_ec2("upload", str(tmp_path / "a.tar.gz")) == 0
+    assert consul_ec2("fetch", "a.tar.gz", str(tmp_path / "copy")) == 0
+    assert (tmp_path / "copy").read_bytes() == content

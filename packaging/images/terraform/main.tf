@@ -65,8 +65,11 @@ resource "aws_launch_template" "host" {
   metadata_options {
     http_endpoint               = "enabled"
     http_tokens                 = "required"
-    http_put_response_hop_limit = 1         # containers are one hop further away and get no credentials
-    instance_metadata_tags      = "enabled" # join.py reads the name of its group there
+    http_put_response_hop_limit = 1 # containers are one hop further away and get no credentials
+
+    # On a client, join.py reads the name of its group there. EC2 then refuses a tag with a space or slash in its key,
+    # which the provider's default_tags would give a server. They do not reach the instances of a group.
+    instance_metadata_tags = each.key == "client" ? "enabled" : "disabled"
   }
 
   tag_specifications {

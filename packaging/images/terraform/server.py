@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import base64
 import hashlib
 import os
 import subprocess
@@ -38,6 +39,8 @@ def store(tokens: str) -> None:
 def s3(method: str, target: str, body: bytes = b"") -> bytes:
     """Call S3."""
     headers = {"content-type": "application/octet-stream", "x-amz-content-sha256": hashlib.sha256(body).hexdigest()}
+    if body:  # Object Lock requires it
+        headers["content-md5"] = base64.b64encode(hashlib.md5(body, usedforsecurity=False).digest()).decode()
     return bytes(call("s3", headers, body, method, target))
 
 
