@@ -327,7 +327,8 @@ def test_a_token_that_no_header_may_hold_is_refused(host: Host) -> None:
 
 def itself(*, verifies: bool, encrypted: str) -> tuple[int, str]:
     stats = {"serf_lan": {"encrypted": encrypted}}
-    return 200, json.dumps({"DebugConfig": {"EncryptVerifyIncoming": verifies}, "Stats": stats})
+    config = {"StaticRuntimeConfig": {"EncryptVerifyIncoming": verifies}}
+    return 200, json.dumps({"DebugConfig": config, "Stats": stats})
 
 
 @pytest.mark.parametrize(

@@ -224,7 +224,7 @@ def compare_gossip(agent: Agent, target: str) -> Reply:
     if not agent.read("status/leader"):
         return {}
     itself = api.ask(agent.host, "agent/self")
-    hears_all = itself.pick("DebugConfig", "EncryptVerifyIncoming") is False
+    hears_all = itself.pick("DebugConfig", "StaticRuntimeConfig", "EncryptVerifyIncoming") is False
     own = own_key(agent.host)
     if agent.key == own:
         return _reply("same")
