@@ -6,6 +6,7 @@ What Consul and dnsmasq answer is decided here alone, for programs by real socke
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import selectors
 import shutil
@@ -16,8 +17,9 @@ import threading
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import cast
+from typing import Any, cast
 
+from host_program.consul import access
 from host_program.system import netns
 
 ADDRESS = "169.254.1.1"
@@ -30,6 +32,30 @@ ADDRESSES = 1
 COUNTERS = ("cachesize", "hits", "misses")
 SILENT = ""
 HEADER = struct.Struct("!6H")
+# The fields of /v1/agent/self on which the program relies, with values that raise no alarm.
+UNDOCUMENTED = {
+    "DebugConfig": {
+        **dict.fromkeys(("ACLsEnabled", "AutoEncryptTLS", "DNSOnlyPassing", "DNSUseCache", "LeaveOnTerm"), False),
+        "ACLResolverSettings": {"ACLDefaultPolicy": "allow"},
+        "BindAddr": "127.0.0.1",
+        "DNSDomain": "",
+        "HTTPAddrs": [],
+        "HTTPBlockEndpoints": list(access.BLOCKED),
+        "RPCHandshakeTimeout": "5s",
+        "SkipLeaveOnInt": True,
+        "StaticRuntimeConfig": {"EncryptVerifyIncoming": True},
+        "TLS": {"InternalRPC": {"VerifyIncoming": False}},
+    },
+    "Stats": {
+        "consul": {"known_servers": "0", "leader": "false"},
+        "raft": {
+            **dict.fromkeys(("applied_index", "fsm_pending", "last_log_index"), "0"),
+            "latest_configuration": "[]",
+            "state": "Leader",
+        },
+        "serf_lan": {"encrypted": "true", **dict.fromkeys(("failed", "left", "members"), "0")},
+    },
+}
 
 
 def answer_name(data: Path, place: str, question: bytes) -> bytes:
@@ -70,11 +96,21 @@ def answer_servers(question: bytes, servers: str) -> bytes:
     return answer_header(question, 0, 1) + struct.pack("!3HIH", 0xC00C, 16, 3, 0, len(texts)) + texts
 
 
+def completed(itself: Any, usual: Any = UNDOCUMENTED) -> Any:
+    """Return an agent's description of itself with the undocumented fields that a test has left out."""
+    if not (isinstance(itself, dict) and isinstance(usual, dict)):
+        return itself
+    return usual | {key: completed(value, usual.get(key)) for key, value in itself.items()}
+
+
 def answer_request(data: Path, request: bytes) -> bytes:
     """Return what the agent answers to an HTTP request: the file of its path, or the status in the file http_code."""
     path = request.split()[1].decode().removeprefix("/v1/").replace("/", ".")
     file = data / path
     body = file.read_bytes() if file.exists() else b""
+    if path == "agent.self":
+        with contextlib.suppress(ValueError, RecursionError):
+            body = json.dumps(completed(json.loads(body))).encode()
     status = 200 if body else int((data / "http_code").read_text())
     return f"HTTP/1.0 {status} X\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body if status else b""
 

@@ -59,6 +59,6 @@ def test_only_the_token_of_a_registration_is_replaced(member):
     }
     for name, document in documents.items():
         write(member, f"{DATA}/{name}", json.dumps(document))
-    registrations.replace_tokens(member, DATA, {"old": "newer"})
+    assert registrations.replace_tokens(member, DATA, {"old": "newer"}) == []
     found = {name: json.loads(Path(member.path(f"{DATA}/{name}")).read_text()) for name in documents}
     assert found == {name: each | ({"Token": "newer"} if name[-1] == "a" else {}) for name, each in documents.items()}

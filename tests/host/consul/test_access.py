@@ -196,7 +196,7 @@ def test_the_check_names_what_containers_can_take_and_the_line_that_closes_it(
     healthy: HealthyHost, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     run = in_process(healthy, monkeypatch, capsys)
-    healthy.set_answer("agent.self", answer(None))
+    healthy.set_answer("agent.self", answer([]))
     report = json.loads(run("check", "--json", code=1))
     (found,) = [item for item in report["links"] if item["name"] == "api"]
     assert found["state"] == "warn"

@@ -77,7 +77,7 @@ class Cluster:
 
     def answers(self):
         """Return what the agent answers to a GET; autopilot calls every server alive and healthy."""
-        member = {"Addr": "10.0.0.1", "Tags": {"role": "consul", "port": "8300"}}
+        member = {"Addr": "10.0.0.1", "Tags": {"role": "consul" if self.is_server else "node", "port": "8300"}}
         servers = [
             {"Name": each, "Address": each, "SerfStatus": "alive", "Healthy": True, "Voter": True, "LastIndex": 7}
             for each in self.peers

@@ -173,7 +173,7 @@ def test_a_client_makes_no_backups(healthy, command):
 def test_the_timers_command_writes_the_metrics_whatever_the_check_finds(healthy, command):
     assert command("metrics") == ""
     assert not list(healthy.host.fakes.glob("*.calls"))
-    stats = described(Stats={"raft": {"latest_configuration": "{Suffrage:Voter} " * 3}})
+    stats = described(Stats={"raft": {"latest_configuration": f"[{'{Suffrage:Voter ID:a} ' * 3}]"}})
     arrange(healthy, answers=(*servers(ALIVE, ALIVE, FAILED), stats), files=own_certificate(pem(end=1_700_000_000)))
     os.utime(healthy.host.write("backups/a.tar.gz", ""), (0, NOW))
     healthy.host.configure("METRICS_FILE=/a.prom\nBACKUP_DIR=/backups\n")

@@ -31,6 +31,9 @@ CHECK_INTRODUCTION = (
 )
 CHECK_NOTES = """\
 - A request that times out is repeated once. Restart a program only if timeouts last on an idle host.
+- `consul` warns if the agent describes itself, or stores its data, in a form that the package does not know. Other
+  items may then miss a fault, and the host takes the safe course, such as holding DNS queries back after a restart.
+- After an edit and a reload, `check` as root still reports the settings with which Consul runs until its restart.
 - `backup` warns after 26 hours, but not in the first hour after `init` or a boot.
 - `certificates` reports a certificate of your own Consul files that is issued for at most 30 days only once it has
   expired, because a program such as Vault renews it. Of several CAs in one file, the last to expire counts.

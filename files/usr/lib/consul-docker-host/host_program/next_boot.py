@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Iterable, Iterator
 
 from host_program import restarts, state
-from host_program.consul import advertise
+from host_program.consul import advertise, running
 from host_program.consul.config import agent_config, effective
 from host_program.consul.config.effective import Effective
 from host_program.consul.rendering import autojoin, recursors, render, reserved_ports
@@ -59,7 +59,7 @@ def main(host: Host, arguments: list[str]) -> int:
         return 0
 
     started = (restarts.consul(host), restarts.consul_ours(host), restarts.consul_reloaded(host))
-    _complete_copy(host, (*started, restarts.DNSMASQ))
+    _complete_copy(host, (*started, restarts.DNSMASQ), config)
     network, upstreams = advertise.Network(host), dnsmasq.observed.names.upstreams.path
     variables = {
         "uplink": network.default_interface,
@@ -144,10 +144,11 @@ def _interfaces(host: Host) -> list[str]:
     return [path.removeprefix(INTERFACES) for path in paths if not os.path.basename(path).startswith("veth")]
 
 
-def _complete_copy(host: Host, started: Iterable[restarts.Inputs]) -> None:
+def _complete_copy(host: Host, started: Iterable[restarts.Inputs], config: Effective) -> None:
     """Add the small files that a start writes below /run to the saved copy, and the records of that start."""
     contents = {path: read_bytes(host.path(path)) for path in (*OF_CONSUL, *OF_DNSMASQ)}
     records = {each.record: restarts.fingerprint(host, each).encode() for each in started}
+    records[state.CONSUL_SETTINGS] = running.recorded_form(config.config)
     for path, content in {**contents, **records}.items():
         saved = state.StateFile(saved_path(path))
         if content is None:

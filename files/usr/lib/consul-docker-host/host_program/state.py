@@ -83,6 +83,7 @@ RESTART_LOCK = _runtime("lock", "restarts")
 CONSUL_STARTED = _runtime("consul.started", "restarts")  # checksum of all that Consul has read at its start
 CONSUL_OURS_STARTED = _runtime("consul-ours.started", "restarts")  # the same of our files alone
 CONSUL_RELOADED = _runtime("consul-reload.started", "restarts")  # the same of what a reload reads again
+CONSUL_SETTINGS = _runtime("consul-settings.started", "consul")  # its keys that need a restart, as it has read them
 DNSMASQ_STARTED = _runtime("dnsmasq.started", "restarts")
 REGISTRAR_STARTED = _runtime("registrator.started", "restarts")
 

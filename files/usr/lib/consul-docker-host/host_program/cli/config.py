@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from typing import Any, NamedTuple
 
-from host_program.consul import api
+from host_program.consul import api, running
 from host_program.consul.config import agent_config, effective
 from host_program.consul.config.effective import BUILT_IN, Effective
 from host_program.settings import FILE, WRONG, Host
@@ -63,7 +63,8 @@ class Setting(NamedTuple):
 def main(host: Host, arguments: list[str]) -> int:
     """Print the settings."""
     effective_config = effective.read(host)
-    settings = collect(host, effective_config, api.ask(host, "agent/self").pick("DebugConfig"))
+    itself = api.ask(host, "agent/self")
+    settings = collect(host, effective_config, itself.pick("DebugConfig"))
     faults = [str(fault) for fault in (*host.problems, *effective_config.config.faults)]
     if arguments:
         shown = [setting._asdict() for setting in settings]
@@ -73,6 +74,8 @@ def main(host: Host, arguments: list[str]) -> int:
     output.say(*(_line(setting, width) for setting in settings))
     if not effective_config.has_ours and (command := effective_config.config.command):
         output.say("", f"{command.place}: Consul does not read {FILE}; see consul-docker-host check")
+    if itself.is_ok and running.unknown(itself.value):
+        output.say("", "The running agent may have other values; see consul-docker-host check")
     output.say(*(f"not read: {fault}" for fault in faults))
     return 0
 
@@ -92,14 +95,14 @@ def _command(effective_config: Effective) -> dict[str, object] | None:
 
 def collect(host: Host, effective_config: Effective, agent: Any) -> list[Setting]:
     """Return the settings of Consul, then those of this package; ``agent`` is the running agent's configuration."""
-    running = agent if isinstance(agent, dict) else {}
+    described = agent if isinstance(agent, dict) else {}
     keys = [key for key in effective_config.config.values if key in AGENT_NAMES or key.partition(".")[0] in SHOWN]
-    settings = [_of_consul(effective_config, key, running) for key in sorted({*keys, *AGENT_NAMES})]
+    settings = [_of_consul(effective_config, key, described) for key in sorted({*keys, *AGENT_NAMES})]
     return [*(setting for setting in settings if setting.source), *_of_package(host)]
 
 
-def _of_consul(effective_config: Effective, key: str, running: dict[str, Any]) -> Setting:
-    now = running.get(AGENT_NAMES.get(key, ""))
+def _of_consul(effective_config: Effective, key: str, described: dict[str, Any]) -> Setting:
+    now = described.get(AGENT_NAMES.get(key, ""))
     if key not in effective_config.config.values:
         # What nothing sets is Consul's own choice, which only the agent knows for certain.
         is_known = now not in (None, "", []) or key in effective.DEFAULTS
@@ -146,5 +149,5 @@ def _of_package(host: Host) -> list[Setting]:
 
 def _line(setting: Setting, width: int) -> str:
     show = effective.readable if isinstance(setting.value, str) else effective.shown_value
-    running = f"; the running agent has {effective.shown_value(setting.running)}" if setting.running is not None else ""
-    return f"{setting.key:{width}}  {show(setting.value) or '-'}  ({setting.source}{running})"
+    other = f"; the running agent has {effective.shown_value(setting.running)}" if setting.running is not None else ""
+    return f"{setting.key:{width}}  {show(setting.value) or '-'}  ({setting.source}{other})"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from host_program import restarts, state
-from host_program.consul import advertise, credentials, private_network, secret_files
+from host_program.consul import advertise, credentials, private_network, running, secret_files
 from host_program.consul.config import effective
 from host_program.consul.rendering import autojoin, reserved_ports, storage
 from host_program.consul.rendering.render import plan
@@ -56,6 +56,7 @@ def render(host: Host, arguments: list[str]) -> int:
             last_boot.discard(host, data.directory(host, config))
         keyring.prepare_start(host, config)
         restarts.record(host, restarts.consul(host))
+        running.record(host, config.config)
         # The first boot of an image runs no apply. A full disk has been reported for the copy of Consul's files.
         execute(optional(shell.save(host)))
     # From this start on Consul answers at our address, so the package is applied again a moment later.

@@ -112,5 +112,5 @@ def data_directory(host: Host, config: Effective) -> str:
 def other_data(host: Host, config: Effective) -> str:
     """Return Consul's data directory if the agent is or was a server, or knows other members; else empty."""
     directory = data.directory(host, config)
-    is_used = directory and (len(data.members(host, directory)) > 1 or data.was_server(host, directory))
+    is_used = directory and (data.may_have_peers(host, directory) or data.was_server(host, directory))
     return directory if is_used else ""

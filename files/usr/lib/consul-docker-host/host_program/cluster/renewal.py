@@ -15,7 +15,7 @@ from host_program.consul.rendering import member
 from host_program.consul.stored import data, keyring, registrations
 from host_program.settings import UNSET, Host, membership
 from host_program.system.files import read_text
-from host_program.system.output import PROGRAM, Failure, say
+from host_program.system.output import PROGRAM, Failure, say, shorten
 
 SECONDS = 60
 
@@ -81,7 +81,11 @@ def _activate(host: Host) -> None:
         activate.apply(host)
         _wait_for(lambda: _in_use(host) == member.CHANGING)
         # Until that reload, programs have registered with the former default token.
-        registrations.replace_tokens(host, place, replacements)
+        if paths := registrations.replace_tokens(host, place, replacements):
+            raise Failure(
+                f"the token in {shorten(' '.join(paths))} cannot be replaced, so a dead service would stay in DNS;"
+                " deregister that service or check, or remove the file; then repeat this command, and register it again"
+            )
         os.unlink(marker)
     if _in_use(host) == member.CHANGING:
         activate.reload_consul(host)

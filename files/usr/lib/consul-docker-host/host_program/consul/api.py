@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import account, discovery
+from host_program.consul import account, discovery, running
 from host_program.consul.config import effective
 from host_program.consul.secret_files import read_token as read_token  # noqa: PLC0414 - exported
 from host_program.settings import Host
@@ -76,9 +76,12 @@ def ask(
     """Ask the local agent for /v1/PATH, with its own token unless another one is given; never raise."""
     status, body = fetch(host, path, method=method, token=token, seconds=seconds, at=at, trusted=trusted)
     try:
-        return Answer(status, json.loads(body))
+        value = json.loads(body)
     except (ValueError, RecursionError):
         return Answer(status, None)
+    if path == "agent/self" and isinstance(value, dict):
+        running.correct(host, value)
+    return Answer(status, value)
 
 
 def fetch(  # noqa: PLR0913 - the options of one request

@@ -19,7 +19,7 @@ PAUSE = 0.05
 
 
 def main(host: Host, arguments: list[str]) -> int:
-    """Return when the agent is ready, if it does not say, or after SECONDS."""
+    """Return when the agent is ready, if it refuses to say, or after SECONDS."""
     del arguments
     end, has_token = time.monotonic() + SECONDS, bool(api.read_token(host, "AGENT_TOKEN_FILE"))
     while time.monotonic() < end:
@@ -36,8 +36,8 @@ def main(host: Host, arguments: list[str]) -> int:
 def is_ready(itself: api.Answer) -> bool:
     """Return whether an agent that describes itself like this has nothing to catch up on."""
     if itself.pick("Config", "Server") is not True:
-        return itself.text("Stats", "consul", "known_servers") != "0"
+        return itself.text("Stats", "consul", "known_servers") not in {"", "0"}
     stored, applied, pending = (
         itself.text("Stats", "raft", key) for key in ("last_log_index", "applied_index", "fsm_pending")
     )
-    return stored == applied and pending in {"", "0"}
+    return bool(stored) and stored == applied and pending == "0"

@@ -61,6 +61,7 @@ class Turn:
         is_judged = self.is_server and is_attended
         self._is_cut_off = is_judged and (cuts_off(agent, config) or outdated.other_address(host, agent))
         self._has_lock = not (is_attended and changes_acls(agent, config))
+        self._needs_certificate = agent.pick("DebugConfig", "AutoEncryptTLS") or config.get("auto_encrypt.tls")
         self._peers: list[str] = []
         # Autopilot removes a server that is down, so the present peers may be fewer than the cluster is meant to have.
         self._fewest = min(config.number("bootstrap_expect", 0), FEWEST)
@@ -72,7 +73,7 @@ class Turn:
         if self._is_cut_off or (self.is_attended and not self.is_server):
             return ""
         if not self.is_server:
-            needs_server = self.agent.pick("DebugConfig", "AutoEncryptTLS") and not self._leader()
+            needs_server = self._needs_certificate and not self._leader()
             return f"{NO_LEADER}, which this client needs for its certificate" if needs_server else ""
         peers = self._ask("status/peers").value
         if isinstance(peers, list):
@@ -225,5 +226,6 @@ def changes_acls(agent: api.Answer, config: AgentConfig) -> bool:
     """Return whether ACLs begin, or begin to deny, with the restart; the server could not release the lock then."""
     if not agent.is_ok or not config.get(access.ENABLED):
         return False
-    allows = agent.text("DebugConfig", "ACLResolverSettings", "ACLDefaultPolicy") == "allow"
-    return agent.pick("DebugConfig", "ACLsEnabled") is False or (allows and config.get(access.POLICY) == "deny")
+    # What is unknown may change.
+    may_allow = agent.text("DebugConfig", "ACLResolverSettings", "ACLDefaultPolicy") != "deny"
+    return agent.pick("DebugConfig", "ACLsEnabled") is not True or (may_allow and config.get(access.POLICY) == "deny")

@@ -13,6 +13,7 @@ from host_program.settings import Host
 from host_program.system.files import read_text
 
 NODE_ID, SNAPSHOT = "node-id", "serf/local.snapshot"
+EVENTS = {"alive", "not-alive", "leave", "clock", "event-clock", "query-clock", "coordinate"}
 
 
 def directory(host: Host, config: Effective) -> str:
@@ -33,6 +34,16 @@ def members(host: Host, place: str) -> set[str]:
         elif event == "leave":
             names.clear()
     return set(names.values())
+
+
+def is_snapshot(text: str) -> bool:
+    """Return whether each complete line is one that Serf writes."""
+    return all(line.partition(": ")[0] in EVENTS for line in text.split("\n")[:-1])
+
+
+def may_have_peers(host: Host, place: str) -> bool:
+    """Return whether the agent knew other members last, or has stored them in an unknown format."""
+    return len(members(host, place)) > 1 or not is_snapshot(read_text(host.path(f"{place}/{SNAPSHOT}")))
 
 
 def was_server(host: Host, place: str) -> bool:

@@ -78,7 +78,7 @@ def _follow(host: Host, config: Effective, former: Identity, now: Identity, *, i
     """Remove what belongs to the former identity; return why that is not enough, or else nothing."""
     place = data.directory(host, config)
     is_renamed, is_server = former.name != now.name, data.was_server(host, place)
-    has_peers = len(data.members(host, place)) > 1
+    has_peers = data.may_have_peers(host, place)
     is_idle = not (has_peers or config.get("retry_join"))
     if not is_server and former.machine != now.machine and (is_renamed or (is_moved and is_idle)):
         data.remove(host, place, data.NODE_ID)

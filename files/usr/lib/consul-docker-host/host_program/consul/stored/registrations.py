@@ -12,18 +12,19 @@ import os
 import stat
 from collections.abc import Mapping
 
-from host_program.consul.stored import data
+from host_program.consul.stored import formats
 from host_program.settings import Host
 
 
-def replace_tokens(host: Host, place: str, replacements: Mapping[str, str]) -> None:
-    """Give each stored registration with one of the former tokens its replacement."""
-    for subdirectory in ("services", "checks"):
-        for path, text in data.files(host, place, subdirectory):
-            if any(former in text for former in replacements):
-                # The agent may remove or replace a file at any time.
-                with contextlib.suppress(FileNotFoundError, ValueError, KeyError, TypeError, RecursionError):
-                    _replace(host.path(f"{place}/{path}"), replacements)
+def replace_tokens(host: Host, place: str, replacements: Mapping[str, str]) -> list[str]:
+    """Give each stored registration with one of the former tokens its replacement; return those that may keep one."""
+    for path, token in formats.tokens(host, place):
+        if token in replacements:
+            # The agent may remove or replace a file at any time, so only the result counts.
+            with contextlib.suppress(FileNotFoundError, ValueError, KeyError, TypeError, RecursionError):
+                _replace(host.path(f"{place}/{path}"), replacements)
+    kept = {None, *(former for former, new in replacements.items() if former != new)}
+    return sorted(f"{place}/{path}" for path, token in formats.tokens(host, place) if token in kept)
 
 
 def _replace(path: str, replacements: Mapping[str, str]) -> None:

@@ -19,6 +19,7 @@ from host_program.system.output import PROGRAM, shorten
 from host_program.system.process_table import Process
 
 INSTALL = "install consul from HashiCorp's repository"
+UPGRADE = f"upgrade {PROGRAM}, or report this line with the output of: consul version"
 FIX = "fix that file"
 SET_ADDRESS = f"{SET} HOST_IP=ADDRESS"
 # Consul's words if it has to choose among the addresses of several network cards, or finds none that is private.
@@ -45,6 +46,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif facts.consul.agent.advertised:
         yield _moved(facts) or _running(facts)
         yield from _blocked_commands(facts)
+        yield from _unknown_forms(facts)
         if access.are_acls_ignored(facts.host, facts.consul.agent.itself):
             yield warn(
                 "ACLs deny by default here, but the servers have none, so every request is allowed",
@@ -72,6 +74,19 @@ def _blocked_commands(facts: Facts) -> Iterator[Finding]:
         if not subcommands.is_blocked(command.split(), config.theirs.texts(access.LIST)):
             remedy += f"; or {private_api.unblocking(host, config.theirs)}, then: {APPLY}"
         yield warn(f"{entry.key}= in {entry.place} runs consul {command}, which the agent blocks", remedy)
+
+
+def _unknown_forms(facts: Facts) -> Iterator[Finding]:
+    """Yield what the agent does not describe, or stores, in a form that this package knows."""
+    if fields := facts.consul.unknown_fields:
+        text = f"unknown what it runs with, so other items may miss a fault: {shorten(' '.join(fields))}"
+        restart = f"{APPLY}; if that restarts nothing: systemctl restart {facts.host.built_in.consul_unit}"
+        yield warn(text, f"its files have changed since its start: {restart}" if facts.consul.is_edited else UPGRADE)
+    if paths := facts.consul.unknown_files:
+        yield warn(
+            f"has stored data in an unknown format, which a rotation or a boot may need: {shorten(' '.join(paths))}",
+            f"if a crash has damaged the file, remove it; otherwise {UPGRADE}",
+        )
 
 
 def _instead(facts: Facts, command: str) -> str:

@@ -9,7 +9,7 @@ import time
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import account, api, discovery, private_api, releases, version
+from host_program.consul import account, api, discovery, private_api, releases, running, version
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
@@ -19,6 +19,7 @@ from host_program.consul.rendering import domains, upstream_fallback
 from host_program.consul.rendering.layers import DNSMASQ_PORT
 from host_program.consul.restarting import outdated
 from host_program.consul.restarting.validation import validate
+from host_program.consul.stored import data, formats
 from host_program.health.probes import join
 from host_program.health.probes.join import JoinError
 from host_program.settings import Host
@@ -137,7 +138,9 @@ class Consul(NamedTuple):
     address that it advertises although the host no longer has it, ``is_replaced`` whether another program than the
     running one is installed, and ``unsigned`` why a client of auto_encrypt has no certificate yet.
     ``lacks_gates_right`` is whether its token may not read the feature gates, which its series watches. ``version``
-    is that of the agent or, if ACLs hide it, of its program.
+    is that of the agent or, if ACLs hide it, of its program. ``unknown_fields`` are missing from its description of
+    itself, perhaps because its files have changed since its start (``is_edited``). ``unknown_files`` are those of
+    its data directory with an unknown format.
     """
 
     agent: Agent
@@ -162,6 +165,9 @@ class Consul(NamedTuple):
     unsigned: JoinError | None = None
     lacks_gates_right: bool = False
     version: str = ""
+    unknown_fields: tuple[str, ...] = ()
+    is_edited: bool = False
+    unknown_files: tuple[str, ...] = ()
 
     @property
     def is_served(self) -> bool:
@@ -182,8 +188,8 @@ class Consul(NamedTuple):
 
 def own_name(host: Host, agent: Agent, effective_config: Effective) -> str:
     """Return the name under which Consul knows its own servers: in the running agent's domain, or else the next one."""
-    running = agent.itself.text("DebugConfig", "DNSDomain").strip(".")
-    return f"consul.service.{running or domains.domain(host, effective_config)}"
+    domain = agent.itself.text("DebugConfig", "DNSDomain").strip(".")
+    return f"consul.service.{domain or domains.domain(host, effective_config)}"
 
 
 def is_server(host: Host, agent: Agent, effective_config: Effective) -> bool:
@@ -263,6 +269,7 @@ def look(
     foreign = foreign_agents(host, process_table.agents(host))
     may_be_unsigned = not agent.is_answering and unit.is_live and bool(effective_config.get("auto_encrypt.tls"))
     join_error = join.look(unit) if not is_silent and not agent.leader else None
+    unknown_fields = () if is_silent else tuple(running.unknown(agent.itself.value))
     return Consul(
         agent=agent,
         has_command=has_command,
@@ -286,6 +293,9 @@ def look(
         unsigned=join.parse_unsigned(join.read_log(unit)) if may_be_unsigned else None,
         lacks_gates_right=is_root and _lacks_gates_right(host, agent),
         version=version.of_agent(host) if agent.itself.is_refused else agent.version,
+        unknown_fields=unknown_fields,
+        is_edited=bool(unknown_fields) and running.is_edited(host),
+        unknown_files=tuple(formats.unknown(host, place)) if (place := data.directory(host, effective_config)) else (),
     )
 
 
