@@ -11,7 +11,7 @@ from host_program.cluster import manage, store
 from host_program.consul import api
 from host_program.settings import Host, membership
 from host_program.system.files import read_text
-from host_program.system.output import PROGRAM, say
+from host_program.system.output import PROGRAM, say, shorten
 
 POLICY_FILES = f"/usr/share/{PROGRAM}/policies"
 # The key with the tokens that every member has. The policies of containers deny its prefix.
@@ -96,10 +96,16 @@ def retire_others(host: Host, former: Collection[str] = ()) -> None:
     ours = {*MANAGEMENT, *(f"{PROGRAM}: {name}" for name in membership.POLICIES)}
     for token in manage.call(host, "GET", "acl/tokens"):
         is_ours = token["Description"] in ours or token["AccessorID"] in former
-        if not is_ours or token["SecretID"] in own or token["Description"] == RETIRED:
+        is_management = any(link["Name"] == "global-management" for link in token.get("Policies") or ())
+        if token["SecretID"] in own or token["Description"] == RETIRED:
             continue
-        # A server that started with it would create a deleted management token again when it becomes the leader.
-        if any(link["Name"] == "global-management" for link in token.get("Policies") or ()):
+        if not is_ours:
+            # It may be an administrator's, or a former one of ours that a newer Consul describes in other words.
+            if is_management:
+                named = f'{token["AccessorID"]} ("{shorten(token["Description"])}")'
+                say(f"the management token {named} is not known as this package's, and stays valid")
+        elif is_management:
+            # A server that started with it would create a deleted one again when it becomes the leader.
             remove_rights(host, token)
         else:
             manage.call(host, "DELETE", f"acl/token/{token['AccessorID']}")
