@@ -33,7 +33,7 @@ SEPARATORS = re.compile(r"&&|\|\||[;|]|\$\(|^\s*sudo |\)|^[A-Z_]+=\S+ (?=\S)")
 # Variables of containers, of Consul, of other programs, and words that stand for something.
 OTHER_VARIABLES = re.compile(
     r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
-    "|PASSWORD"
+    "|PASSWORD|COMPOSE_.*"
 )
 # Files that a host has from the installation or later, and not from the package.
 MADE = re.compile(
