@@ -20,7 +20,7 @@ UPKEEP = f"{PROJECT}-upkeep.service"
 # The container and the unit of consul.run = "container".
 AGENT = f"{PROJECT}-agent"
 # From the server's election to the client's restart: the package probes every 2 s, and then waits up to 8 s.
-RESTART_SECONDS = 30.0
+PROBE_SECONDS = 30.0
 KEY, BACKUP = "/v1/kv/cdh-test-drill", f"{WORK}/cluster.tar.gz"
 
 
@@ -97,8 +97,16 @@ def _unit(host: InstalledHost) -> str:
     return f"{AGENT}.service" if _is_in_container(host) else "consul.service"
 
 
-def _show(host: InstalledHost, name: str) -> str:
-    return host.output(["systemctl", "show", "--value", f"--property={name}", _unit(host)])
+def _invocation(host: InstalledHost, unit: str) -> str:
+    return host.output(["systemctl", "show", "--value", "--property=InvocationID", unit])
+
+
+def _has_found_leader(client: InstalledHost, since: str) -> bool:
+    """Raise unless the probe has found a leader. A restart is no evidence: unknown answers also get one, but late."""
+    said = client.output(["journalctl", "--quiet", "--output=cat", f"--since=@{since}", f"--unit={UPKEEP}"])
+    if "answers and has a leader" not in said:
+        raise AssertionError(said)
+    return True
 
 
 def _signal(host: InstalledHost, name: str) -> str:
@@ -144,21 +152,18 @@ def test_drill_outage(server: InstalledHost, request: pytest.FixtureRequest) -> 
             eventually(client, lambda: client.resolve(provision.OUTSIDE_NAME) == [provision.OUTSIDE_ADDRESS], outside)
             is_searching = f"test -e {host_module('state').CONSUL_OUTAGE} && systemctl --quiet is-active {UPKEEP}"
             client.wait_until(is_searching, provision.READY_SECONDS, what="the package notices the outage")
-            first = _show(client, "InvocationID")
+            first, since = _invocation(client, _unit(client)), client.output(["date", "+%s"])
             # After a long outage, Consul waits up to 12 minutes before it tries again. A suspended agent does not try
             # at all, so only the package's probe and restart can bring it back.
             client.run(_signal(client, "STOP"))
             _start_consul(server)
-            client.wait_until(
-                lambda: _show(client, "ActiveState") != "active" or _show(client, "InvocationID") != first,
-                RESTART_SECONDS,
-                what=f"{UPKEEP} finds that the server has a leader, and restarts Consul",
-            )
+            what = f"{UPKEEP} finds that the server has a leader"
+            eventually(client, lambda: _has_found_leader(client, since), what, PROBE_SECONDS)
         finally:
             _start_consul(server)
             client.run(_signal(client, "CONT"), check=False)
-        what = "the restarted Consul reaches the server"
-        eventually(client, lambda: _show(client, "InvocationID") != first and client.api("/v1/status/leader"), what)
+        eventually(client, lambda: _invocation(client, _unit(client)) != first, "the package restarts Consul")
+        eventually(client, lambda: client.api("/v1/status/leader"), "the restarted Consul reaches the server")
 
 
 def test_drill_rotation(server: InstalledHost, request: pytest.FixtureRequest) -> None:
