@@ -24,6 +24,7 @@ jobs:
     env:
       # Empty: the version in cdh.toml.
       VERSION: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
+      WEEKLY: ${{ github.event_name == 'schedule' && 'yes' || '' }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -31,7 +32,7 @@ jobs:
       - run: pipx install "$CDH_SOURCE"
       - run: cdh build --version "$VERSION"
       # With applications, first write their `images` here: docker pull IMAGE && docker save --output FILE IMAGE
-      - run: cdh test --strict --version "$VERSION" --junit reports
+      - run: cdh test --strict --version "$VERSION" --junit reports ${WEEKLY:+--drills}
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: always()
         with:

@@ -22,8 +22,9 @@ package:
   script:
     # Without a tag: the version in cdh.toml.
     - cdh build --version "$CI_COMMIT_TAG"
+    - if [ "$CI_PIPELINE_SOURCE" = schedule ]; then WEEKLY=yes; fi
     # With applications, first write their `images` here, as `docker save` does.
-    - cdh test --strict --version "$CI_COMMIT_TAG" --junit reports
+    - cdh test --strict --version "$CI_COMMIT_TAG" --junit reports ${WEEKLY:+--drills}
   cache:
     key: cdh-downloads
     # Not engine/: the cache is a zip, which does not keep the hard links and owners in Docker's layers.

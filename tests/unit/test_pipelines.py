@@ -3,7 +3,6 @@
 import http.server
 import os
 import re
-import shlex
 import threading
 from string import Template
 from urllib.parse import unquote
@@ -26,9 +25,10 @@ FOLDER = ROOT / "docs" / "pipelines"
 EXAMPLES = [server.example for server in SERVERS.values()]
 # https://www.jenkins.io/doc/book/pipeline/syntax/
 JENKINS_BLOCKS = {"agent", "always", "environment", "options", "pipeline", "post", "stage", "stages", "steps", "when"}
-JENKINS_BLOCKS |= {"anyOf", "triggers"}
+JENKINS_BLOCKS |= {"anyOf", "script", "triggers"}
 JENKINS_STEPS = {
     "cron",
+    "env",
     "triggeredBy",
     "archiveArtifacts",
     "buildingTag",
@@ -49,12 +49,27 @@ def test_init_knows_every_example_and_where_it_names_the_builder():
     assert [text_of(name).count(EXAMPLE_SOURCE) for name in EXAMPLES] == [1, 1, 1]
 
 
+def parse(line, variables):
+    """Return the tasks of a call of cdh, which the shell has expanded."""
+    words = run(["sh", "-c", f"printf '%s\\n' {line}"], env=variables).stdout.splitlines()
+    return Parser(contexts=tasks().to_contexts()).parse_argv(words[1:])
+
+
+@pytest.mark.parametrize("weekly", ["", "yes"])
+@pytest.mark.parametrize("name", EXAMPLES)
+def test_only_the_weekly_run_has_the_drills(name, weekly):
+    (task,) = parse(pipeline_commands(FOLDER / name)[1], {"WEEKLY": weekly})
+    assert task.args["drills"].value is bool(weekly)
+    is_scheduled = r"WEEKLY: .*'schedule' && 'yes'|schedule ]; then WEEKLY=yes|TimerTrigger'[^']*WEEKLY = 'yes'"
+    assert re.search(is_scheduled, text_of(name))
+
+
 @pytest.mark.parametrize("tag", ["", "v1.4.0"])
 @pytest.mark.parametrize("name", EXAMPLES)
 def test_the_version_that_is_built_is_the_one_that_is_tested(name, tag):
     variables = dict.fromkeys(("VERSION", "CI_COMMIT_TAG", "TAG_NAME"), tag)
     parsed = [
-        Parser(contexts=tasks().to_contexts()).parse_argv(shlex.split(Template(line).substitute(variables))[1:])
+        parse(line, variables)
         for line in [*pipeline_commands(FOLDER / name)[:2], "cdh" + re.search(" image --[^'\n]*", text_of(name))[0]]
     ]
     versions = [(task.name.partition(".")[0], task.args["version"].value) for (task,) in parsed]
