@@ -27,6 +27,7 @@ from tests.install.own_kit import SERVE, application, save_image, write
 
 pytestmark = pytest.mark.timeout(1500)
 
+DRILLS = [f"test_drill_{name}" for name in ("reboot", "outage", "rotation", "restore")]
 OWN_TESTS = """
 def test_helpers(host, server, client, site):
     assert host is server
@@ -149,7 +150,7 @@ def test_the_defaults_pass_with_an_upgrade_and_own_tests_have_the_host(project, 
 
 @pytest.mark.family("deb")
 @pytest.mark.short_form_on("debian-13")
-def test_the_examples_of_a_new_project_pass(project, distribution, engine):
+def test_the_examples_of_a_new_project_pass_with_the_drills(project, distribution, engine, capfd):
     (project / "cdh.toml").unlink()
     start_project(Workspace(), pipeline="none")
     written, readme = ((project / name).read_text() for name in ("cdh.toml", "files/README.md"))
@@ -161,8 +162,13 @@ def test_the_examples_of_a_new_project_pass(project, distribution, engine):
         (project / "files" / path).write_text("ours\n")
     save_image(engine, project / "shop.tar")
     write(project, {"shop/compose.yaml": application("shop")["shop/compose.yaml"], "hardening.sh": "#!/bin/sh\n"})
-    cdh_test(distribution)
-    assert outcomes(project, distribution)["test_files_are_installed"] == "passed"
+    cdh_test(distribution, drills=True)
+    found, said = outcomes(project, distribution), capfd.readouterr().out
+    assert list(found)[-6:-1] == [*DRILLS, "test_removal"]
+    assert {found[name] for name in ("test_files_are_installed", *DRILLS)} == {"passed"}
+    assert re.findall(r"note: (test_drill_\w+): passed", said) == DRILLS
+    if distribution.name == "debian-13":
+        assert found["test_application_is_reached[shop]"] == "passed"
 
 
 @pytest.mark.short_form_on("debian-13", "rpm-12")
@@ -221,17 +227,18 @@ def test_a_secured_package_passes_and_contacts_none_of_its_addresses(project, di
         'def test_own(host):\n    assert host.file("/etc/acme/site.conf").text == "site-1\\n"\n'
         '    host.run("tree /etc/acme")\n'
     )
-    cdh_test(distribution, tests="own.py")
+    cdh_test(distribution, tests="own.py", drills=True)
     found = outcomes(project, distribution)
     has_services = releases.has(VERSION, releases.SERVICES_TOKEN)
     left_out = [] if has_services else ["test_service_resolves[absent]", "test_service_resolves[present]"]
-    assert [name for name, outcome in found.items() if outcome != "passed"] == [*left_out, "test_upgrade"]
+    assert [name for name, outcome in found.items() if outcome != "passed"] == [*left_out, *DRILLS[2:], "test_upgrade"]
     for case in ("read-key-without-token-refused", "read-key-with-token-allowed", "write-key-with-token-refused"):
         assert f"test_container_access[{case}]" in found
     said = capfd.readouterr().out
     assert ("note: test_service_resolves[absent]: only without its health check" in said) is has_services
     assert (f"Consul {VERSION} cannot register [[services]]" in said) is not has_services
     assert "note: test_service_resolves[present]" not in said
+    assert re.findall(r"not tested: (\w+): not applicable to a cluster without init", said) == DRILLS[2:]
     assert "not tested: test_upgrade: no earlier .deb is given" in said
     assert select.select(listeners, [], [], 0)[0] == []
 

@@ -71,7 +71,7 @@ def bench_scale(*, hosts: str = "100") -> None:
 
 
 def bench_own(*, rounds: str = "3") -> None:
-    """Benchmark cdh test on one distribution with a warm cache."""
+    """Benchmark cdh test, without and with its drills, on one distribution with a warm cache."""
     _figures("own", "install", "install/bench_own.py", rounds=rounds)
 
 
