@@ -11,7 +11,8 @@ if [ "$role" = client ]; then
 else
     ip netns add site
     ip -n site link set lo up
-    ip -n site link add uplink up type bridge
+    # A bridge would take the lowest address of its ports, which changes when the client reboots.
+    ip -n site link add uplink address 02:00:00:00:00:01 up type bridge
     ip -n site address add "$2" peer "$1" dev uplink
     ip link add "$3" type veth peer name server netns site
     ip -n site link set server master uplink up
