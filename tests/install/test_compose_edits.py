@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.timeout(1800)]
 # Like most programs it reads its files once, at its start.
 PROGRAM = b"""#!/bin/sh
 trap exit TERM
-sleep 0.5
+echo started
 for file in $(find /conf /run/secrets -type f 2>/dev/null | sort); do echo "$file: $(cat "$file")"; done
 httpd -p 80 -h /
 sleep 3600 &
@@ -49,7 +49,7 @@ def every(kind, *words):
     return json.loads(ask("docker", kind, "inspect", *ask("docker", kind, "ls", "-q", *words).split()))
 containers = every("container", "--all", *sys.argv[1:])
 for each in containers:
-    each["Read"] = ask("docker", "logs", "--since", each["State"]["StartedAt"], each["Id"])
+    each["Read"] = ask("docker", "logs", each["Id"]).rpartition("started")[2].strip()
 print(json.dumps([containers, every("network"), every("volume")]))
 """
 OWN_LABELS = ("com.docker.compose.", f"{NAME}.")
