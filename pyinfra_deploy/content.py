@@ -1,13 +1,15 @@
-"""Compute the digest of a package file's content, as scripts/content.sh does for the package on a host.
+"""Read a package file: one of its files, or the digest that scripts/content.sh computes for the package on a host.
 
-dpkg and rpm keep these bytes in their databases, so it does not matter who installed the package. Signing an rpm does
-not change them.
+dpkg and rpm keep the digest's bytes in their databases, so it does not matter who installed the package. Signing an rpm
+does not change them.
 """
 
 from __future__ import annotations
 
+import gzip
 import hashlib
 import io
+import lzma
 import struct
 import tarfile
 from pathlib import Path
@@ -19,6 +21,7 @@ CONTROL_FILES = ("md5sums", "preinst", "postinst", "prerm", "postrm", "triggers"
 # deb(5): the control archive follows ar's magic and the member debian-binary.
 CONTROL_HEADER, CONTROL_START = 72, 132
 RPM_LEAD = 96
+AR_HEADER, CPIO_HEADER = 60, 110
 
 
 def content_digest(package: Path, family: str) -> str:
@@ -30,6 +33,34 @@ def content_digest(package: Path, family: str) -> str:
         raise ValueError(f"{package} is not a valid {family}; {command()} build makes a new one") from error
 
 
+def file_in(package: Path, family: str, path: str) -> bytes | None:
+    """Return the content of the file that the package installs at ``path``; None if it has none."""
+    data = package.read_bytes()
+    return _rpm_file(data, path) if family == "rpm" else _deb_file(data, path)
+
+
+def _deb_file(deb: bytes, path: str) -> bytes | None:
+    size = int(struct.unpack_from("48x10s", deb, CONTROL_HEADER)[0])
+    with tarfile.open(fileobj=io.BytesIO(deb[CONTROL_START + size + size % 2 + AR_HEADER :])) as archive:
+        files = (archive.extractfile(member) for member in archive if member.name.removeprefix(".") == path)
+        return next((file.read() for file in files if file), None)
+
+
+def _rpm_file(rpm: bytes, path: str) -> bytes | None:
+    payload = io.BytesIO(rpm[_header_end(rpm, _header_start(rpm)) :])
+    # cpio(5), "new ASCII format": hexadecimal sizes; the name and the content are each padded to four bytes.
+    with gzip.open(payload) if payload.getvalue().startswith(b"\x1f\x8b") else lzma.open(payload) as archive:
+        while header := archive.read(CPIO_HEADER):
+            size, length = int(header[54:62], 16), int(header[94:102], 16)
+            name = archive.read(length + -(CPIO_HEADER + length) % 4).rstrip(b"\0")
+            if name.removeprefix(b".") == path.encode():
+                return archive.read(size)
+            if name == b"TRAILER!!!":
+                break
+            archive.seek(size + -size % 4, io.SEEK_CUR)
+    return None
+
+
 def _control_files(deb: bytes) -> bytes:
     (size,) = struct.unpack_from("48x10s", deb, CONTROL_HEADER)
     with tarfile.open(fileobj=io.BytesIO(deb[CONTROL_START : CONTROL_START + int(size)])) as archive:
@@ -38,9 +69,13 @@ def _control_files(deb: bytes) -> bytes:
 
 
 def _rpm_header(rpm: bytes) -> bytes:
-    signature_end = _header_end(rpm, RPM_LEAD)
-    start = signature_end + -signature_end % 8
+    start = _header_start(rpm)
     return rpm[start : _header_end(rpm, start)]
+
+
+def _header_start(rpm: bytes) -> int:
+    signature_end = _header_end(rpm, RPM_LEAD)
+    return signature_end + -signature_end % 8
 
 
 def _header_end(rpm: bytes, start: int) -> int:
