@@ -214,3 +214,23 @@ def test_an_anonymous_volume_of_a_renamed_service_is_named(site):
     (line,) = lines_of(site.host, "data")
     site.host.run(line["remedy"].partition("to move it to store: ")[2].partition("; to delete")[0], seconds=120)
     assert read(site, "/rows/table", "store-pg-1") == "rows"
+
+
+def test_the_variables_of_the_package_reach_the_containers_and_the_host_overrides_them(site):
+    compose = "services: {web: {image: 'web:${TAG}', env_file: .env, volumes: ['./.env:/env:ro']}}"
+    site.host.put(f"{SECRETS}/store.env", "B=host\n", mode=0o600)
+    for version, tag in (("4.0.0", 3), ("4.1.0", 4), ("4.0.0", 3)):
+        keys = f"""store\nvariables = {{ TAG = {tag}, A = 'a$b "c"', B = "package" }}"""
+        assert "store serves" in site.install(version, {"store/compose.yaml": compose}, [keys])
+        shown = site.host.output("""docker exec store-web-1 sh -c 'echo "$(cat /tag) $A $B"'""")
+        assert (shown, f'TAG="{tag}"' in read(site, "/env", "store-web-1")) == (f'web:{tag} a$b "c" host', True)
+    assert site.host.run(f"cat {COPIES}/store/.env", user="nobody", check=False).returncode == 1
+
+
+def test_applications_start_in_the_order_of_the_package(site):
+    job = """services:
+      job: {image: app, command: [sh, -c, "%s"], volumes: [/run/order:/order]}
+      web: {image: app, depends_on: {job: {condition: service_completed_successfully}}}"""
+    files = {"zebra/compose.yaml": job % "sleep 4; : >/order/zebra", "ant/compose.yaml": job % "test -e /order/zebra"}
+    output = site.install("5.0.0", files, ["zebra", "ant"])
+    assert ("ant serves" in output, "has not come up" in output) == (True, False)

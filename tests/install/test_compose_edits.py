@@ -32,7 +32,8 @@ wait
 POOLS = '{"default-address-pools": [{"base": "10.200.0.0/16", "size": 26}]}'
 # A new file takes the place of the former one, as with an editor or `install`.
 WRITE = """
-import json, os, sys
+import json, os
+os.umask(0o077)
 for path, text in json.load(open("/var/tmp/files.json")).items():
     os.makedirs(os.path.dirname(path), exist_ok=True)
     if os.path.exists(path):

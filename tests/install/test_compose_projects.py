@@ -142,6 +142,13 @@ def test_a_line_of_the_secrets_that_compose_refuses_is_not_printed(site):
     assert "top secret" not in done.output + site.host.output(f"journalctl -u {UNIT}")
 
 
+def test_a_dollar_sign_in_a_secret_gets_its_line_and_no_part_of_the_value_is_printed(site):
+    site.secrets("TOKEN=x$MadeUpTail7\n")
+    done = site.host.run([NAME, "apply"], check=False, seconds=120)
+    assert f"{SECRETS}:2: the value has a $, which begins a variable; put the value in single quotes" in done.stderr
+    assert "MadeUp" not in done.output + site.host.output(f"journalctl -u {UNIT}")
+
+
 def test_beside_another_instance_a_slow_version_is_not_in_dns_until_it_listens(site):
     site.host.run(["curl", "-sf", "-X", "PUT", "-d", json.dumps(ELSEWHERE), "169.254.1.1:8500/v1/catalog/register"])
     site.secrets("DELAY=12\n")
@@ -195,6 +202,7 @@ def test_systemctl_stops_it_and_apply_starts_it_again(site):
     [
         ("docker rm --force shop-web-1", "broken", "web"),
         (f"systemctl mask {UNIT}", "broken", "is masked"),
+        (f"chmod 0644 {SECRETS}", "warn", "every user can read"),
         (f"echo DELAY=0 >>{SECRETS}", "warn", "have changed since its start"),
     ],
 )
@@ -225,7 +233,7 @@ def test_a_misspelt_name_stops_nothing(site):
 
 
 def test_the_key_chooses_the_applications(site):
-    site.host.run(f"touch {Path(SECRETS).with_name('blog.env')}")
+    site.host.run(f"install -m 0600 /dev/null {Path(SECRETS).with_name('blog.env')}")
     site.host.run([NAME, "set", "APPLICATIONS=blog"], seconds=180)
     assert site.host.output("docker ps --all --format {{.Names}}") == "blog-front-1"
     site.host.run([NAME, "set", "APPLICATIONS=all"], seconds=180)

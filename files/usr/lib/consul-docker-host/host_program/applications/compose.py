@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from host_program.applications import compose_files
+from host_program.applications import compose_files, variables
 from host_program.applications.project import Application, Difference, Service, read_list
 from host_program.system.files import read_text, replace_file
 from host_program.system.output import FOREIGN_LIMIT, PROGRAM, Failure, clean, say
@@ -68,7 +68,11 @@ def read_config(application: Application, directory: str) -> Config:
     done = call(application, "config", "--format=json", directory=directory)
     secrets, again = application.secrets, f"then: {PROGRAM} apply"
     if unset := sorted({"".join(names) for names in UNSET.findall(done.err)}):
-        raise unset_error(application, unset)
+        if used := variables.in_project(application, unset):
+            raise unset_error(application, used)
+        line = variables.line_with(application, unset)
+        where = f"{secrets}:{line}: the value" if line else "a value in an env_file"
+        raise StartError(f"{where} has a $, which begins a variable", f"put the value in single quotes, {again}")
     if done.is_ok:
         return _usable(application, json.loads(done.out))
     if not run("docker", "compose", "version", seconds=SECONDS).is_ok:
@@ -76,7 +80,10 @@ def read_config(application: Application, directory: str) -> Config:
     if f"{directory}/.env" in done.err and not os.path.exists(f"{directory}/.env"):
         raise StartError(f"it reads .env, and {secrets} is missing", f"create that file with mode 0600, {again}")
     if unreadable := UNREADABLE.search(done.err):
-        raise StartError(f"{secrets}: {unreadable[1] or 'a line'} is not NAME=VALUE", f"correct it, {again}")
+        line = variables.line_in_secrets(application, int(unreadable[1].split()[1])) if unreadable[1] else 0
+        remedy = f"correct it, and put a value with a $ in single quotes, {again}"
+        raise StartError(f"{secrets}: {f'line {line}' if line else 'a line'} is not NAME=VALUE", remedy)
+    done = done._replace(err=variables.without_values(application, done.err))
     reason = last_line(done).replace(directory, application.shipped)
     raise StartError(f"Compose refuses the project: {reason}", "correct it, and install the new package")
 
@@ -212,6 +219,7 @@ def up(application: Application, config: Config, services: dict[str, Service]) -
     words = (f"--file={directory}.override.json", "up", "--detach", "--remove-orphans", "--pull=never", "--no-build")
     done = call(application, *words, directory=directory, seconds=UP_SECONDS)
     if not done.is_ok:
+        done = done._replace(err=variables.without_values(application, done.err, only_secrets=True))
         raise StartError(f"Compose cannot start it: {last_line(done)}", f"journalctl -u {application.unit}")
 
 

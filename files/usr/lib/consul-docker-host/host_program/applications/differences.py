@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from host_program.applications import memory, serving
+from host_program.applications import env_file, memory, serving, variables
 from host_program.applications.compose import Config
 from host_program.applications.project import Application, Difference
 from host_program.containers.registrar import engine, held
@@ -80,14 +79,13 @@ def _of_network(wanted: Config, found: Config, options: Collection[str]) -> dict
 
 def of_variables(application: Application) -> Iterator[Difference]:
     """Yield the variables in the secrets file that plain Compose would obey, and the unit does not."""
-    text = read_text(application.host.path(application.secrets))
+    given = {each.name: each.value for each in env_file.entries(read_text(application.host.path(application.secrets)))}
     remedies = {
         "COMPOSE_FILE": "name further files with include: in the Compose file",
         "COMPOSE_PROJECT_NAME": f"its project and volumes are named after the application, {application.name}",
     }
     for name, remedy in remedies.items():
-        line = re.search(rf"^\ufeff?[ \t]*(?:export +)?{name} *[=:] *[\"']?([^\s\"']+)", text, re.MULTILINE)
-        if line and line[1] != application.name:
+        if given.get(name) not in {None, "", application.name}:
             again = f"remove that line, then: {PROGRAM} apply"
             yield Difference(f"ignores {name} in {application.secrets}", f"{remedy}; {again}")
 
@@ -96,6 +94,8 @@ def current(application: Application, *, is_serving: bool = True) -> list[Differ
     """Return what the unit has found and is still so, then what has happened to the containers since."""
     stored, record = memory.read(application), application.record()
     found = [each for each in stored.differences if not each.path or os.path.lexists(each.path)]
+    if variables.is_public(application):
+        found.append(Difference(f"every user can read {application.secrets}", f"chmod 0600 {application.secrets}"))
     containers = serving.containers(application)
     for container in containers:
         name = serving.name_of(container)

@@ -8,6 +8,7 @@ import shutil
 from shlex import quote
 
 from host_program import state
+from host_program.applications import variables
 from host_program.applications.compose import StartError
 from host_program.applications.copy_plan import CopyPlan, free_name
 from host_program.applications.project import Application, Difference
@@ -87,8 +88,8 @@ def _refuse_own_env(application: Application, directory: str) -> None:
 
 
 def _link_secrets(application: Application, directory: str) -> None:
-    """Let .env be the host's secrets, so that both ${NAME} and "env_file: .env" work."""
-    link, secrets = f"{directory}/.env", application.host.path(application.secrets)
+    """Let .env have the variables and the host's secrets, so that both ${NAME} and "env_file: .env" work."""
+    link, secrets = f"{directory}/.env", variables.env_for(application, directory)
     _refuse_own_env(application, directory)
     if os.path.islink(link):
         os.unlink(link)

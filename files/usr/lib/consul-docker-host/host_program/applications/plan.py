@@ -18,7 +18,8 @@ PAUSE = 0.3
 
 def outdated(host: Host) -> list[Application]:
     """Return the applications whose unit has to run: they are new, changed, stopped, or no longer wanted."""
-    every = [Application(host, name) for name in sorted({*project.shipped(host), *project.started(host)})]
+    names = sorted({*project.shipped(host), *project.started(host)})
+    every = [Application(host, name) for name in project.in_order(host, names)]
     units = systemd.show(*(each.unit for each in every), seconds=30) if every else {}
 
     def is_outdated(application: Application) -> bool:

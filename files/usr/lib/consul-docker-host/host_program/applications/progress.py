@@ -33,7 +33,7 @@ def last_step(application: Application) -> str:
 
 
 def enter(application: Application, step: str, former: str, awaited: Iterable[str] = ()) -> None:
-    """Record the step, the one at which the ``former`` attempt has ended, and the jobs that Compose will await."""
+    """Record the step, the one at which the ``former`` attempt has ended, and the jobs or application awaited."""
     invocation = os.environ.get("INVOCATION_ID", "none")
     application.write(_file(application), " ".join((step, former, invocation, *sorted(awaited))))
 
@@ -49,7 +49,7 @@ def awaited(application: Application, unit: Unit) -> str:
     if not unit.is_running or step not in {PREPARE, UP} or (unit.restarts and former == SERVE):
         return ""
     if step == PREPARE:
-        return PREPARING
+        return f"its unit waits for the application {jobs[0]}" if jobs else PREPARING
     running = [each for each in serving.containers(application) if each["State"]["Status"] == "running"]
     for container in running:
         if serving.label(container, held.SERVICE) in jobs:

@@ -104,7 +104,7 @@ class Application(NamedTuple):
             return ""
         paths = (f"{self.shipped}.files", self.secrets, *self.watched.read(self.host).splitlines())
         parts = [read_bytes(self.host.path(path)) or b"" for path in paths]
-        parts += filter(None, [read_bytes(self.host.path(f"{self.shipped}.exclude"))])
+        parts += filter(None, (read_bytes(self.host.path(f"{self.shipped}.{end}")) for end in ("exclude", "variables")))
         return hashlib.sha256(b"\0".join([self.host.built_in.address.encode(), *parts])).hexdigest()
 
     def record(self) -> Record | None:
@@ -125,6 +125,15 @@ def read_list(path: str) -> dict[str, str]:
 def shipped(host: Host) -> list[str]:
     """Return the names of the package's applications."""
     return _names(host, f"{SHIPPED}/*.files")
+
+
+def in_order(host: Host, names: list[str]) -> list[str]:
+    """Return the names in the order of the package's cdh.toml, after those that the package lacks."""
+    try:
+        listed = [each["name"] for each in json.loads(read_text(host.path(f"{SHIPPED}/index.json")))]
+    except (ValueError, TypeError, KeyError):
+        return names
+    return sorted(names, key=lambda name: listed.index(name) if name in listed else -1)
 
 
 def started(host: Host) -> list[str]:

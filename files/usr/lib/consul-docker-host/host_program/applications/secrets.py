@@ -34,6 +34,11 @@ def of_services(application: Application, preview: str, config: Config) -> dict[
 
     ``config`` is the result of `mounts.as_run`.
     """
+
+    def source(path: str) -> str:
+        """Return where the content of a file is now: the application's directory still has the former .env."""
+        return f"{preview}/.env" if path == application.host.path(f"{application.directory}/.env") else path
+
     grants = {name: _grants(config, service) for name, service in config["services"].items()}
     names = sorted({each["environment"] for own in grants.values() for each in own.values() if each.get("environment")})
     values = compose.resolve(application, preview, dict.fromkeys(names)) if names else {}
@@ -45,13 +50,13 @@ def of_services(application: Application, preview: str, config: Config) -> dict[
             if each.get("environment"):
                 found[name].append(Secret(target, values[each["environment"]] or ""))
             elif file := _host_file(application, each.get("file") or ""):
-                if not os.path.exists(file):
+                if not os.path.exists(source(each["file"])):
                     raise StartError(f"{name} needs {file}, which is missing", f"create it, then: {PROGRAM} apply")
-                found[name].append(Secret(target, digest_of(file), file))
+                found[name].append(Secret(target, digest_of(source(each["file"])), file))
     for mount in mounts.of_project(config):
         file = _host_file(application, mount.source)
-        if mounts.is_below(file, application.host.path(SECRETS)) and os.path.isfile(file):
-            found[mount.service].append(Secret(mount.target, digest_of(file), file))
+        if mounts.is_below(file, application.host.path(SECRETS)) and os.path.isfile(source(mount.source)):
+            found[mount.service].append(Secret(mount.target, digest_of(source(mount.source)), file))
     return found
 
 
@@ -96,7 +101,8 @@ def watched_files(application: Application, preview: str, secrets: dict[str, lis
 def is_in(container: Container, secret: Secret, scratch: str) -> bool:
     """Return whether a container of which nothing was recorded has today's secret."""
     if secret.file:
-        return os.stat(secret.file).st_ctime_ns < engine.nanoseconds(container["State"].get("StartedAt") or "")
+        started = engine.nanoseconds(container["State"].get("StartedAt") or "")
+        return os.path.exists(secret.file) and os.stat(secret.file).st_ctime_ns < started
     with tempfile.TemporaryDirectory(dir=scratch) as private:
         run("docker", "cp", f"{container['Id']}:{secret.target}", f"{private}/copy", seconds=compose.SECONDS)
         return (read_bytes(f"{private}/copy") or b"") == secret.value.encode()

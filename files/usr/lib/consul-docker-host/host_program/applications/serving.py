@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from host_program.applications import variables
 from host_program.applications.project import Application, Service
 from host_program.consul import api
 from host_program.consul.admin.maintenance import OF_SERVICE
@@ -40,8 +41,8 @@ class Fault(NamedTuple):
     is_starting: bool = False
     rank: int = OF_RUNNING
 
-    def with_log(self) -> str:
-        """Return the text with the container's last lines."""
+    def with_log(self, hide: Callable[[str], str] = str) -> str:
+        """Return the text with the container's last lines, each as ``hide`` returns it."""
         if not self.container:
             return self.text
         done = run("docker", "logs", "--timestamps", f"--tail={SEARCHED_LINES}", self.container)
@@ -50,7 +51,13 @@ class Fault(NamedTuple):
         lines = every[-LOG_LINES:]
         if not any(map(CAUSE.search, lines)):
             lines[:0] = list(filter(CAUSE.search, every))[-1:]
-        return f"{self.text}; its log: {' | '.join(map(shorten, lines))}" if lines and done.is_ok else self.text
+        log = " | ".join(shorten(hide(line)) for line in lines)
+        return f"{hide(self.text)}; its log: {log}" if lines and done.is_ok else hide(self.text)
+
+
+def explained(application: Application, fault: Fault) -> str:
+    """Return a fault with its container's last lines, but without the secrets that the program has logged."""
+    return fault.with_log(lambda line: variables.without_values(application, line, only_secrets=True))
 
 
 def containers(application: Application) -> list[Container]:

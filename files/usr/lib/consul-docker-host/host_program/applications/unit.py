@@ -8,7 +8,7 @@ import time
 import traceback
 from collections.abc import Iterator
 
-from host_program.applications import compose, left_data, progress, serving, traffic
+from host_program.applications import compose, left_data, progress, serving, traffic, variables
 from host_program.applications.compose import StartError
 from host_program.applications.project import Application, Service
 from host_program.applications.update import Update
@@ -54,7 +54,7 @@ def start(application: Application) -> None:
             application.write(application.watched, update.watched)
             write_private(application, application.requested, fingerprint := application.fingerprint())
             update = Update(application)
-        update.replace(fingerprint)
+        update.replace(fingerprint, lambda other: progress.enter(application, progress.PREPARE, former, [other]))
         # The error of a job stays while it is repeated.
         if former != progress.UP:
             application.error.remove(host)
@@ -108,7 +108,7 @@ def _wait(application: Application, services: dict[str, Service]) -> None:
     end = time.monotonic() + GRACE_SECONDS * timeout_factor()
     while faults := serving.faults(application, services):
         if not faults[0].is_starting and time.monotonic() > end:
-            raise Failure(f"{application.name} does not serve: {faults[0].with_log()}")
+            raise Failure(f"{application.name} does not serve: {serving.explained(application, faults[0])}")
         time.sleep(PAUSE)
 
 
@@ -118,6 +118,7 @@ def _remove(application: Application) -> None:
         left_data.note_removal(application, serving.containers(application))
         _end(application, "down")
         os.unlink(application.host.path(application.started))
+        variables.remove_copy(application.host.path(application.directory))
         say(f"{application.name} is removed; its volumes and {application.directory} stay")
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-import time
+from collections.abc import Callable
 
 from host_program.applications import (
     compose,
@@ -15,7 +15,7 @@ from host_program.applications import (
     memory,
     mounts,
     old_images,
-    project,
+    order,
     secrets,
     serving,
     traffic,
@@ -25,11 +25,8 @@ from host_program.applications.copy_plan import CopyPlan
 from host_program.applications.mounts import Mount
 from host_program.applications.project import Application, Record, Service
 from host_program.containers.registrar import engine, held
-from host_program.system import systemd
 from host_program.system.output import say
 from host_program.system.process import run
-
-PAUSE = 0.3
 
 
 class Update:
@@ -46,11 +43,15 @@ class Update:
         self.mounts = mounts.of_project(self.as_run)
         self.services: dict[str, Service] = {}
 
-    def replace(self, fingerprint: str) -> None:
-        """Do all that can fail while the former version still serves; then drain it, and copy the files."""
+    def replace(self, fingerprint: str, announce: Callable[[str], None]) -> None:
+        """Do all that can fail while the former version still serves; then drain it, and copy the files.
+
+        ``announce`` gets the name of another application that this one waits for.
+        """
         application, stored = self.application, self.memory
         images, stale_images = compose.pull_images(application, self.preview, self.config)
-        _wait_for_removals(application)
+        order.wait(application, announce)
+        announce("")
         writable = [each.source for each in self.mounts if each.is_writable and each.source.startswith("/")]
         plan = CopyPlan(application, [*writable, *mounts.bound_directories(self.as_run)])
         containers = serving.containers(application)
@@ -118,17 +119,5 @@ class Update:
                 remedy = (
                     f"docker logs {fault.container}; correct the cause, and the unit's next attempt starts it again"
                 )
-                return StartError(f"{error.reason}; {fault.with_log()}", remedy)
+                return StartError(f"{error.reason}; {serving.explained(self.application, fault)}", remedy)
         return error
-
-
-def _wait_for_removals(application: Application) -> None:
-    """Wait for the applications that are being removed: a renamed one holds the ports, container names and data."""
-    host, end = application.host, time.monotonic() + compose.STOP_SECONDS
-    while time.monotonic() < end:
-        units = [Application(host, name).unit for name in {*project.started(host)} - {*project.selected(host)}]
-        if not units or not any(
-            each.is_running or systemd.has_job(each.name) for each in systemd.show(*units).values()
-        ):
-            return
-        time.sleep(PAUSE)

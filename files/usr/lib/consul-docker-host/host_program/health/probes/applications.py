@@ -77,4 +77,5 @@ def _inside(application: Application, seen: Seen) -> Seen:
         seen = seen._replace(awaited="")
     if not faults:
         return seen
-    return seen._replace(fault=faults[0].with_log(), container=faults[0].container, is_starting=faults[0].is_starting)
+    text = serving.explained(application, faults[0])
+    return seen._replace(fault=text, container=faults[0].container, is_starting=faults[0].is_starting)
