@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -17,10 +18,12 @@ from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.application_databases import database_warnings
 from consul_docker_host.package.application_names import name_warnings
 from consul_docker_host.package.application_secrets import find_secrets, secrets_file
+from consul_docker_host.package.application_variables import as_started, host_variables
 from consul_docker_host.package.overlay_files import list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
 from consul_docker_host.settings.model import Application, Settings
 from consul_docker_host.settings.sources import Source
+from pyinfra_deploy.sources import host_module
 
 SHARED_PORT = "use another port; if no host runs both applications, leave one out of docker.applications"
 OWN_COPY = (
@@ -56,6 +59,7 @@ def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
     """Return the files of all applications; one BuildError has every mistake."""
     files: list[Rendered] = []
     selected: list[Binding] = []
+    projects = []
     mistakes = Mistakes()
     for application in settings.applications:
         with mistakes.collected():
@@ -67,7 +71,10 @@ def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
             if patterns := "".join(f"{pattern}\n" for pattern in application.exclude):
                 # By this list a host keeps the files that an earlier package has shipped.
                 files.append(Rendered(path=f"{APPLICATIONS}{name}.exclude", content=patterns.encode()))
+            if variables := host_module("applications.env_file").as_text(application.variables):
+                files.append(Rendered(path=f"{APPLICATIONS}{name}.variables", content=variables.encode()))
             project = _project(application, own, work)
+            projects.append((application, project))
             check_project(project, secrets_file(name))
             bindings = read_bindings(project)
             errors = [*project.errors, *check_bindings(bindings, _taken_ports(settings))]
@@ -77,24 +84,28 @@ def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
                 selected += bindings
             mistakes.errors += sorted(errors, key=_position)
     mistakes.refuse()
+    if index := [_index_entry(*each) for each in projects]:
+        files.append(Rendered(path=f"{APPLICATIONS}index.json", content=f"{json.dumps(index, indent=2)}\n".encode()))
     return files
 
 
 def needs_of(application: Application, settings: Settings, work: Workspace) -> Needs:
     """Return the needs of an application that the build has accepted.
 
-    The names of images have the values of test.variables; a name that needs another variable is left out.
+    Images, ports and profiles follow the package's variables, which test.variables override. The name of an image that
+    needs another variable is left out.
     """
     project = _project(application, _read(application, settings, work, Mistakes()), work)
-    given = {VARIABLE: application.name}
+    given = _values(application)
     variables = {name for value in project.strings for name in substitute(value.text, given)[1]}
     for section in ("configs", "secrets"):
         variables |= {each.get("environment").text for each in project.top.get(section).keys.values()} - {""}
     given |= settings.test.variables
+    project = as_started(project, given)
     images = {text: substitute(text, given) for text in _images(project)}
     return Needs(
         images=tuple(sorted({name for name, unset in images.values() if name and not unset})),
-        variables=tuple(sorted(variables)),
+        variables=tuple(sorted(variables - set(application.variables))),
         open_images=tuple(sorted(text for text, (_, unset) in images.items() if unset)),
         bindings=tuple(read_bindings(project)),
         data=_data(application, project),
@@ -107,15 +118,35 @@ def notes_of(settings: Settings, work: Workspace, sources: Sequence[Source] = ()
     lines = []
     for application in settings.applications:
         with contextlib.suppress(BuildError):
-            name, variables = application.name, settings.test.variables
+            name, variables = application.name, {**application.variables, **settings.test.variables}
             project = _project(application, _read(application, settings, work, Mistakes()), work)
             # Hosts may have other values than tests, so the defaults count as well.
-            mounts = [each for given in ({}, variables) for each in data_mounts(project, {**given, VARIABLE: name})]
-            warnings += name_warnings(name, project, work.project / application.directory, variables, sources)
+            mounts = [
+                each
+                for given in (application.variables, variables)
+                for each in data_mounts(project, {**given, VARIABLE: name})
+            ]
+            warnings += name_warnings(
+                name, project, work.project / application.directory, settings.test.variables, sources
+            )
             warnings += database_warnings(project, mounts)
             if data := _data(application, project):
                 lines.append(f"application {name} keeps data in {', '.join(data)}")
     return Notes(warnings=tuple(warnings), lines=(*lines, OWN_COPY) if lines else ())
+
+
+def _values(application: Application) -> dict[str, str]:
+    return {**application.variables, VARIABLE: application.name}
+
+
+def _index_entry(application: Application, project: Project) -> dict[str, object]:
+    """Return what the deploy must know of an application before it changes a host."""
+    return {
+        "name": application.name,
+        "variables": host_variables(project, _values(application)),
+        "defaults": list(application.variables),
+        "data": _data(application, project),
+    }
 
 
 def _images(project: Project) -> Iterator[str]:
@@ -127,7 +158,7 @@ def _images(project: Project) -> Iterator[str]:
 
 
 def _data(application: Application, project: Project) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(mount.shown for mount in data_mounts(project, {VARIABLE: application.name})))
+    return tuple(dict.fromkeys(mount.shown for mount in data_mounts(project, _values(application))))
 
 
 def _project(application: Application, files: Mapping[str, Rendered], work: Workspace) -> Project:

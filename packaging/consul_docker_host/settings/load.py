@@ -9,7 +9,7 @@ import copy
 import functools
 import itertools
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +23,7 @@ from consul_docker_host.settings.mistakes import key_location, mistake_reason
 from consul_docker_host.settings.model import WITHOUT_RULES, Fault, Service, Settings, Table
 from consul_docker_host.settings.names import Location, meant_keys
 from consul_docker_host.settings.positions import find_lines
-from consul_docker_host.settings.sources import Source, explained, merge, read_toml
+from consul_docker_host.settings.sources import SINGLE_KEYS, Source, explained, merge, read_toml
 
 CONSULS_SERVICE = "service"
 # A report has at most this many lines of this length, because the wrong file has mistakes without end.
@@ -49,8 +49,10 @@ def load_settings(defaults: Path, *overrides: Path | Source, check_files: FileCh
     faults of the files that the settings name.
     """
     base = read_toml(defaults)
-    own = tuple(translate(read_toml(each) if isinstance(each, Path) else each) for each in overrides)
-    merged = functools.reduce(merge, (source.tables for source in own), dict(base.tables))
+    own, merged = [], dict(base.tables)
+    for each in overrides:
+        source, merged = _apply(translate(read_toml(each) if isinstance(each, Path) else each), merged)
+        own.append(source)
     settings, mistakes = _validate(merged, base.tables)
     if settings:
         wrong = [key for mistake in mistakes for key in mistake.keys]
@@ -71,6 +73,28 @@ def project_settings(work: Workspace, *overrides: Path | Source) -> Settings:
     """Return the default settings, with the keys of ``overrides`` in place."""
     check = functools.partial(missing_files, root=work.project)
     return load_settings(work.packaging / "settings.toml", *overrides, check_files=check)
+
+
+def _apply(source: Source, tables: Mapping[str, Any]) -> tuple[Source, dict[str, Any]]:
+    """Return the source, and the tables with its keys in place.
+
+    --set selects an application by its name. The returned source has the index instead, as a mistake's location does.
+    """
+    named, entries = source.tables.get("applications"), tables.get("applications", [])
+    if source.name != SINGLE_KEYS or not isinstance(named, Mapping) or not isinstance(entries, list):
+        return source, merge(tables, source.tables)
+    names = [str(each.get("name")) if isinstance(each, Mapping) else "" for each in entries]
+    for name, keys in named.items():
+        if name not in names or not isinstance(keys, Mapping):
+            known = ", ".join(names) or "none"
+            raise BuildError(
+                f"{SINGLE_KEYS}: applications.{name}: names no key of an application; the settings have {known}",
+                hint=f"write {SINGLE_KEYS} applications.NAME.variables.VARIABLE=VALUE",
+            )
+    changes = {names.index(name): keys for name, keys in named.items()}
+    entries = [merge(each, changes[index]) if index in changes else each for index, each in enumerate(entries)]
+    merged = merge(tables, {**source.tables, "applications": entries})
+    return replace(source, tables={**source.tables, "applications": changes}), merged
 
 
 def _validate(merged: dict[str, Any], defaults: Mapping[str, Any]) -> tuple[Settings | None, list[Mistake]]:

@@ -41,6 +41,9 @@ SELECTIONS = ("all", "none")
 ApplicationName = Annotated[
     str, v.matching(r"[a-z0-9][a-z0-9_-]*", "the name of a Compose project; use lower-case letters, digits, - and _")
 ]
+VariableName = Annotated[
+    str, v.matching(r"[A-Za-z_][A-Za-z0-9_]*", "the name of a variable; use letters, digits and _")
+]
 
 
 class Fault(NamedTuple):
@@ -397,6 +400,7 @@ class Application(Table):
     directory: v.Text
     images: tuple[v.Text, ...] = ()
     exclude: tuple[Annotated[v.Text, AfterValidator(v.exclude_pattern)], ...] = ()
+    variables: Mapping[VariableName, Annotated[v.Text, BeforeValidator(v.variable_value)]] = {}
 
     @field_validator("name")
     @classmethod
@@ -410,10 +414,7 @@ class Trial(Table):
     """What `cdh test` and the boot test of an image need to know about applications and units."""
 
     needs_network: tuple[v.Text, ...] = ()
-    variables: Mapping[
-        Annotated[str, v.matching(r"[A-Za-z_][A-Za-z0-9_]*", "the name of a variable; use letters, digits and _")],
-        Annotated[v.Text, BeforeValidator(as_text)],
-    ] = {}
+    variables: Mapping[VariableName, Annotated[v.Text, BeforeValidator(as_text)]] = {}
 
 
 class Image(Table):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -163,7 +164,8 @@ def tables_of(pairs: Sequence[str]) -> dict[str, Any]:
                 raise BuildError(f"{SINGLE_KEYS} {without_query(pair)}: has no {'key' if equals else '='}", hint=hint)
             nested = f"{'.' * key.count('.')}={text}"
             check_structure(f"{SINGLE_KEYS} {key[:60]}", nested, has_lines=False)
-            value: Any = value_of(text.strip(), default_of(defaults, key.split(".")))
+            is_variable = re.fullmatch(r"applications\.[^.]+\.variables\..+", key)
+            value: Any = value_of(text.strip(), "" if is_variable else default_of(defaults, key.split(".")))
             for part in reversed(key.split(".")):
                 value = {part: value}
             tables = merge(tables, value)

@@ -13,6 +13,7 @@ from typing import Annotated, Any
 from pydantic import AfterValidator, Field, PlainSerializer, StrictInt, StrictStr
 
 from consul_docker_host.settings import metadata
+from consul_docker_host.settings.spelling import as_text
 from pyinfra_deploy.sources import host_module
 
 LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
@@ -136,6 +137,14 @@ def exclude_pattern(value: str) -> str:
     if not any(part.strip("*") for part in parts) and parts.count("*") < 2:
         raise ValueError(f"{value!r} names the whole directory; {remedy}")
     return value
+
+
+def variable_value(value: object) -> object:
+    """Return a whole number or a boolean as Compose spells it; refuse a float, because 1.10 would equal 1.1."""
+    if isinstance(value, float):
+        written = as_text(value)
+        raise ValueError(f'{written} is a floating-point number; put it in quotes: "{written}"')
+    return str(value).lower() if isinstance(value, int) else value
 
 
 def datacenter(value: str) -> str:

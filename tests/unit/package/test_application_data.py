@@ -59,7 +59,7 @@ def test_excluded_paths_are_not_read_and_the_patterns_are_shipped(tmp_path):
     settings, work = project(tmp_path, compose, files, 'exclude = ["./data/", "**/*.log", ".env", "state.json"]')
     os.mkfifo(tmp_path / "shop/data/pipe")
     found = shipped(settings, work)
-    assert set(found) == {"shop/compose.yaml", "shop/a/c", "shop.files", "shop.exclude"}
+    assert set(found) == {"shop/compose.yaml", "shop/a/c", "shop.files", "shop.exclude", "index.json"}
     assert found["shop.exclude"] == b"./data/\n**/*.log\n.env\nstate.json\n"
     assert "shop.exclude" not in shipped(*project(tmp_path / "other", more="exclude = []"))
 
@@ -151,7 +151,7 @@ def test_the_advised_line_leaves_out_all_databases_and_their_journals(tmp_path):
     assert "Docker creates a directory" in first
     line = second[second.index("exclude = ") :]
     assert warnings(tmp_path, compose, files, line) == ()
-    kept = {"shop/compose.yaml", "shop/sub/c.yaml", "shop/sub/b/redis.conf", "shop.files", "shop.exclude"}
+    kept = {"shop/compose.yaml", "shop/sub/c.yaml", "shop/sub/b/redis.conf", "shop.files", "shop.exclude", "index.json"}
     assert set(shipped(*project(tmp_path, compose, files, line))) == kept
 
 
