@@ -23,7 +23,7 @@ from consul_docker_host.settings.sources import Given, project_file
 from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_binary
 from consul_docker_host.testbed.images import execute, temporary_container
 from host_program.consul import releases
-from tests.install.own_kit import SERVE, application, save_image, write
+from tests.install.own_kit import IMAGE, SERVE, application, save_image, write
 
 pytestmark = pytest.mark.timeout(1500)
 
@@ -201,6 +201,29 @@ def test_applications_pass_and_what_is_left_out_is_named(project, distribution, 
     else:
         assert of_shop == {"skipped"}
         assert "; use --distro debian-13" in said
+
+
+@pytest.mark.family("deb")
+@pytest.mark.short_form_on("debian-13")
+def test_a_job_finds_the_database_that_runs_on_one_host(project, distribution, engine, capfd):
+    save_image(engine, project / "shop.tar")
+    password = {"environment": {"PASSWORD": "${PASSWORD}"}}
+    serve = 'echo >"/data/$$PASSWORD" && httpd -f -p 80 -h /data'
+    db = application("db", serve, ports=["5432:80"], volumes=["data:/data"], **password)
+    db["db/compose.yaml"] = json.dumps(json.loads(db["db/compose.yaml"]) | {"volumes": {"data": {}}})
+    shop = application("shop", depends_on={"migrate": {"condition": "service_completed_successfully"}})
+    script = 'test -s /run/secrets/key -a "$$GIVEN" = yes && wget -O- "http://db.service.consul:5432/$$PASSWORD"'
+    migrate = {"image": IMAGE, "command": ["sh", "-c", script], "secrets": ["key"], "env_file": "/etc/shop/job.env"}
+    services = json.loads(shop["shop/compose.yaml"])["services"] | {"migrate": migrate | password}
+    shop["shop/compose.yaml"] = json.dumps({"services": services, "secrets": {"key": {"file": "/etc/shop/key"}}})
+    given = {"cdh.toml": '[test]\nfiles = { "/etc/shop/job.env" = "job.env" }\n', "job.env": "GIVEN=yes\n"}
+    write(project, given, db, shop)
+    cdh_test(distribution, drills=True)
+    found, said = outcomes(project, distribution), capfd.readouterr().out
+    assert {found[name] for name in DRILLS} == {"passed"}
+    if distribution.name == "debian-13":
+        assert {outcome for name, outcome in found.items() if name.startswith("test_application")} == {"passed"}
+        assert "[db]: it runs only on the server, because it keeps data in volume data" in said
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from consul_docker_host.acceptance import access, applications, cluster, ports, provision, units
+from consul_docker_host.acceptance import access, applications, cluster, placement, ports, provision, units
 from consul_docker_host.acceptance.host import CURL, DIG, InstalledHost, findings, members, on_each, records
 from consul_docker_host.acceptance.plugin import read_subject
 from consul_docker_host.acceptance.provision import eventually, host_address
@@ -103,7 +103,9 @@ def test_install(host: InstalledHost) -> None:
     running = applications.prepare(host)
 
     def install(each: InstalledHost) -> None:
-        provision.prepare_host(each, running)
+        if placement.is_postponed(each.subject):
+            each.put(provision.POSTPONED, "")
+        provision.prepare_host(each, placement.on_host(each, running))
         units.note_failed(each)
         provision.install(each, each.subject.package)
         each.run(["dpkg", "--status", each.subject.name] if each.subject.is_deb else ["rpm", "-q", each.subject.name])
@@ -124,6 +126,7 @@ def test_consul_starts(host: InstalledHost, record_property: Record) -> None:
         provision.start_container(each)
 
     on_each(host, finish)
+    placement.start(host)
 
 
 def _assert_settings(host: InstalledHost) -> None:
@@ -155,14 +158,14 @@ def _assert_settings(host: InstalledHost) -> None:
 
 @pytest.fixture(scope="session")
 def starts(host: InstalledHost) -> Starts:
-    """Give how each application that runs has started on each host."""
+    """Give how each application that runs has started on each host; it has no containers on one that leaves it out."""
     names, since = applications.running(host), time.monotonic()
-    found = on_each(host, lambda each: applications.await_serving(each, names, since))
-    return {name: [own[name] for own in found] for name in names}
+    found = on_each(host, lambda each: applications.await_serving(each, placement.on_host(each, names), since))
+    return {name: [own.get(name, applications.Start("", [])) for own in found] for name in names}
 
 
 def test_application_serves(host: InstalledHost, application: str, starts: Starts) -> None:
-    """An application comes up on each host."""
+    """An application comes up on each host that runs it."""
     outcome, reason = applications.why_left_out(host, application)
     if outcome == "skip":
         pytest.skip(reason)
@@ -176,6 +179,9 @@ def test_application_serves(host: InstalledHost, application: str, starts: Start
 def test_application_is_reached(host: InstalledHost, application: str, starts: Starts, record_property: Record) -> None:
     """A container on the other host reaches each published TCP port by its name."""
     _require_serving(application, starts)
+    if not placement.on_host(members(host)[-1], [application]):
+        data = next(each.data for each in host.subject.applications if each.name == application)
+        record_property("note", f"it runs only on the server, because it keeps data in {', '.join(data)}")
     found = on_each(host, lambda each: list(ports.verdicts(each, application)))
     for text in (each.text for each in found[0] if each.outcome == "untested"):
         record_property("not tested", text)
@@ -387,5 +393,10 @@ def test_application_stays_up(host: InstalledHost, application: str, starts: Sta
     """No container of an application has ended or restarted since it began to serve."""
     _require_serving(application, starts)
     before = dict(zip((each.role for each in members(host)), starts[application], strict=True))
-    faults = on_each(host, lambda each: applications.await_staying(each, application, before[each.role].containers))
-    _refuse(applications.of_hosts(host, faults))
+
+    def fault(each: InstalledHost) -> str:
+        if not placement.on_host(each, [application]):
+            return ""
+        return applications.await_staying(each, application, before[each.role].containers)
+
+    _refuse(applications.of_hosts(host, on_each(host, fault)))

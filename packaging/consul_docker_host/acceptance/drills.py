@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.acceptance import applications, checks, cluster, ports, provision, units
+from consul_docker_host.acceptance import applications, checks, cluster, placement, ports, provision, units
 from consul_docker_host.acceptance.checks import Record
 from consul_docker_host.acceptance.host import CURL, TOKEN_HEADER, WORK, InstalledHost, members, on_each
 from consul_docker_host.acceptance.provision import APPLY_SECONDS, eventually
@@ -61,7 +61,9 @@ def _assert_works(server: InstalledHost) -> None:
     def examine(host: InstalledHost) -> None:
         for service in () if host.subject.limits.unregistered else host.settings["services"]:
             checks.resolve_service(host, service)
-        for name, start in applications.await_serving(host, names, time.monotonic()).items():
+        own = placement.on_host(host, names)
+        placement.await_new_attempt(host, own)
+        for name, start in applications.await_serving(host, own, time.monotonic()).items():
             faults = [start.fault] if start.fault else _unreached(host, name)
             if faults:
                 raise AssertionError(f"{host.name}: {name}: {'; '.join(faults)}")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.acceptance import applications, provision
+from consul_docker_host.acceptance import applications, placement, provision
 from consul_docker_host.acceptance.checks import Record, assert_green
 from consul_docker_host.acceptance.host import InstalledHost, on_each
 from consul_docker_host.acceptance.plugin import connected
@@ -74,9 +74,11 @@ def test_upgrade(host: InstalledHost) -> None:
         newer = (*provision.SWITCHED_OFF, "APPLICATIONS")
         provision.write_host_keys(spare, without=[key for key in newer if f"{key}=" not in known])
         provision.start(spare)
+        placement.supply_files(spare)
         if running:
             # The upgrade would otherwise interrupt a job of the earlier package.
             applications.await_units(spare)
+            placement.await_new_attempt(spare, running)
         spare.api("/v1/kv/cdh-test", method="PUT", data="before")
         before = installed_package(spare)
         provision.write_host_keys(spare)

@@ -34,6 +34,8 @@ READY_SECONDS = 60.0
 WRONG_SECONDS = 3.0
 # Has the applications that the test runs.
 SELECTED = f"{WORK}/selected"
+# While it exists, the host runs none of them.
+POSTPONED = f"{WORK}/postponed"
 INSTALL_SECONDS = 300.0
 # `apply` waits up to a minute for Consul, and another one for the applications.
 APPLY_SECONDS = 180.0
@@ -137,7 +139,7 @@ def keys_of(host: InstalledHost, joining: str = "") -> dict[str, str]:
 
 def write_host_keys(host: InstalledHost, *, without: Collection[str] = (), joining: str = "") -> None:
     """Write the host's settings file."""
-    keys = keys_of(host, joining).items()
+    keys = (keys_of(host, joining) | ({"APPLICATIONS": "none"} if host.file(POSTPONED).exists else {})).items()
     host.put(f"/etc/default/{PROJECT}", "".join(f"{key}={value}\n" for key, value in keys if key not in without))
 
 

@@ -31,7 +31,10 @@ class ConsulLimits(BaseModel):
 
 
 class Application(BaseModel):
-    """An application: the images that it runs, the files that have some, and the content of its secrets file."""
+    """An application: the images that it runs, the files that have some, and the content of its secrets file.
+
+    ``files`` has throwaway content for the host's files that it reads, and ``data`` names where it keeps data.
+    """
 
     model_config = ConfigDict(frozen=True)
 
@@ -39,6 +42,9 @@ class Application(BaseModel):
     images: tuple[str, ...] = ()
     archives: tuple[Path, ...] = ()
     variables: dict[str, str] = Field(default_factory=dict)
+    files: dict[str, str] = Field(default_factory=dict)
+    data: tuple[str, ...] = ()
+    awaits_job: bool = False
 
 
 class Subject(BaseModel):
@@ -48,6 +54,7 @@ class Subject(BaseModel):
     the host for the upgrade; ``engine`` is the address of their engine, None for that of the environment.
     ``consul_version`` is that of the program on all of them. ``other_cluster`` names the settings that rule out
     ``is_init``, and ``no_client`` is why the package cannot run on a client. ``units`` are those of the overlay.
+    ``given_files`` are those of test.files.
     """
 
     model_config = ConfigDict(frozen=True)
@@ -70,6 +77,7 @@ class Subject(BaseModel):
     units: tuple[str, ...] = ()
     applications: tuple[Application, ...] = ()
     needs_network: tuple[str, ...] = ()
+    given_files: dict[str, Path] = Field(default_factory=dict)
 
     @property
     def is_deb(self) -> bool:

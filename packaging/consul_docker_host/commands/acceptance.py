@@ -3,6 +3,7 @@
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
 from __future__ import annotations
 
+import collections
 import contextlib
 import os
 import shlex
@@ -131,6 +132,9 @@ def earlier_package(name: str, distributions: Sequence[Distribution], folder: Pa
 def settings_for(work: Workspace, settings: Given, distributions: Sequence[Distribution]) -> Settings:
     """Return the settings; raise BuildError if one of the distributions cannot test them."""
     chosen = read_settings(work, settings)
+    for path, name in chosen.test.files.items():
+        if not (work.project / name).is_file():
+            raise BuildError(f"test.files: {name} is not a file", hint=f"name a local file with the content for {path}")
     for each in distributions:
         if chosen.consul.run == "container" and each.family != "deb":
             raise BuildError(
@@ -188,6 +192,7 @@ def build_subjects(
             units=tuple(sorted(units)),
             applications=applications,
             needs_network=chosen.test.needs_network,
+            given_files={path: work.project / name for path, name in chosen.test.files.items()},
         )
         subjects.append(subject)
     return subjects
@@ -199,10 +204,19 @@ def _applications(chosen: Settings, work: Workspace) -> tuple[Application, ...]:
     from consul_docker_host.acceptance.subject import Application
     from consul_docker_host.package.applications import needs_of
 
+    # Applications that share a password need the same value.
+    throwaway: dict[str, str] = collections.defaultdict(lambda: secrets.token_hex(16))
     found = []
     for each in chosen.applications:
         needs = needs_of(each, chosen, work)
-        variables = {name: secrets.token_hex(16) for name in needs.variables} | dict(chosen.test.variables)
-        archives = tuple(work.project / name for name in each.images)
-        found.append(Application(name=each.name, images=needs.images, archives=archives, variables=variables))
+        application = Application(
+            name=each.name,
+            images=needs.images,
+            archives=tuple(work.project / name for name in each.images),
+            variables={name: throwaway[name] for name in needs.variables} | dict(chosen.test.variables),
+            files={path: "" if is_env else throwaway[path] for path, is_env in needs.files},
+            data=needs.data,
+            awaits_job=needs.awaits_job,
+        )
+        found.append(application)
     return tuple(found)

@@ -7,6 +7,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from consul_docker_host.compose.host_files import host_files
 from consul_docker_host.compose.mounts import data_mounts
 from consul_docker_host.compose.ports import Binding, check_bindings, conflicts, read_bindings
 from consul_docker_host.compose.project import Project
@@ -38,6 +39,7 @@ class Needs:
 
     ``open_images`` are the names that need a variable which has no value, and ``bindings`` its fixed ports.
     ``data`` names the volumes and paths in which it keeps data, of which each host has its own copy.
+    ``files`` are the host's files that Compose reads, each with whether it is an env file.
     """
 
     images: tuple[str, ...]
@@ -45,6 +47,8 @@ class Needs:
     open_images: tuple[str, ...] = ()
     bindings: tuple[Binding, ...] = ()
     data: tuple[str, ...] = ()
+    files: tuple[tuple[str, bool], ...] = ()
+    awaits_job: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -109,6 +113,8 @@ def needs_of(application: Application, settings: Settings, work: Workspace) -> N
         open_images=tuple(sorted(text for text, (_, unset) in images.items() if unset)),
         bindings=tuple(read_bindings(project)),
         data=_data(application, project),
+        files=tuple(host_files(project, given).items()),
+        awaits_job=_awaits_job(project),
     )
 
 
@@ -155,6 +161,11 @@ def _images(project: Project) -> Iterator[str]:
         yield from (
             each.get("source").text for each in service.get("volumes").items if each.get("type").text == "image"
         )
+
+
+def _awaits_job(project: Project) -> bool:
+    awaited = (each for service in project.services.values() for each in service.get("depends_on").keys.values())
+    return any(each.get("condition").text == "service_completed_successfully" for each in awaited)
 
 
 def _data(application: Application, project: Project) -> tuple[str, ...]:

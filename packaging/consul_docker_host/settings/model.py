@@ -415,6 +415,7 @@ class Trial(Table):
 
     needs_network: tuple[v.Text, ...] = ()
     variables: Mapping[VariableName, Annotated[v.Text, BeforeValidator(as_text)]] = {}
+    files: Mapping[Annotated[str, v.matching(r"(/[^/]+)+", "the absolute path of a file on the hosts")], v.Text] = {}
 
 
 class Image(Table):
