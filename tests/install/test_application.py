@@ -272,6 +272,7 @@ def test_a_host_never_starts_an_application_that_its_inventory_excludes(hosts, w
         """mkdir news && echo 'services: {news: {image: "nginx:1.28"}}' >news/compose.yaml
         printf '[[applications]]\\nname = "news"\\ndirectory = "news"\\n' >>cdh.toml
         echo 'cdh_applications = ["shop"]' >group_data/clients.py
+        echo 'cdh_applications = ["all"]' >group_data/servers.py
         cdh build"""
     )
     before = containers(hosts, "{{.Id}}")

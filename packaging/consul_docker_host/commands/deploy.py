@@ -66,8 +66,14 @@ def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str 
     from pathlib import Path
 
     from consul_docker_host.fleet.new_inventory import make_inventory
+    from consul_docker_host.package.applications import needs_of
+    from consul_docker_host.settings.load import load_settings
 
-    make_inventory(Path(inventory), servers=servers, clients=clients, user=user)
+    work = Workspace()
+    settings = load_settings(work.packaging / "settings.toml", *Given(found=project_file()).sources)
+    chosen = [each for each in settings.applications if {each.name, "all"} & set(settings.docker.applications)]
+    applications = {each.name: bool(needs_of(each, settings, work).data) for each in chosen}
+    make_inventory(Path(inventory), servers=servers, clients=clients, user=user, applications=applications)
 
 
 def deploy_keys() -> None:

@@ -33,6 +33,7 @@ from consul_docker_host.fleet.left import left_lines
 from consul_docker_host.fleet.lock import lock_clusters
 from consul_docker_host.fleet.new_key import make_keys, use_made_keys
 from consul_docker_host.fleet.outcome import as_json, summary
+from consul_docker_host.fleet.placement import multiplied_data
 from consul_docker_host.fleet.proxy import use_sockets
 from consul_docker_host.fleet.rollout import Rollout
 from consul_docker_host.fleet.rotation import Rotation, StoppedError
@@ -99,6 +100,8 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
     quiet = messages if asked.json else None
     servers = secure_servers(hosts, everyone)
     with shown(list(hosts), quiet=quiet) as (show_step, show_line):
+        for line in multiplied_data(everyone) if is_deploy else ():
+            show_line(line)
 
         def prepare_keys() -> str:
             options: dict[str, Any] = {"dry": asked.dry, "tell": show_step, "say": show_line}

@@ -6,6 +6,7 @@ import json
 import re
 import shlex
 import sys
+from collections.abc import Mapping
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError, Mistakes
@@ -24,19 +25,23 @@ TEXT = '''"""The hosts of {command} deploy --inventory {name}; {command} deploy.
 
 SHARED = {{"ssh_user": {user}, {sudo}"cdh_secure_cluster": True}}
 
-servers = ({servers}, {{**SHARED, "cdh_role": "server"}})
-clients = ({clients}, SHARED)
+# cdh_applications names the applications of cdh.toml that a group runs; without the key, its hosts run all of them.
+# For one host, write ("ADDRESS", {{"cdh_applications": ["db", "shop"]}}) in place of its address.
+servers = ({servers}, {{**SHARED, "cdh_role": "server"{on_servers}}})
+clients = ({clients}, {on_clients})
 '''
 
 
-def make_inventory(path: Path, *, servers: str, clients: str, user: str) -> None:
+def make_inventory(
+    path: Path, *, servers: str, clients: str, user: str, applications: Mapping[str, bool] | None = None
+) -> None:
     """Write the inventory; ask for what is not given if there is a terminal."""
     if path.exists():
         raise BuildError(f"{path}: exists", hint="edit it, or give another file to --inventory")
     given = {"servers": servers, "clients": clients, "user": user}
     if not servers and sys.stdin.isatty():
         given = {name: value or input(QUESTIONS[name]).strip() for name, value in given.items()}
-    text = inventory_text(path.name, **given)
+    text = inventory_text(path.name, applications=applications, **given)
     path.write_text(text, encoding="utf-8")
     say(f"{path}: written; next:")
     for name in (*names_in(given["servers"]), *names_in(given["clients"])):
@@ -49,8 +54,13 @@ def names_in(text: str) -> list[str]:
     return [name.strip() for name in text.split(",") if name.strip()]
 
 
-def inventory_text(name: str, *, servers: str, clients: str, user: str) -> str:
-    """Return the inventory; BuildError has every mistake in the answers."""
+def inventory_text(
+    name: str, *, servers: str, clients: str, user: str, applications: Mapping[str, bool] | None = None
+) -> str:
+    """Return the inventory; BuildError has every mistake in the answers.
+
+    ``applications`` says of each one whether it keeps data.
+    """
     chosen, others, mistakes = names_in(servers), names_in(clients), Mistakes()
     user = user or "root"
     with mistakes.collected():
@@ -68,5 +78,28 @@ def inventory_text(name: str, *, servers: str, clients: str, user: str) -> str:
             raise BuildError(f"--user {user}: is not the name of a user")
     mistakes.refuse()
     sudo = "" if user == "root" else '"_sudo": True, '
-    values = {"servers": json.dumps(chosen), "clients": json.dumps(others), "user": json.dumps(user)}
-    return TEXT.format(command=command(), name=name, sudo=sudo, **values)
+    values = placed(chosen, others, applications or {})
+    return TEXT.format(command=command(), name=name, sudo=sudo, user=json.dumps(user), **values)
+
+
+def placed(servers: list[str], clients: list[str], applications: Mapping[str, bool]) -> dict[str, str]:
+    """Return the groups and their applications as the text of an inventory.
+
+    One that keeps data goes to the first client alone. The others go to all clients, and to the servers only if they
+    would otherwise have no second instance.
+    """
+
+    def key(names: list[str]) -> str:
+        return f'"cdh_applications": {json.dumps(names)}'
+
+    everywhere = [name for name, keeps_data in applications.items() if not keeps_data]
+    entries = {host: json.dumps(host) for host in (*clients, *servers)}
+    if any(applications.values()):
+        first = next(iter(entries))
+        entries[first] = f"({entries[first]}, {{{key(list(applications))}}})"
+    return {
+        "servers": f"[{', '.join(entries[host] for host in servers)}]",
+        "clients": f"[{', '.join(entries[host] for host in clients)}]",
+        "on_servers": f", {key(everywhere if len(clients) < 2 else [])}" if applications else "",
+        "on_clients": f"{{**SHARED, {key(everywhere)}}}" if applications else "SHARED",
+    }

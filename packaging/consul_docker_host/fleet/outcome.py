@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
@@ -96,7 +96,8 @@ class Outcome:
 
     ``differences`` are how it differed from the inventory; ``node`` is its agent in the cluster as NODE@ADDRESS.
     ``kept`` are the overlay's files that it has not taken. ``applications_before`` has the state of each application
-    that it ran before the steps, and ``warnings`` are those of its check after them.
+    that it ran before the steps, and ``warnings`` are those of its check after them. ``applications`` are those
+    that it is to run.
     """
 
     host: str
@@ -112,6 +113,19 @@ class Outcome:
     reason: str = ""
     applications_before: dict[str, str] = field(default_factory=dict, hash=False)
     warnings: tuple[HostWarning, ...] = ()
+    applications: tuple[str, ...] = ()
+
+    def following(self, first: Outcome) -> Outcome:
+        """Return the result of a host that was in two waves."""
+        return replace(
+            self,
+            before=first.before,
+            after=self.after or first.after,
+            changed=tuple(dict.fromkeys((*first.changed, *self.changed))),
+            differences=(*first.differences, *self.differences),
+            seconds=first.seconds + self.seconds,
+            applications_before=first.applications_before,
+        )
 
     @property
     def is_good(self) -> bool:
@@ -143,7 +157,12 @@ class Outcome:
 def summary(outcomes: Sequence[Outcome]) -> tuple[str, ...]:
     """Return the table of all hosts, and below it the warnings and the faults with their remedies."""
     headers = ("host", "version", "changed", "healthy", "seconds", "state")
-    lines = table(headers, [outcome.row() for outcome in outcomes])
+    if any(outcome.applications for outcome in outcomes):
+        lines = table(
+            (*headers, "applications"), [(*each.row(), ", ".join(each.applications) or "-") for each in outcomes]
+        )
+    else:
+        lines = table(headers, [outcome.row() for outcome in outcomes])
     faults = []
     for outcome in outcomes:
         if outcome.state is State.PLANNED and outcome.changed:

@@ -14,12 +14,13 @@ from typing import Any
 
 from consul_docker_host.fleet.cluster import NoTokenError, invited
 from consul_docker_host.fleet.outcome import Outcome, State
-from consul_docker_host.fleet.placement import Placement
+from consul_docker_host.fleet.placement import Placement, names_on
 from consul_docker_host.fleet.session import Session, Tell, ask, names_of, run_steps, silent
 from consul_docker_host.fleet.waves import any_succeeded, by_datacenter, is_sound, servers_in_order, wave_size
 from consul_docker_host.fleet.witness import confirmed
 from pyinfra_deploy.applications import CHOOSE, COMPOSE
 from pyinfra_deploy.cluster import INIT, JOIN
+from pyinfra_deploy.data import APPLICATIONS
 from pyinfra_deploy.facts import Api
 from pyinfra_deploy.host import APPLY, INSTALL, WAIT
 
@@ -49,6 +50,7 @@ class Rollout:
     secure_servers: Hosts = field(default_factory=dict)  # those that make join tokens, also outside of ``hosts``
     planned: dict[str, tuple[str, ...]] = field(default_factory=dict)  # by host, the steps that would change it
     done: dict[str, Outcome] = field(default_factory=dict)
+    postponed: dict[str, Outcome] = field(default_factory=dict)  # servers that are done but for new applications
     stopped: str = ""
     placement: Placement = field(init=False)
 
@@ -57,7 +59,16 @@ class Rollout:
 
     def outcomes(self) -> tuple[Outcome, ...]:
         """Return the results of all hosts in the inventory's order, also of those that were not tried."""
-        return tuple(self.done.get(name) or Outcome(host=name, state=State.WAITING) for name in self.hosts)
+        waiting = {name: replace(outcome, state=State.WAITING) for name, outcome in self.postponed.items()}
+        known = self.done | waiting
+        return tuple(
+            replace(known.get(name) or Outcome(host=name, state=State.WAITING), applications=self.applications(name))
+            for name in self.hosts
+        )
+
+    def applications(self, name: str) -> tuple[str, ...]:
+        """Return the applications that a host is to run."""
+        return () if self.is_removal else names_on(self.hosts[name])
 
     def run(self) -> None:
         """Deploy to all hosts, or stop with a reason."""
@@ -117,6 +128,7 @@ class Rollout:
 
     def roll(self) -> None:
         """Deploy to servers and clients in their order."""
+        datacenters = by_datacenter(self.hosts).values()
         if self.dry:
             self.wave(list(self.hosts), "all hosts")
         elif self.is_removal:
@@ -125,8 +137,18 @@ class Rollout:
             servers = self.left("server")
             if servers and not self.stopped:
                 self.wave(servers, "servers")
-        elif self.repair_clients() and all(map(self.roll_servers, by_datacenter(self.hosts).values())):
+        elif self.repair_clients() and self.roll_awaited() and all(map(self.roll_servers, datacenters)):
             self.roll_clients()
+
+    def roll_awaited(self) -> bool:
+        """Deploy to the clients that a server's applications wait for, unless Consul is to change on the servers."""
+        servers, clients = self.left("server"), self.left("client")
+        if not all(REPAIRS.issuperset(self.planned[name]) for name in servers):
+            return True
+        updated = [name for name in servers if self.placement.wanted[name] <= self.placement.running[name]]
+        return self.roll_waves(
+            [name for name in clients if any(self.placement.waits_for(each, name) for each in updated)]
+        )
 
     def repair_clients(self) -> bool:
         """Deploy to the clients with a failing application whose last instance may be on a server that is to change."""
@@ -143,7 +165,8 @@ class Rollout:
         if reason := self.fault():
             raise HaltError(f"stopped before {title}: {reason}")
         self.say(f"== {title}: {', '.join(names[:5])}{' ...' if len(names) > 5 else ''}")
-        chosen = {name: self.hosts[name] for name in names}
+        narrowed = {name: data for name in names if (data := self.without_new_applications(name))}
+        chosen = {name: narrowed.get(name, self.hosts[name]) for name in names}
         joining = {name: data for name, data in chosen.items() if JOIN in self.planned.get(name, ())}
         try:
             with invited(joining, self.secure_servers, self.say) as with_tokens:
@@ -153,8 +176,22 @@ class Rollout:
         if not self.dry and not self.is_removal:
             ready = [name for name, outcome in self.done.items() if outcome.is_good]
             outcomes = confirmed(outcomes, self.hosts, ready, self.tell)
-        self.done |= {outcome.host: outcome for outcome in outcomes}
+        for outcome in outcomes:
+            name = outcome.host
+            self.done[name] = outcome.following(self.done[name]) if name in self.done else outcome
+            self.postponed.pop(name, None)
+            if name in narrowed and outcome.is_good:
+                self.postponed[name], self.planned[name] = outcome, ()
         return outcomes
+
+    def without_new_applications(self, name: str) -> dict[str, Any]:
+        """Return the data of a server whose new applications wait for other hosts, which need the server; else none."""
+        wanted, running = self.placement.wanted[name], self.placement.running[name]
+        if self.dry or self.is_removal or name not in self.left("server") or wanted <= running:
+            return {}
+        if not self.placement.awaited(name, [*self.left("server"), *self.left("client"), *self.postponed]):
+            return {}
+        return {**self.hosts[name], APPLICATIONS: sorted(application for _, application in wanted & running)}
 
     def stop(self, reason: str) -> bool:
         """Record why the deploy stops; no more hosts are changed."""
@@ -195,7 +232,7 @@ class Rollout:
             if name in members:
                 # The leader may have changed since the last server, so the order is decided at each one.
                 reason, leader = self.settled_quorum(members)
-                name = self.placement.in_order(servers_in_order(left, leader))[0]
+                name = self.placement.ready(servers_in_order(left, leader))[0]
                 if reason:
                     return self.stop(f"stopped before server {name}: {reason}")
             left.remove(name)
@@ -234,19 +271,44 @@ class Rollout:
             time.sleep(1)
 
     def roll_clients(self) -> None:
-        """Deploy to the clients in waves, and stop after the first wave that is not healthy."""
-        left = self.left("client")
-        count, number = len(left), 0
+        """Deploy to the clients, and start the applications that servers have postponed."""
+        self.roll_waves([*self.postponed, *self.left("client")])
+
+    def roll_waves(self, left: list[str]) -> bool:
+        """Deploy to these hosts in waves; stop and return False after the first wave that is not healthy."""
+        count, number, kind = len(left), 0, "hosts" if self.postponed else "clients"
         while left:
             size = wave_size(self.sizes, number, count)
-            names = left[:size] if self.is_removal else self.placement.next_wave(left, size, self.done)
-            left = [name for name in left if name not in names]
-            outcomes = self.wave(names, f"wave {number + 1}, {len(names)} of {count} clients")
-            if not is_sound(outcomes):
-                self.stop(f"stopped at wave {number + 1}: {bad_names(outcomes)}")
-                return
+            names = left[:size] if self.is_removal else self.placement.next_wave(left, size, self.finished())
+            outcomes = self.wave(names, f"wave {number + 1}, {len(names)} of {count} {kind}")
+            if is_sound(outcomes):
+                left = [name for name in left if name not in names]
+            elif overtaken := self.give_up_order(outcomes, left):
+                if not self.roll_waves(overtaken):
+                    return False
+                passed = {*overtaken, *(outcome.host for outcome in outcomes if outcome.is_good)}
+                left = [name for name in left if name not in passed]
+            else:
+                return self.stop(f"stopped at wave {number + 1}: {bad_names(outcomes)}")
             # A first host that could not be reached proves nothing, so the next wave is as small as this one.
             number += any_succeeded(outcomes)
+        return True
+
+    def finished(self) -> dict[str, Outcome]:
+        """Return the results of the hosts that have no postponed application."""
+        return {name: outcome for name, outcome in self.done.items() if name not in self.postponed}
+
+    def give_up_order(self, wave: Sequence[Outcome], left: Sequence[str]) -> list[str]:
+        """Return the hosts to deploy to before a failed wave is repeated, if the order of cdh.toml may be wrong."""
+        failed = [outcome.host for outcome in wave if not outcome.is_good]
+        others = [name for name in left if name in failed or all(name != outcome.host for outcome in wave)]
+        overtaken = self.placement.overtaken(failed, others, self.finished()) if self.placement.ranks else []
+        if self.is_removal or not overtaken:
+            return []
+        self.say(f"{bad_names(wave)}, and may need an application that cdh.toml lists later than its own")
+        self.say("  going on in the order of the inventory; list each application after those that it needs")
+        self.placement.ranks.clear()
+        return overtaken
 
 
 def needs_nothing(outcome: Outcome) -> bool:

@@ -10,7 +10,7 @@ import logging
 import socket
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -211,6 +211,9 @@ def run_steps(
                 tell(host.name, step)
                 if not run_host_op(state, host, op_hash):
                     note_failure(opened, host, op_hash, step)
+                    # The host may have the new package by now; one that does not answer is shown with the former.
+                    with suppress(Exception), gevent.Timeout(CONNECT_SECONDS, False), still_connected(host):
+                        after[host.name] = note_package(host)
                     return
             with still_connected(host):
                 after[host.name] = note_package(host)

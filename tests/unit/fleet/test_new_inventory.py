@@ -7,7 +7,10 @@ from typing import Any
 
 import pytest
 
+from consul_docker_host.commands.deploy import deploy_init
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.invocation import Invocation, started_as
+from consul_docker_host.fleet.drive import read_inventory
 from consul_docker_host.fleet.new_inventory import make_inventory
 from pyinfra_deploy.data import mistakes
 
@@ -37,3 +40,24 @@ def test_all_mistakes_are_reported_and_nothing_is_written(tmp_path: Path) -> Non
         "--user Me: is not the name of a user",
     ]
     assert not (tmp_path / "fleet.py").exists()
+
+
+@pytest.mark.parametrize(
+    ("clients", "expected"),
+    [
+        ("a,b", {"s": [], "a": ["db", "shop"], "b": ["shop"]}),
+        ("a", {"s": ["shop"], "a": ["db", "shop"]}),
+        ("", {"s": ["db", "shop"]}),
+    ],
+)
+def test_applications_go_to_the_clients_and_data_to_one_host(tmp_path, monkeypatch, clients, expected):
+    monkeypatch.chdir(tmp_path)
+    tables = ""
+    for name, more in (("db", ', volumes: ["rows:/rows"]}}\nvolumes: {rows: {}}'), ("shop", "}}")):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "compose.yaml").write_text(f'services: {{{name}: {{image: "a:1"{more}\n')
+        tables += f'[[applications]]\nname = "{name}"\ndirectory = "{name}"\n'
+    (tmp_path / "cdh.toml").write_text(tables)
+    with started_as(Invocation(command="cdh", project=tmp_path)):
+        deploy_init(servers="s", clients=clients)
+    assert {host.name: host.data.cdh_applications for host in read_inventory(tmp_path / "fleet.py")} == expected

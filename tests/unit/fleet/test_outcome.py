@@ -50,3 +50,9 @@ def test_the_files_that_a_host_has_kept_are_listed_with_the_remedy():
         "  a host keeps its own version of a file, unless overlay.replace names it",
     )
     assert [each["kept"] for each in json.loads(as_json(outcomes, ""))["hosts"]] == [["/etc/motd", "/etc/b"], []]
+
+
+def test_the_applications_of_each_host_are_listed():
+    outcomes = [GOOD, Outcome(host="b", state=State.OK, applications=("db", "shop"))]
+    assert [line.split("  ")[-1].strip() for line in summary(outcomes)] == ["applications", "-", "db, shop"]
+    assert [each["applications"] for each in json.loads(as_json(outcomes, ""))["hosts"]] == [[], ["db", "shop"]]

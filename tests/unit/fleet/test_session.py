@@ -17,7 +17,7 @@ from consul_docker_host.fleet.session import ask, run_steps
 from host_program.settings import APPLY
 from pyinfra_deploy import operations
 from pyinfra_deploy.cluster import ENTRY, Entry
-from pyinfra_deploy.facts import Check
+from pyinfra_deploy.facts import Check, InstalledPackage
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 
 FINE = json.dumps({"version": 1, "ok": True, "state": "ok", "links": [{"name": "joined", "state": "ok"}]})
@@ -268,3 +268,13 @@ def test_an_application_with_changed_secrets_needs_apply_whatever_line_follows(t
     changed = KEPT | {"text": "shop: serves, but its files or secrets have changed", "remedy": APPLY}
     one = plan({"@fake/a": fake(tmp_path, as_it_should_be() | {"check.sh": check_of(changed, KEPT)})})["@fake/a"]
     assert one.differences == ("applications with changed files or secrets: shop",)
+
+
+def test_a_failed_host_shows_the_version_that_it_now_has(tmp_path, monkeypatch):
+    def process(fact, _output, original=InstalledPackage.process):
+        return original(fact, ["deb", "0.1.0" if current.state.is_executing else "0.0.9"])
+
+    monkeypatch.setattr(InstalledPackage, "process", process)
+    answers = {"healthy.py": {"success": False, "stderr": "broken"}} | as_it_should_be()
+    one = plan({"@fake/a": fake(tmp_path, answers, cdh_datacenter="eu-1")}, dry=False)["@fake/a"]
+    assert (one.state, one.row()[1]) == (State.UNHEALTHY, "0.0.9 -> 0.1.0")
