@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import gc
 import os
 import stat
@@ -20,7 +21,7 @@ from consul_docker_host.core.extras import require
 from consul_docker_host.core.invocation import Invocation, started_as
 from consul_docker_host.core.report import warn
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.settings.sources import NOTHING_GIVEN, PROJECT_FILE
+from consul_docker_host.settings.sources import NOTHING_GIVEN, PROJECT_FILE, Given
 
 COMMON = ("init", "build", "test", "repo", "deploy", "deploy.status", "image")
 
@@ -33,10 +34,23 @@ def users_tasks(way: Callable[[], Invocation]) -> Collection:
 def _prepare(task: str, arguments: Mapping[str, object]) -> None:
     if extra := group_of(task):
         require(extra, task=task)
+    with contextlib.suppress(OSError):
+        _warn_of_project_file(Workspace().project / PROJECT_FILE, arguments.get("settings"))
     if arguments.get("settings") == NOTHING_GIVEN:
         above = next((each for each in Workspace().project.parents if (each / PROJECT_FILE).is_file()), None)
         if above:
             warn(f"this directory has no {PROJECT_FILE}, so the defaults are used; for your project, go to {above}")
+
+
+def _warn_of_project_file(path: Path, given: object) -> None:
+    """Warn of a cdh.toml in another letter case, and of an empty one that is the only source of settings."""
+    for other in path.parent.iterdir():
+        # On macOS and Windows both names are one file.
+        if other.name.lower() == path.name != other.name and not (path.exists() and path.samefile(other)):
+            warn(f"{other.name} is ignored; rename it to {path.name}, or move its settings there")
+    is_alone = isinstance(given, Given) and not (given.files or given.pairs)
+    if is_alone and path.is_file() and path.stat().st_size < 100 and not path.read_bytes().strip():
+        warn(f"{path.name} is empty, so the defaults are used; if you want them, write a comment into it")
 
 
 def _project_of(directory: Path) -> Path:

@@ -117,6 +117,17 @@ def test_below_another_repository_it_warns_that_the_defaults_are_used(cdh, tmp_p
     assert f"so the defaults are used; for your project, go to {tmp_path}\n" in cdh("build", "--backend", "x")[2]
 
 
+def test_settings_in_another_letter_case_are_not_ignored_in_silence(cdh, tmp_path):
+    (tmp_path / "cdh.TOML").write_text("[consul]\n")
+    assert "cdh.TOML is ignored; rename it to cdh.toml" in cdh("build", "--backend", "x")[2]
+
+
+def test_an_empty_project_file_gets_a_warning_unless_settings_are_given(cdh, tmp_path):
+    (tmp_path / "cdh.toml").write_text("\n")
+    assert "cdh.toml is empty" in cdh("build", "--backend", "x")[2]
+    assert "cdh.toml is empty" not in cdh("build", "--backend", "x", "--set", "consul.datacenter=a")[2]
+
+
 def test_a_file_that_the_snippet_and_the_own_cloud_config_write_is_named(cdh, tmp_path):
     entries = "{path: /etc//docker/daemon.json, content: '{}'}, {path: /etc/motd, content: a}"
     (tmp_path / "mine.yaml").write_text(f"#cloud-config\nwrite_files: [{entries}]\n")
