@@ -10,17 +10,27 @@ from consul_docker_host.compose.project import ENV, Project
 from consul_docker_host.compose.project_name import VARIABLE, name_in_env_file
 from consul_docker_host.compose.variables import UNKNOWN, as_far_as_known
 from consul_docker_host.settings.positions import find_lines
-from consul_docker_host.settings.sources import Source
+from consul_docker_host.settings.sources import Source, default_of
 
 
 def name_warnings(
-    name: str, project: Project, directory: Path, variables: Mapping[str, str], sources: Sequence[Source]
+    name: str,
+    project: Project,
+    directory: Path,
+    variables: Mapping[str, str],
+    sources: Sequence[Source],
+    *,
+    own: str = "",
 ) -> Iterator[str]:
-    """Yield a warning for each place that gives the project another name; ``variables`` are test.variables."""
+    """Yield a warning for each place that gives the project another name.
+
+    ``variables`` are test.variables, and ``own`` is the name in the application's variables.
+    """
     top, (line, in_file) = project.top.get("name"), name_in_env_file(directory)
     places = (
         (top.place, "name:", top.text),
         (f"{project.shown}/{ENV}:{line}", VARIABLE, in_file),
+        (place_of_variable(sources, name, VARIABLE), f"variables.{VARIABLE}", own),
         (_place_in_settings(sources), f"test.variables.{VARIABLE}", variables.get(VARIABLE, "")),
         ("the build's environment", VARIABLE, os.environ.get(VARIABLE, "")),
     )
@@ -36,6 +46,21 @@ def name_warnings(
             f"  a project that runs as {other!r} is not taken over, and its volumes are not used\n"
             f"  to take it over, write {wanted} in [[applications]]; otherwise remove {key} or set it to {name}"
         )
+
+
+def place_of_variable(sources: Sequence[Source], application: str, variable: str) -> str:
+    """Return where the settings give an application this variable."""
+    for source in reversed(sources):
+        entries = source.tables.get("applications", [])
+        if isinstance(entries, Mapping):
+            if default_of(entries, (application, "variables", variable)) is not None:
+                return source.name
+            continue
+        for index, entry in enumerate(entries):
+            if entry.get("name") == application and variable in entry.get("variables", {}):
+                line = find_lines(source.text).get(("applications", index, "variables", variable))
+                return f"{source.name}:{line}" if line else source.name
+    return "the settings"
 
 
 def _place_in_settings(sources: Sequence[Source]) -> str:

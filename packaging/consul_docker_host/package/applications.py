@@ -18,7 +18,7 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.application_databases import database_warnings
 from consul_docker_host.package.application_names import name_warnings
-from consul_docker_host.package.application_secrets import find_secrets, secrets_file
+from consul_docker_host.package.application_secrets import secret_warnings, secrets_file, secrets_in
 from consul_docker_host.package.application_variables import as_started, host_variables
 from consul_docker_host.package.overlay_files import list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
@@ -82,7 +82,7 @@ def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
             check_project(project, secrets_file(name))
             bindings = read_bindings(project)
             errors = [*project.errors, *check_bindings(bindings, _taken_ports(settings))]
-            errors += [error for file in own.values() for error in find_secrets(name, file)]
+            errors += secrets_in(application, project, own)
             if {name, "all"} & set(settings.docker.applications):
                 errors += [error for binding in bindings for error in conflicts(binding, selected, SHARED_PORT)]
                 selected += bindings
@@ -132,9 +132,9 @@ def notes_of(settings: Settings, work: Workspace, sources: Sequence[Source] = ()
                 for given in (application.variables, variables)
                 for each in data_mounts(project, {**given, VARIABLE: name})
             ]
-            warnings += name_warnings(
-                name, project, work.project / application.directory, settings.test.variables, sources
-            )
+            directory, other = work.project / application.directory, application.variables.get(VARIABLE, "")
+            warnings += name_warnings(name, project, directory, settings.test.variables, sources, own=other)
+            warnings += secret_warnings(application, project, sources)
             warnings += database_warnings(project, mounts)
             if data := _data(application, project):
                 lines.append(f"application {name} keeps data in {', '.join(data)}")

@@ -83,9 +83,9 @@ def test_all_secrets_and_mistakes_are_refused_at_once_and_no_secret_is_shown(tmp
         "web.env": 'TOKEN_TTL=60\nPASSWORD=${PASSWORD}\nSECRET=""\nPASSWORD_FILE=/run/a\nALLOW_EMPTY_PASSWORD=yes\n',
     }
     text = refusal(tmp_path, files)
-    places = [line.partition(": ")[0].removeprefix("shop/") for line in text.splitlines()[::2]]
+    places = [line.partition(": ")[0].removeprefix("shop/") for line in text.splitlines() if line[0] != " "]
     assert places == [".env.production:2", "a/.env:1", "compose.yaml:5", "db.env:1", "tls/key:2", "token:1"]
-    assert text.count("/etc/consul-docker-host/applications/shop.env") == 5
+    assert text.count("/etc/consul-docker-host/applications/shop.env") == 4
     assert "hunter2" not in text
 
 
