@@ -16,6 +16,7 @@ from consul_docker_host.core.run import end_running
 from consul_docker_host.core.workspace import Workspace, content_key, file_digest, fresh_folder, only_one
 from consul_docker_host.package import control
 from consul_docker_host.package.advice import advice
+from consul_docker_host.package.application_review import review
 from consul_docker_host.package.applications import notes_of
 from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan
@@ -70,6 +71,9 @@ def build(
         for warning in of_applications.warnings:
             warn(warning)
         plan, beside_it = make_plan(settings, work), make_keyring_plan(settings, work)
+        reviewed = review(settings, work)
+        for warning in reviewed.warnings:
+            warn(warning)
         plans = (plan, beside_it) if beside_it else (plan,)
         former = last.last_build(work)
         tree = tree_key(plan)
@@ -88,7 +92,7 @@ def build(
         trees = {name: former.trees.get(name, "") for name in outputs} if former else {}
         trees |= dict.fromkeys((artefact.name for artefact in artefacts), tree)
         lines = (*summary(work, artefacts, answers, choice), *advice(settings, has_standalone=bool(standalone)))
-        lines += (*of_applications.lines, *leftovers(work, trees, tree))
+        lines += (*reviewed.lines, *of_applications.lines, *leftovers(work, trees, tree))
         if is_wanted and not snippet:
             place = work.shown(work.dist)
             reason = f"{place}/ has no package of these settings; run {command()} build"
@@ -110,7 +114,7 @@ def build(
             images=settings.application_images,
             excludes=excludes,
             names=names,
-            warnings=of_applications.warnings,
+            warnings=(*of_applications.warnings, *reviewed.warnings),
         )
         last.remember(work, built)
     for line in lines:

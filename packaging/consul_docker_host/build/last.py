@@ -14,8 +14,9 @@ from pathlib import Path
 from typing import Any
 
 from consul_docker_host.compose.project_name import VARIABLE, name_in_env_file
+from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.programs import find_fpm, find_validator
+from consul_docker_host.core.programs import compose_programs, find_fpm, find_validator
 from consul_docker_host.core.workspace import Workspace, content_key, file_digest, write_text
 from consul_docker_host.package.overlay_files import overlay_key
 from consul_docker_host.settings.sources import PROJECT_FILE, Source
@@ -72,6 +73,7 @@ def build_key(work: Workspace, *, backend: str, targets: tuple[str, ...], settin
     # `auto` depends on whether fpm is installed, so the fpm that it would use is part of the key.
     parts.append(str(find_fpm() if backend != "nfpm" else None))
     parts += [str(find_validator(name)) for name in PARSER_PROGRAMS]
+    parts += [f"{path} {path.stat().st_mtime_ns}" for path in compose_programs()]
     for path in input_files(work):
         parts += [str(path.relative_to(work.root)), path.read_bytes()]
     for source in settings:
@@ -120,7 +122,11 @@ def is_current(work: Workspace, built: Built | None, key: str) -> bool:
 
 
 def _changed_directories(work: Workspace, built: Built) -> list[str]:
-    keys = directory_keys(work, built.overlays, built.images, built.excludes)
+    try:
+        keys = directory_keys(work, built.overlays, built.images, built.excludes)
+    except BuildError:
+        # An application has outgrown its limits, which the next build reports.
+        return list(built.excludes)
     return [name for name, key in built.overlays.items() if keys[name] != key]
 
 
@@ -130,7 +136,10 @@ def directory_keys(
     """Return the key of what is shipped from each directory; applications that share one may exclude other paths."""
     without = [work.project / name for name in images]
     return {
-        name: " ".join(overlay_key(work.project / name, without, each) for each in excludes.get(name, [()]))
+        name: " ".join(
+            overlay_key(work.project / name, without, each, application=name if name in excludes else "")
+            for each in excludes.get(name, [()])
+        )
         for name in directories
     }
 

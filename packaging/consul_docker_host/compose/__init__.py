@@ -1,1 +1,1 @@
-"""Read and validate a Compose project without Docker. In doubt a file is accepted; `cdh test` runs real Compose."""
+"""Read and validate a Compose project. In doubt a file is accepted; only `validator` runs Compose itself."""

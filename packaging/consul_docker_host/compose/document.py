@@ -21,6 +21,7 @@ PLAIN = {
     "number": r"[-+]?(0x[0-9a-fA-F]+|0o[0-7]+|[0-9][0-9_]*(\.[0-9]*)?([eE][-+]?[0-9]+)?|\.[0-9]+)",
 }
 DEEPEST = 100
+LARGEST_MIB, MOST_VALUES = 1, 50_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -70,12 +71,15 @@ class Reader:
     anchors: dict[str, Value] = field(default_factory=dict)
 
     def read(self, content: bytes) -> list[Value]:
-        """Return the file's documents; raise BuildError if it is not YAML."""
+        """Return the file's documents; raise BuildError if it is not YAML, or beyond a limit."""
+        if len(content) > LARGEST_MIB << 20:
+            hint = "move large values into files that the services mount"
+            raise BuildError(f"{self.shown}: is larger than {LARGEST_MIB} MiB, the limit of a Compose file", hint=hint)
         is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
         try:
             text = content.decode("utf-16" if is_wide else "utf-8-sig")
             # Compose's parser is a port of libyaml, which allows tabs in more places than PyYAML's own.
-            events = iter(list(yaml.parse(text, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))))
+            events = iter(list(self._limited(yaml.parse(text, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader)))))
         except UnicodeDecodeError as error:
             line = content.count(b"\n", 0, error.start) + 1
             raise BuildError(f"{self.shown}:{line}: is not UTF-8", hint="save the file as UTF-8") from None
@@ -85,6 +89,23 @@ class Reader:
         except yaml.MarkedYAMLError as error:
             raise self._not_yaml(error, text.split("\n")) from None
         return [self._value(next(events), events, 0) for each in events if isinstance(each, yaml.DocumentStartEvent)]
+
+    def _limited(self, events: Iterator[Any]) -> Iterator[Any]:
+        """Yield the events, and count each alias as all that it repeats, because a few lines can stand for billions."""
+        count, begun, sizes = 0, list[tuple[str, int]](), dict[str, int]()
+        for event in events:
+            if isinstance(event, yaml.CollectionStartEvent):
+                begun.append((event.anchor or "", count))
+            if isinstance(event, yaml.CollectionEndEvent):
+                anchor, before = begun.pop()
+                sizes[anchor] = count - before
+            else:
+                count += sizes.get(event.anchor or "", 1) if isinstance(event, yaml.AliasEvent) else 1
+            if count > MOST_VALUES:
+                place = f"{self.shown}:{event.start_mark.line + 1}" if event.start_mark else self.shown
+                reason = f"has more than {MOST_VALUES:,} keys and values, with all that its aliases repeat"
+                raise BuildError(f"{place}: {reason}", hint="nest fewer aliases, or split the file with include:")
+            yield event
 
     def _not_yaml(self, error: yaml.MarkedYAMLError, lines: list[str]) -> BuildError:
         # These are noticed only at a later line.

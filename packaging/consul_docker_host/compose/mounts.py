@@ -36,6 +36,7 @@ class Mount:
     source: str
     target: str
     is_writable: bool
+    creates_path: bool = True
 
     @property
     def path(self) -> str:
@@ -65,13 +66,17 @@ class Mount:
 def data_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
     """Yield the mounts that keep data on a host, also of services with profiles, which a host may select."""
     for name, service in project.top.get("services").keys.items():
-        mounts = (_read(name, each, values) for each in service.get("volumes").items)
-        # Of two mounts with one target, the later one counts.
-        for written in {each.target: each for each in mounts}.values():
+        for written in mounts_of(name, service, values):
             mount = _with_driver(written, project.top, values)
             is_data = mount.kind == "volume" or (mount.kind == "bind" and not NO_DATA.fullmatch(mount.source))
             if mount.is_writable and is_data:
                 yield mount
+
+
+def mounts_of(name: str, service: Value, values: Mapping[str, str]) -> list[Mount]:
+    """Return the mounts of a service as they are written; of two with one target, the later one counts."""
+    mounts = (_read(name, each, values) for each in service.get("volumes").items)
+    return list({each.target: each for each in mounts}.values())
 
 
 def _read(service: str, value: Value, values: Mapping[str, str]) -> Mount:
@@ -95,6 +100,7 @@ def _read(service: str, value: Value, values: Mapping[str, str]) -> Mount:
         source=source,
         target=target or source,
         is_writable=is_writable,
+        creates_path=value.kind != "mapping" or value.get("bind").get("create_host_path").text.lower() in ON,
     )
 
 

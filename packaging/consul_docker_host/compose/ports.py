@@ -19,6 +19,7 @@ SHORT = re.compile(
 )
 PARTS = ("host_ip", "published", "target", "protocol")
 DYNAMIC = "leave out the host's port, so that Docker chooses one, which Consul's SRV records have"
+BESIDE_DNS = 'publish it on one address of the host, as in "${ADDRESS}:53:53/udp", and set ADDRESS on each host'
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,7 +90,8 @@ def check_bindings(bindings: Sequence[Binding], taken: Mapping[tuple[int, str], 
     for index, binding in enumerate(bindings):
         for (port, protocol), program in taken.items():
             if port in binding.ports and protocol == binding.protocol and not binding.address:
-                yield binding.value.mistake(f"{program} has the host's port {port}", f"use another one, or {DYNAMIC}")
+                remedy = BESIDE_DNS if port == 53 else f"use another one, or {DYNAMIC}"
+                yield binding.value.mistake(f"{program} has the host's port {port}", remedy)
         yield from conflicts(binding, bindings[:index], f"use another one, or {DYNAMIC}")
 
 

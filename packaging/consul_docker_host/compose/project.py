@@ -37,6 +37,7 @@ class Project:
     strings: list[Value] = field(default_factory=list)
     errors: list[BuildError] = field(default_factory=list)
     is_complete: bool = True
+    included_env_files: list[Value] = field(default_factory=list)
 
     @property
     def services(self) -> dict[str, Value]:
@@ -117,6 +118,7 @@ class Project:
         included = self._combined(names, home, above)
         for each in entry.get("env_file").listed():
             self.path_of(each)
+            self.included_env_files.append(each)
             # That file may have the values of their variables.
             del self.strings[known:]
         return replace(included, keys={key: each for key, each in included.keys.items() if key not in NOT_INCLUDED})

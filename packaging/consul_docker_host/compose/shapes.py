@@ -29,6 +29,10 @@ class Shape:
     example: str = ""
 
 
+class UnknownKeyError(BuildError):
+    """A key that is a mistake, or newer than these shapes."""
+
+
 def _all(names: str, shape: Shape) -> dict[str, Shape]:
     return dict.fromkeys(names.split(), shape)
 
@@ -142,7 +146,7 @@ def check_shape(value: Value, shape: Shape = PROJECT, path: str = "") -> Iterato
             yield from check_shape(inner, known, f"{path}.{key}".lstrip("."))
         else:
             remedy = nearest(key, shape.keys or (), "check its indentation; a key of your own must begin with x-")
-            yield inner.mistake(f"{path or 'the top level'} has the unknown key {key!r}", remedy)
+            yield UnknownKeyError(f"{inner.place}: {path or 'the top level'} has the unknown key {key!r}", hint=remedy)
 
 
 def _remedy(value: Value, kinds: list[str]) -> str:

@@ -26,6 +26,10 @@ GEMS_HINT = f"without RubyGems, set {GEMS_VARIABLE} to a directory with the gems
 GEMS_LOCK = ROOT / "locks" / "fpm.sha256"
 # Names the version of Consul for a run of the tests.
 CONSUL_VARIABLE = "CONSUL_DOCKER_HOST_TEST_CONSUL"
+# Where `docker` looks for Compose, after the user's own directory.
+PLUGIN_DIRECTORIES = tuple(
+    Path(top, "docker/cli-plugins") for top in ("/usr/local/lib", "/usr/local/libexec", "/usr/lib", "/usr/libexec")
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,6 +43,13 @@ class Fpm:
 def find_validator(name: str) -> Path | None:
     """Return the program that validates a build: that of the Consul under test, else the cache's, else the PATH's."""
     return find_program(name, first=[cache_path("bin", os.environ.get(CONSUL_VARIABLE, "")), cache_path("bin")])
+
+
+def compose_programs() -> list[Path]:
+    """Return the plugin behind `docker compose`, which also runs by itself, and the PATH's `docker-compose`."""
+    own = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker", "cli-plugins")
+    found = (find_program("docker-compose", first=first) for first in ((own, *PLUGIN_DIRECTORIES), ()))
+    return list(dict.fromkeys(each.absolute() for each in found if each))
 
 
 def cached_fpm_folder() -> Path:

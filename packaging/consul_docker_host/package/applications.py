@@ -13,6 +13,7 @@ from consul_docker_host.compose.ports import Binding, check_bindings, conflicts,
 from consul_docker_host.compose.project import Project
 from consul_docker_host.compose.project_name import VARIABLE
 from consul_docker_host.compose.rules import check_project
+from consul_docker_host.compose.validator import without_new_keys
 from consul_docker_host.compose.variables import substitute
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
@@ -81,7 +82,8 @@ def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
             projects.append((application, project))
             check_project(project, secrets_file(name))
             bindings = read_bindings(project)
-            errors = [*project.errors, *check_bindings(bindings, _taken_ports(settings))]
+            errors = without_new_keys(project.errors, project, _values(application))
+            errors = [*errors, *check_bindings(bindings, _taken_ports(settings))]
             errors += secrets_in(application, project, own)
             if {name, "all"} & set(settings.docker.applications):
                 errors += [error for binding in bindings for error in conflicts(binding, selected, SHARED_PORT)]
@@ -139,6 +141,11 @@ def notes_of(settings: Settings, work: Workspace, sources: Sequence[Source] = ()
             if data := _data(application, project):
                 lines.append(f"application {name} keeps data in {', '.join(data)}")
     return Notes(warnings=tuple(warnings), lines=(*lines, OWN_COPY) if lines else ())
+
+
+def project_of(application: Application, settings: Settings, work: Workspace) -> Project:
+    """Return the Compose project of the files that the package has of an application."""
+    return _project(application, _read(application, settings, work, Mistakes()), work)
 
 
 def _values(application: Application) -> dict[str, str]:
@@ -203,7 +210,7 @@ def _read(application: Application, settings: Settings, work: Workspace, mistake
             )
     files = {}
     images = [work.project / name for name in settings.application_images]
-    for file in list_overlay(directory, images, application.exclude):
+    for file in list_overlay(directory, images, application.exclude, application=work.shown(directory)):
         origin = work.shown(directory / file.name)
         if file.fault:
             shown = origin if origin.isprintable() else repr(origin)

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import content_key, file_digest
 from pyinfra_deploy.sources import host_module
 
@@ -25,6 +26,8 @@ IGNORED_AT_TOP = ("README.md", ".gitignore", ".gitattributes", ".editorconfig")
 # rpmbuild takes these for patterns, macros or quotes.
 SPECIAL = re.compile(r"""[*?%${}"'\\]""")
 LARGEST_MIB = 256
+# The limits of one application, whose files a build holds in memory.
+MOST_FILES, MOST_MIB = 10_000, 512
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,23 +38,49 @@ class Found:
     fault: str = ""
     size: int = 0
     is_executable: bool = False
+    is_private: bool = False
 
 
-def list_overlay(directory: Path, without: Iterable[Path] = (), exclude: Sequence[str] = ()) -> list[Found]:
+def list_overlay(
+    directory: Path, without: Iterable[Path] = (), exclude: Sequence[str] = (), *, application: str = ""
+) -> list[Found]:
     """Return the files except ``without``, sorted; a link within the directory stands for a copy of its target.
 
-    What the patterns ``exclude`` name is not entered, because live data is often large or unreadable.
+    What the patterns ``exclude`` name is not entered, because live data is often large or unreadable. With
+    ``application``, which is what messages call the directory, raise BuildError beyond an application's limits.
     """
     top = Path(os.path.realpath(directory))
     skipped = set(map(os.path.realpath, without))
     found = _walk(top, "", (top,), exclude)
-    return [file for file in found if not skipped or os.path.realpath(top / file.name) not in skipped]
+    files = (file for file in found if not skipped or os.path.realpath(top / file.name) not in skipped)
+    return list(_within_limits(files, application) if application else files)
 
 
-def overlay_key(directory: Path, without: Iterable[Path] = (), exclude: Sequence[str] = ()) -> str:
-    """Return a key that changes with each file's name, content and executable bit."""
-    files = list_overlay(directory, without, exclude)
+def is_private(mode: int) -> bool:
+    """Return whether only its owner can read a file of this mode."""
+    return not mode & (stat.S_IRGRP | stat.S_IROTH)
+
+
+def overlay_key(
+    directory: Path, without: Iterable[Path] = (), exclude: Sequence[str] = (), *, application: str = ""
+) -> str:
+    """Return a key that changes with each file's name, content and the bits of its mode that count."""
+    files = list_overlay(directory, without, exclude, application=application)
     return content_key(f"{file!r} {'' if file.fault else file_digest(directory / file.name)}" for file in files)
+
+
+def _within_limits(files: Iterable[Found], shown: str) -> Iterator[Found]:
+    size = 0
+    for count, file in enumerate(files, 1):
+        size += file.size
+        if count > MOST_FILES or size > MOST_MIB << 20:
+            limit = f"{MOST_FILES:,} files" if count > MOST_FILES else f"{MOST_MIB} MiB"
+            raise BuildError(
+                f"{shown}/{file.name}: with this file, the application has more than {limit}",
+                hint=f'add what hosts do not need, such as "{file.name.partition("/")[0]}" if it is data,'
+                " to exclude in [[applications]], or move it into an image",
+            )
+        yield file
 
 
 def _is_excluded(name: str, exclude: Sequence[str]) -> bool:
@@ -79,7 +108,10 @@ def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]
             yield from _walk(top, name, (*above, real), exclude)
         else:
             status = real.stat()
-            yield Found(name=name, size=status.st_size, is_executable=bool(status.st_mode & stat.S_IXUSR))
+            is_executable = bool(status.st_mode & stat.S_IXUSR)
+            yield Found(
+                name=name, size=status.st_size, is_executable=is_executable, is_private=is_private(status.st_mode)
+            )
 
 
 def _name_fault(name: str) -> str:
