@@ -73,7 +73,8 @@ def test_the_commands_lead_from_a_compose_file_to_a_group_behind_a_load_balancer
     (package,) = project.glob("dist/consul-docker-host_*.deb")
     assert "applications/shop/compose.yaml" in run(["dpkg-deb", "--contents", str(package)]).stdout
     assert len(instances("shop-server")) == 3
-    assert [b"PASSWORD=example" in user_data(f"cdh-shop.{role}") for role in ("client", "server")] == [True, False]
+    assert [b"shop=/shop/env" in user_data(f"cdh-shop.{role}") for role in ("client", "server")] == [True, False]
+    assert "PASSWORD=example" not in (project / "terraform.tfstate").read_text()
 
     (balancer,) = call("elbv2", "describe_load_balancers")["LoadBalancers"]
     (listener,) = call("elbv2", "describe_listeners", LoadBalancerArn=balancer["LoadBalancerArn"])["Listeners"]

@@ -204,6 +204,39 @@ def test_a_state_of_0_4_keeps_its_instances_and_new_servers_accept_any_tag(proje
     assert [each["InstanceMetadataTags"] for each in options] == ["disabled", "enabled"]
 
 
+def planned(project):
+    """Return the planned attributes of each resource."""
+    project.run("plan", "-out=plan")
+    changes = json.loads(project.run("show", "-json", "plan").stdout)["resource_changes"]
+    return {each["address"].removeprefix("module."): each["change"]["after"] for each in changes}
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_only_a_group_with_secrets_gets_other_user_data_and_may_read_them(project, tmp_path):
+    project.declare(export_release(FIFTH, tmp_path / "former") / FOLDER.relative_to(ROOT), plain=TOKENS)
+    hosts = 'aws_launch_template.host["client"]'
+    former = planned(project)[f"plain.{hosts}"]["user_data"]
+    secrets = {"application_secrets": {"shop": "/consul/shop:2"}, "cloud_config": f"a: {'x' * 5000}"}
+    project.declare(plain=TOKENS, shop=TOKENS | secrets)
+    project.run("fmt", "-check", "-diff", "-recursive", "module")
+    found = planned(project)
+    assert found[f"plain.{hosts}"]["user_data"] == former
+    servers = {found[f'{name}.aws_launch_template.host["server"]']["user_data"] for name in ("plain", "shop")}
+    assert len(servers) == 1
+
+    (statement,) = json.loads(found["shop.aws_iam_role_policy.application_secrets[0]"]["policy"])["Statement"]
+    assert statement == {"Effect": "Allow", "Action": "ssm:GetParameter", "Resource": [f"{PARAMETERS}/shop"]}
+    config = unpacked().merge(tmp_path / "cloud", base64.b64decode(found[f"shop.{hosts}"]["user_data"]))
+    fetch = ["python3", f"{SCRIPTS}/application_secrets.py", "--secret=shop=/consul/shop:2", "check"]
+    member = ["python3", f"{SCRIPTS}/member.py", "/consul/tokens", "client", "--tag", "server", "--hook", "check"]
+    assert config["runcmd"] == [[*fetch, *member, "--application=shop"]]
+    files = {each["path"]: each["content"] for each in config["write_files"]}
+    assert fetch[1] in files
+    postponed = files[f"/{SETTINGS}"].removeprefix("\nDISPOSABLE=yes\n")
+    assert f"POSTPONED = {json.dumps(postponed)}\n" in (FOLDER / "application_secrets.py").read_text()
+
+
 @pytest.mark.long
 @pytest.mark.timeout(1800)
 def test_a_wrong_input_is_refused_with_its_remedy(project):
@@ -211,16 +244,18 @@ def test_a_wrong_input_is_refused_with_its_remedy(project):
         "lower-case letters": {"name": "Shop.1"},
         "For none give []": {"applications": ["none"]},
         "without s3://": {"backup_bucket": "s3://kept"},
+        "and not the secrets": {"application_secrets": {"shop": "PASSWORD=example"}},
         "var.cloud_config": {"cloud_config": "#!/bin/sh\necho mine\n"},
         "var.server_cloud_config": {"server_cloud_config": "runcmd:\n"},
         "exceeds EC2's 16 KiB": {"cloud_config": f"a: {'x' * 9000}"},
         "backup_bucket needs token_path": {"backup_bucket": "kept", "token_path": None},
+        "the group does not run": {"applications": ["blog"], "application_secrets": {"shop": "/shop/env"}},
         "kms_key needs": {"kms_key": f"arn:aws:kms:{REGION}:{ACCOUNT}:key/1", "encrypted": False},
         "below the minimum of 5": {"size": 5, "max_size": 2},
         "needs target_groups": {"load_balancer_security_groups": ["sg-1"]},
     }
     # Terraform validates all variables before it plans anything.
-    for texts in (list(mistakes)[:5], list(mistakes)[5:]):
+    for texts in (list(mistakes)[:6], list(mistakes)[6:]):
         project.declare(**{f"wrong{number}": TOKENS | mistakes[text] for number, text in enumerate(texts)})
         done = project.run("plan", check=False)
         errors = " ".join(done.stderr.split())

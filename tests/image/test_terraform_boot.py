@@ -12,8 +12,7 @@ from tests.image.ec2_network import running_cloud
 from tests.image.kit import SHOP_TEXT, shop_image
 from tests.image.local_aws import REGION, call, running_moto
 from tests.image.terraform_kit import PAGE, group_of, instances, new_project, plugins, user_data
-from tests.support.documented import block_with, written_file
-from tests.support.programs.cloud_init import read_yaml
+from tests.support.documented import block_with
 
 __all__ = ["plugins"]  # pytest finds fixtures here
 
@@ -51,7 +50,8 @@ def cluster(plugins, tmp_path_factory):
         beats, results = mock_hook(patch)
         call("s3", "create_bucket", Bucket=BUCKET, CreateBucketConfiguration={"LocationConstraint": REGION})
         of_hosts = cloud.cloud_config()
-        of_hosts["write_files"] += read_yaml(written_file(PAGE, "host.yaml"))["write_files"]
+        secrets = {"path": "/etc/consul-docker-host/applications/shop.env", "permissions": "0600"}
+        of_hosts["write_files"] += [secrets | {"content": "PASSWORD=example"}]
         inputs = {"name": "shop", "token_path": "/consul/tokens", "applications": ["shop"], "backup_bucket": BUCKET}
         inputs |= {"cloud_config": json.dumps(of_hosts), "server_cloud_config": json.dumps(cloud.cloud_config())}
         project = new_project(folder / "project", aws, plugins)

@@ -238,6 +238,48 @@ def test_a_wrong_signature_is_refused(instance):
 
 
 @pytest.fixture
+def secrets(instance, tmp_path):
+    """Give a function that boots with these secrets; the command that follows copies the settings to `joined`."""
+    script = load_script("application_secrets")
+    script.SECRETS = tmp_path / "applications"
+    instance.script.SETTINGS.write_text(f"APPLICATIONS=shop\n{script.POSTPONED}")
+    call("ssm", "put_parameter", Name="/shop/env", Type="SecureString", Value="PASSWORD='s\u00e9same$1'")
+    command = ["check", "cp", "--force", str(instance.script.SETTINGS), str(tmp_path / "joined")]
+    return lambda *named, timeout=60: instance.boot(
+        [*(f"--secret={each}" for each in named), *command], main=script.main, timeout=timeout
+    )
+
+
+def test_applications_start_only_with_their_secrets(instance, secrets, monkeypatch, tmp_path, capfd):
+    call("ssm", "put_parameter", Name="/shop/env", Type="SecureString", Value="PASSWORD=newest\n", Overwrite=True)
+    (tmp_path / "applications").mkdir()
+    (tmp_path / "applications" / "shop.env").write_text("of the cloud-config")
+    read, faults = instance.script.read, [OSError("no credentials yet")]
+
+    def read_later(name):
+        if faults:
+            raise faults.pop()
+        return read(name)
+
+    monkeypatch.setattr(instance.script, "read", read_later)
+    assert secrets("shop=/shop/env:1", "blog=/shop/env") == 0
+    files = {each.name: (each.read_text(), each.stat().st_mode & 0o777) for each in tmp_path.glob("applications/*")}
+    assert files == {"shop.env": ("PASSWORD='s\u00e9same$1'\n", 0o600), "blog.env": ("PASSWORD=newest\n", 0o600)}
+    assert ((tmp_path / "joined").read_text(), instance.results) == ("APPLICATIONS=shop\n", [])
+    assert "PASSWORD" not in "".join(capfd.readouterr())
+
+
+def test_a_host_without_a_secret_is_abandoned_and_starts_nothing(instance, secrets, tmp_path, capfd):
+    assert secrets("shop=/shop/env", "blog=/missing", timeout=0.2) == 1
+    assert (instance.results, (tmp_path / "joined").exists()) == (["ABANDON"], False)
+    assert instance.script.SETTINGS.read_text().endswith("APPLICATIONS=none\n")
+    said = "".join(capfd.readouterr())
+    assert "cannot read the secrets of blog from /missing" in said
+    assert "ParameterNotFound" in said
+    assert "PASSWORD" not in said
+
+
+@pytest.fixture
 def member(instance, monkeypatch, tmp_path):
     script = load_script("member")
     monkeypatch.setitem(sys.modules, "member", script)

@@ -91,6 +91,15 @@ resource "aws_iam_role_policy" "host" {
   })
 }
 
+resource "aws_iam_role_policy" "application_secrets" {
+  count = local.has_secrets ? 1 : 0
+
+  role = aws_iam_role.host.name
+  policy = templatefile("${path.module}/secrets-policy.json.tftpl", {
+    parameters = jsonencode(distinct([for name in values(var.application_secrets) : "${local.parameters}${split(":", name)[0]}"]))
+  })
+}
+
 resource "aws_iam_instance_profile" "host" {
   name_prefix = local.prefix
   role        = aws_iam_role_policy.host.role # no instance starts before its role has the policy

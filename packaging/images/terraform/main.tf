@@ -87,6 +87,10 @@ resource "aws_launch_template" "host" {
       error_message = "backup_bucket needs token_path: without it, every host has the servers' role and could read the backups."
     }
     precondition {
+      condition     = var.applications == null || length(setsubtract(keys(var.application_secrets), local.applications)) == 0
+      error_message = "application_secrets names an application that the group does not run. Add it to applications, or remove its secrets."
+    }
+    precondition {
       condition     = var.encrypted || var.kms_key == null
       error_message = "kms_key needs encrypted = true."
     }

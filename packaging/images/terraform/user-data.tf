@@ -6,14 +6,23 @@ locals {
 
   script_names = {
     server = local.has_tokens ? ["join.py", "member.py", "server.py"] : ["join.py"]
-    client = local.has_tokens ? ["join.py", "member.py"] : ["join.py"]
+    client = concat(["join.py"], local.has_tokens ? ["member.py"] : [], local.has_secrets ? ["application_secrets.py"] : [])
   }
 
   applications = var.applications == null ? [] : var.applications
   settings = {
     server = concat(["APPLICATIONS=none"], local.has_bucket ? ["BACKUP_COMMAND='${local.command} upload \"$BACKUP_FILE\"'"] : [])
-    client = concat(["DISPOSABLE=yes"], var.applications == null ? [] : ["APPLICATIONS=${coalesce(join(",", local.applications), "none")}"])
+    client = concat(["DISPOSABLE=yes"], var.applications == null ? [] : ["APPLICATIONS=${coalesce(join(",", local.applications), "none")}"], local.postponed)
   }
+
+  # application_secrets.py removes these lines, and then runs the rest of its command line.
+  has_secrets = length(var.application_secrets) > 0
+  postponed   = local.has_secrets ? ["# Until the secrets are there.", "APPLICATIONS=none"] : []
+  fetch_secrets = concat(
+    ["python3", "${local.scripts}/application_secrets.py"],
+    [for name, parameter in var.application_secrets : "--secret=${name}=${parameter}"],
+    [local.hook],
+  )
 
   wrapper = {
     path        = local.command
@@ -23,7 +32,7 @@ locals {
 
   options = {
     server = local.has_tokens ? [] : ["--servers", tostring(var.servers)]
-    client = concat(["--hook", local.hook], [for name in local.applications : "--application=${name}"])
+    client = concat(["--hook", local.hook], [for name in distinct(concat(local.applications, keys(var.application_secrets))) : "--application=${name}"])
   }
 
   our_config = {
@@ -40,6 +49,7 @@ locals {
         [for each in [local.wrapper] : each if role == "server" && local.has_tokens],
       )
       runcmd = [concat(
+        role == "client" && local.has_secrets ? local.fetch_secrets : [],
         local.has_tokens ? ["python3", "${local.scripts}/member.py", local.tokens, role] : ["python3", "${local.scripts}/join.py", local.gossip_key],
         ["--tag", local.tags["server"]],
         local.options[role],

@@ -58,6 +58,21 @@ variable "applications" {
   }
 }
 
+variable "application_secrets" {
+  type        = map(string)
+  description = "For each application, the name of your SecureString in Parameter Store with its secrets file; NAME:3 selects a version"
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition = alltrue([
+      for name, parameter in var.application_secrets :
+      can(regex("^[a-z0-9][a-z0-9_-]*$", name)) && can(regex("^(/[A-Za-z0-9_.-]+)+(:[0-9]+)?$", parameter))
+    ])
+    error_message = "Give names of applications and parameters, such as { shop = \"/shop/env\" }, and not the secrets."
+  }
+}
+
 variable "target_groups" {
   type        = list(string)
   description = "ARNs of the target groups that get the hosts"

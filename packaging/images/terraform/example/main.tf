@@ -38,6 +38,8 @@ module "cluster" {
   applications = ["shop"]
   cloud_config = fileexists("host.yaml") ? file("host.yaml") : null
 
+  application_secrets = { shop = "/shop/env" } # names in Parameter Store
+
   target_groups                 = [aws_lb_target_group.shop.arn]
   load_balancer_security_groups = [aws_security_group.load_balancer.id]
 
