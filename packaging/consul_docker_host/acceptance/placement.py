@@ -47,6 +47,8 @@ def start(server: InstalledHost) -> None:
     if only_server := [name for name in names if name not in shared]:
         _select(server)
         applications.await_serving(server, only_server, time.monotonic())
+        # A host waits only a minute for an earlier application, so a job may have failed for lack of it.
+        await_new_attempt(server, shared)
         _select(client)
     else:
         on_each(server, _select)

@@ -100,3 +100,15 @@ def test_a_unit_gets_one_attempt_after_an_outage(monkeypatch, states):
     monkeypatch.setattr(placement.time, "sleep", lambda _: None)
     placement.await_new_attempt(None, ["shop"])
     assert not left
+
+
+def test_the_client_waits_for_the_database_and_a_job_that_was_too_early_is_repeated(monkeypatch):
+    steps, cluster = [], []
+    subject = SimpleNamespace(applications=(DB, SHOP), given_files={})
+    cluster += [SimpleNamespace(role=role, subject=subject, cluster=cluster) for role in ("server", "client")]
+    monkeypatch.setattr(placement.applications, "running", lambda _: ["db", "shop"])
+    monkeypatch.setattr(placement, "_select", lambda host: steps.append(host.role))
+    monkeypatch.setattr(placement.applications, "await_serving", lambda _, names, __: steps.append(names))
+    monkeypatch.setattr(placement, "await_new_attempt", lambda host, names: steps.append((host.role, *names)))
+    placement.start(cluster[0])
+    assert steps == ["server", ["db"], ("server", "shop"), "client"]
