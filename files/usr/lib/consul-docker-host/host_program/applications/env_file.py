@@ -15,7 +15,8 @@ ENTRY = re.compile(
     r"""(?:'(?P<single>(?:[^'\\]|\\.)*)'|"(?P<double>(?:[^"\\]|\\.)*)"|(?P<bare>[^\n]*))""",
     re.MULTILINE | re.DOTALL,
 )
-REFERENCE = re.compile(r"\$\$|\\\$|\$\{?([A-Za-z_]\w*)(:?[-+])?", re.ASCII)
+# Only in braces may a default follow the name.
+REFERENCE = re.compile(r"\$\$|\\\$|\$(\{)?([A-Za-z_]\w*)(?(1)(:?[-+])?)", re.ASCII)
 
 
 class Entry(NamedTuple):
@@ -30,7 +31,7 @@ class Entry(NamedTuple):
     def references(self) -> list[str]:
         """The variables without a default that Compose puts into its value."""
         return (
-            [] if self.is_literal else [each[1] for each in REFERENCE.finditer(self.value) if each[1] and not each[2]]
+            [] if self.is_literal else [each[2] for each in REFERENCE.finditer(self.value) if each[2] and not each[3]]
         )
 
 
