@@ -12,7 +12,11 @@ import io
 import lzma
 import struct
 import tarfile
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
+
+import zstandard
 
 from pyinfra_deploy.sources import command
 
@@ -22,6 +26,8 @@ CONTROL_FILES = ("md5sums", "preinst", "postinst", "prerm", "postrm", "triggers"
 CONTROL_HEADER, CONTROL_START = 72, 132
 RPM_LEAD = 96
 AR_HEADER, CPIO_HEADER = 60, 110
+# By their first bytes; the others have xz.
+RPM_PAYLOADS: dict[bytes, Callable[[io.BytesIO], Any]] = {b"\x1f\x8b": gzip.open, b"\x28\xb5": zstandard.open}
 
 
 def content_digest(package: Path, family: str) -> str:
@@ -47,14 +53,15 @@ def _deb_file(deb: bytes, path: str) -> bytes | None:
 
 
 def _rpm_file(rpm: bytes, path: str) -> bytes | None:
-    payload = io.BytesIO(rpm[_header_end(rpm, _header_start(rpm)) :])
+    payload = rpm[_header_end(rpm, _header_start(rpm)) :]
+    opened = RPM_PAYLOADS.get(payload[:2], lzma.open)
     # cpio(5), "new ASCII format": hexadecimal sizes; the name and the content are each padded to four bytes.
-    with gzip.open(payload) if payload.getvalue().startswith(b"\x1f\x8b") else lzma.open(payload) as archive:
+    with opened(io.BytesIO(payload)) as archive:
         while header := archive.read(CPIO_HEADER):
             size, length = int(header[54:62], 16), int(header[94:102], 16)
             name = archive.read(length + -(CPIO_HEADER + length) % 4).rstrip(b"\0")
             if name.removeprefix(b".") == path.encode():
-                return archive.read(size)
+                return bytes(archive.read(size))
             if name == b"TRAILER!!!":
                 break
             archive.seek(size + -size % 4, io.SEEK_CUR)

@@ -8,6 +8,7 @@ import pytest
 from pyinfra_deploy.index import INDEX, Indexed, applications_index
 
 SHOP = {"name": "shop", "variables": ["PASSWORD"], "defaults": ["TAG"], "data": ["the volume rows"]}
+PAYLOADS = {"xz": "xzdio", "gzip": "gzdio", "zstd": "zstdio"}
 CONTROL = "Package: consul-docker-host\nVersion: 1\nArchitecture: all\nMaintainer: a <a@example.org>\nDescription: a\n"
 SPEC = "Name: consul-docker-host\nVersion: {0}\nRelease: 1\nSummary: a\nLicense: MIT\nBuildArch: noarch\n"
 SPEC += "%description\n%install\ncp -r {1}/usr %{{buildroot}}\n%files\n/usr/share/*\n"
@@ -26,14 +27,19 @@ def build(directory, family, index, *, version="1.0.0", compression="xz"):
         command = ["dpkg-deb", f"-Z{compression}", "-b", tree, directory / f"consul-docker-host_{version}_all.deb"]
     else:
         (tree / "a.spec").write_text(SPEC.format(version, tree))
-        macros = [f"_topdir {tree}/top", f"_rpmdir {directory}", f"_binary_payload w1.{compression[:2]}dio"]
+        macros = [
+            f"_topdir {tree}/top",
+            f"_rpmdir {directory}",
+            f"_binary_payload w1.{PAYLOADS[compression]}",
+        ]
         macros += [f"_rpmfilename consul-docker-host-{version}-1.noarch.rpm", "__os_install_post %{nil}"]
         command = ["rpmbuild", "-bb", *(f"--define={macro}" for macro in macros), tree / "a.spec"]
     subprocess.run(command, check=True, capture_output=True)
 
 
-@pytest.mark.parametrize("compression", ["xz", "gzip"])
-@pytest.mark.parametrize("family", ["deb", "rpm"])
+@pytest.mark.parametrize(
+    ("family", "compression"), [("deb", "xz"), ("deb", "gzip"), ("rpm", "xz"), ("rpm", "gzip"), ("rpm", "zstd")]
+)
 def test_the_index_is_that_of_the_highest_version(tmp_path, family, compression):
     data = {"cdh_packages": str(tmp_path)}
     assert applications_index(data) is None
