@@ -38,6 +38,13 @@ class SeveralOutputs(FactBase[list[list[str]]]):
         return []
 
 
+class _Unlogged(list[str]):
+    """The standard input of a fact, which pyinfra would write to its log like any argument."""
+
+    def __repr__(self) -> str:
+        return "(hidden)"
+
+
 def ask_at_once(questions: Sequence[Question]) -> None:
     """Ask the host for these facts, unless steps run already; ``known`` returns the answers."""
     if host.state.is_executing:
@@ -58,10 +65,12 @@ def answers(questions: Sequence[Question], outputs: Sequence[list[str]]) -> Iter
 
 def known(fact: type[FactBase[Any]], **arguments: Any) -> Any:
     """Return a fact; while steps are only compared, the host is asked once."""
+    key = key_of(fact, arguments)
+    if "_stdin" in arguments:
+        arguments["_stdin"] = _Unlogged([arguments["_stdin"]])
     if host.state.is_executing:
         return host.get_fact(fact, **arguments)
     kept: dict[str, Any] = host.connector_data.setdefault(KEPT, {})
-    key = key_of(fact, arguments)
     if key not in kept:
         kept[key] = host.get_fact(fact, **arguments)
     return kept[key]

@@ -41,6 +41,7 @@ OPEN_GOSSIP = "cdh_open_gossip"
 GOSSIP_KEYS = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == "gossip-key-file")
 SECURE = "cdh_secure_cluster"
 APPLICATIONS = "cdh_applications"
+APPLICATION_SECRETS, SECRET_FILES, LOGINS = "cdh_application_secrets", "cdh_secret_files", "cdh_registry_logins"
 # Not a key of an inventory: the deploy adds the Project to a host's data.
 PROJECT = "consul_docker_host_project"
 # With one of these, a host joins by itself.
@@ -68,6 +69,12 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
         'In place of consul.version: a local deb or rpm, a series or release from a repository of the host, or "none".',
     ),
     "cdh_extra_packages": ((), 'A list of packages to install in the same step, such as ["docker.io", "consul"].'),
+    APPLICATION_SECRETS: ((), 'The local file with the variables of each application: {"shop": "secrets/shop.env"}.'),
+    SECRET_FILES: ((), 'Other local text files that only root may read: {"/etc/shop/tls.key": "secrets/tls.key"}.'),
+    LOGINS: (
+        (),
+        'Logins for Docker: {"registry.example:5000": {"username": "deploy", "password_file": "secrets/registry"}}.',
+    ),
     OPEN_GOSSIP: (False, "True: gossip is not encrypted. No key is made, and one from an earlier deploy is removed."),
     "cdh_manager": ("", "The package format, deb or rpm; empty: rpm if rpm has installed the host's shell."),
     "cdh_may_break": ((), 'A list of checks that may be broken on a healthy host, such as ["docker"].'),

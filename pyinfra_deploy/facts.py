@@ -101,6 +101,41 @@ class PlacedFiles(FactBase[dict[str, str]]):
         return {}
 
 
+class _Lines(FactBase[list[str]]):
+    def process(self, output: list[str]) -> list[str]:
+        """Return the lines."""
+        return [script.one_line(line) for line in output]
+
+    @staticmethod
+    def default() -> list[str]:
+        """Return the value for a host that prints nothing."""
+        return []
+
+
+class OtherSecrets(_Lines):
+    """A first line, and then the paths whose files do not have the digests on standard input."""
+
+    def command(self) -> str:
+        """Compare on the host, so that no digest is printed."""
+        return script.command("private-state.sh")
+
+
+class OtherLogins(_Lines):
+    """The lines of scripts/logins.py about the logins on standard input; none on a host without Python."""
+
+    def command(self) -> str:
+        """Compare on the host, so that no login is printed."""
+        return script.command("logins.sh", script.text_of("logins.py"))
+
+
+class UnsetVariables(_Lines):
+    """Those of some variables that an env file does not set."""
+
+    def command(self, path: str, names: tuple[str, ...]) -> str:
+        """Print each such name."""
+        return script.command("unset.sh", path, *names)
+
+
 class PackagedFiles(FactBase[list[str]]):
     """The paths that belong to a package in dpkg's or rpm's database."""
 

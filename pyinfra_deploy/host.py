@@ -11,7 +11,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
-from pyinfra_deploy import applications, cluster, consul, operations
+from pyinfra_deploy import application_secrets, applications, cluster, consul, operations, secret_data
 from pyinfra_deploy.comparison import Question, ask_at_once, known
 from pyinfra_deploy.data import (
     CONSUL_LATER,
@@ -102,11 +102,13 @@ def consul_docker_host(**arguments: object) -> None:
     The arguments are keys of an inventory, such as ``cdh_role="server"``, and override the host's data. An unknown key
     or a wrong value raises InvalidDataError while pyinfra prepares its operations, before any host is changed.
     """
-    if faults := mistakes(host.name, given_data(arguments), arguments=arguments, check_modes=False):
+    given = given_data(arguments)
+    faults = mistakes(host.name, given, arguments=arguments, check_modes=False)
+    if faults := faults + secret_data.mistakes(host.name, given, check_modes=False):
         raise InvalidDataError("\n".join(faults))
     data = host_data(**arguments)
     placed = {secret_target(name): str(data[name]) for name in SECRETS if data[name]}
-    applied = (SETTINGS_FILE, *placed, *([cluster.RECORD] if data[SECURE] else []))
+    applied = (SETTINGS_FILE, *placed, *application_secrets.files_of(data), *([cluster.RECORD] if data[SECURE] else []))
     ask_at_once(tuple(questions(data, applied)))
     applications.note_states()
     if not data["cdh_role"] and known(RunsServer):
@@ -115,8 +117,12 @@ def consul_docker_host(**arguments: object) -> None:
         raise MissingConsulError
     if data[SECURE]:
         cluster.require_fit(data)
-    done = [*consul.install_and_pin(data), *applications.choose(data), install(data)]
-    applications.add_compose(data, operations.installed(data["cdh_manager"], package_name(data)).family)
+    application_secrets.require_fit(data)
+    family = operations.installed(data["cdh_manager"], package_name(data)).family
+    done = [*consul.install_and_pin(data), *applications.choose(data)]
+    # The installation starts or updates the applications, so it replaces their containers once, with the new secrets.
+    done += [*application_secrets.write(data, family), install(data)]
+    applications.add_compose(data, family)
     for target, source in placed.items():
         done.append(operations.secret_file(path=target, source=source, name=f"Write {Path(target).name}"))
     kept = kept_secrets(data)

@@ -37,13 +37,15 @@ from consul_docker_host.fleet.placement import multiplied_data
 from consul_docker_host.fleet.proxy import use_sockets
 from consul_docker_host.fleet.rollout import Rollout
 from consul_docker_host.fleet.rotation import Rotation, StoppedError
-from consul_docker_host.fleet.session import silent
+from consul_docker_host.fleet.session import ask, silent
 from consul_docker_host.fleet.ssh_config import file_mistakes, resolve
 from consul_docker_host.fleet.status import report_status
 from consul_docker_host.fleet.sudo import hide_passwords
 from consul_docker_host.fleet.waves import by_datacenter, parse_sizes
+from pyinfra_deploy import secret_data
+from pyinfra_deploy.application_secrets import missing_variables, not_supplied
 from pyinfra_deploy.consul import SETTING
-from pyinfra_deploy.data import DEFAULTS, PROJECT, mistakes, name_mistakes
+from pyinfra_deploy.data import DEFAULTS, PROJECT, mistakes, name_mistakes, with_defaults
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed, package_name
 from pyinfra_deploy.operations import local_packages
 from pyinfra_deploy.project import read_project
@@ -116,7 +118,7 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
             tell=show_step,
             say=show_line,
             is_removal=asked.action == "remove",
-            prepare=prepare_keys if is_deploy else str,
+            prepare=(lambda: lacking_variables(hosts) or prepare_keys()) if is_deploy else str,
         )
         may_be_unchanged = is_deploy and not asked.dry and names_all_keys(hosts)
         if not (may_be_unchanged and rollout.is_up_to_date()):
@@ -130,6 +132,15 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
         for line in ("", *summary(outcomes), *left, *([rollout.stopped] if rollout.stopped else [])):
             say(line)
     return 0 if not rollout.stopped and all(outcome.is_good for outcome in outcomes) else 1
+
+
+def lacking_variables(hosts: Hosts) -> str:
+    """Return a line for each application that would lack a variable on a host; empty if none would."""
+    doubtful = {name: data for name, data in hosts.items() if any(not_supplied(with_defaults(data)))}
+    if not doubtful:
+        return ""
+    answers, _ = ask(doubtful, lambda _, host: list(missing_variables(with_defaults(hosts[host.name]))), silent)
+    return "\n".join(f"{name}: {line}" for name in hosts for line in answers.get(name, ()))
 
 
 def rotate(asked: Asked, hosts: Hosts) -> int:
@@ -254,7 +265,9 @@ def refuse_mistakes(hosts: Mapping[str, Mapping[str, Any]], asked: Asked, *, is_
 
 def deploy_mistakes(hosts: Mapping[str, Mapping[str, Any]]) -> list[str]:
     """Return the mistakes in what a deploy sets on the hosts."""
-    lines = [line for name, data in hosts.items() for line in mistakes(name, data)]
+    lines = [
+        line for name, data in hosts.items() for line in (*mistakes(name, data), *secret_data.mistakes(name, data))
+    ]
     for name, data in hosts.items():
         folder, package = str(data.get("cdh_packages", DEFAULTS["cdh_packages"])), package_name(data)
         if data.get("cdh_repository_url") or name_mistakes(name, {"cdh_package_name": package}):

@@ -18,6 +18,7 @@ from consul_docker_host.fleet.placement import Placement, names_on
 from consul_docker_host.fleet.session import Session, Tell, ask, names_of, run_steps, silent
 from consul_docker_host.fleet.waves import any_succeeded, by_datacenter, is_sound, servers_in_order, wave_size
 from consul_docker_host.fleet.witness import confirmed
+from pyinfra_deploy.application_secrets import LOG_IN, WRITE
 from pyinfra_deploy.applications import CHOOSE, COMPOSE
 from pyinfra_deploy.cluster import INIT, JOIN
 from pyinfra_deploy.data import APPLICATIONS
@@ -26,7 +27,7 @@ from pyinfra_deploy.host import APPLY, INSTALL, WAIT
 
 QUORUM_SECONDS = 90.0
 # The steps that a client can take before its servers, unlike a change of Consul or of the cluster's secrets.
-REPAIRS = frozenset((CHOOSE, INSTALL, COMPOSE, APPLY, WAIT))
+REPAIRS = frozenset((CHOOSE, WRITE, LOG_IN, INSTALL, COMPOSE, APPLY, WAIT))
 Hosts = Mapping[str, Mapping[str, Any]]
 
 
