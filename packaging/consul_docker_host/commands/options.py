@@ -131,6 +131,7 @@ GROUPS = {
     "bench.registrar": "test",
     "bench.services": "test",
     "bench.traffic": "test",
+    "bench.update": "test",
     "bench.repo": "repo",
     "bench.scale": "test",
     "cache": "test",

@@ -76,12 +76,15 @@ def settled_with(lab, engine, installer):
     return settled_image(lab, ready_image(lab, engine_image(lab, engine), name, installer), name, installer)
 
 
+def ready_with_ssh(lab, installer):
+    """Return the image of a host with Consul, Docker, sshd and all that the package depends on."""
+    ready = ready_image(lab, engine_image(lab, "docker-ssh"), RECIPES["docker-ssh"].name, installer)
+    return derived_image(lab.client, ready, "keys", key=[MAKE_KEYS], change=lambda each: prepare(each, MAKE_KEYS))
+
+
 def settled_with_ssh(lab, installer):
-    """Return the same with Docker and sshd."""
-    name = RECIPES["docker-ssh"].name
-    ready = ready_image(lab, engine_image(lab, "docker-ssh"), name, installer)
-    image = derived_image(lab.client, ready, "keys", key=[MAKE_KEYS], change=lambda each: prepare(each, MAKE_KEYS))
-    return settled_image(lab, image, name, installer)
+    """Return the same with the package."""
+    return settled_image(lab, ready_with_ssh(lab, installer), RECIPES["docker-ssh"].name, installer)
 
 
 def set_up_podman(host):

@@ -76,8 +76,15 @@ def bench_own(*, rounds: str = "3") -> None:
 
 
 def bench_deploy(*, rounds: str = "1") -> None:
-    """Benchmark a deploy to fifty hosts against bare ssh running the same commands."""
+    """Benchmark a deploy to fifty hosts against bare ssh running the same commands, then run bench.update."""
     _figures("deploy", "deploy", "deploy/bench_deploy.py", rounds=rounds)
+    bench_update(rounds=rounds)
+
+
+def bench_update(*, rounds: str = "3") -> None:
+    """Benchmark the deploy of an application's new version against drain and compose up by hand over ssh."""
+    options = ("--distro=debian-13",)
+    _figures("update", "deploy", "install/bench_update.py", rounds=rounds, options=options, needs=("install",))
 
 
 def bench_check(*, rounds: str = "5") -> None:

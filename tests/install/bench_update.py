@@ -1,0 +1,116 @@
+"""How long a new version of an application takes with `cdh deploy` and by hand; `./inv bench.update` runs this file.
+
+One server runs no application, and two clients run a small one whose images they have. By hand, the steps of
+docs/operate/application.md update a second project with the same file, over ssh and on one client after the other.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from consul_docker_host.core.run import run
+from consul_docker_host.core.workspace import ROOT, Workspace
+from tests.deploy.kit import CDH
+from tests.support.containers import application
+from tests.support.figures import OWN, compare, in_turn, tell
+from tests.support.inventory import new_key
+from tests.support.packages import NAME
+
+GOAL, BY_HAND = 2.5, "by hand over ssh"
+SSH_CONFIG = "User root\nIdentityFile {0}/key\nUserKnownHostsFile {0}/known_hosts\nStrictHostKeyChecking accept-new\n"
+PROJECT = '[package]\nversion = "1.{0}.0"\n\n[[applications]]\nname = "shop"\ndirectory = "shop"\n'
+COMPOSE = """services:
+  web:
+    image: app:{version}
+    command: [/bin/sh, /bin/ordinary, "0"]
+    restart: always
+    ports: ["80"]
+    labels:
+      SERVICE_NAME: {name}
+"""
+UP = "docker compose --project-directory /root/hand up --detach --wait"
+
+
+@dataclass(kw_only=True)
+class Site:
+    """The workstation's project, and the clients."""
+
+    directory: Path
+    clients: list
+    version: int = 0
+
+    def cdh(self, *arguments):
+        """Run the builder in the project."""
+        environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode}
+        return run([sys.executable, *CDH, *arguments], cwd=self.directory, env=environment, timeout=900)
+
+    def build(self):
+        """Build the next version, and give the clients its image."""
+        self.version += 1
+        (self.directory / "cdh.toml").write_text(PROJECT.format(self.version))
+        (self.directory / "shop/compose.yaml").write_text(COMPOSE.format(version=self.version, name="shop"))
+        for host in self.clients:
+            application.load_application(host, tag=f"app:{self.version}", version=str(self.version))
+            host.put("/root/hand/compose.yaml", COMPOSE.format(version=self.version, name="hand"))
+        self.cdh("build")
+
+    def deploy(self):
+        """Build the next version, and return the seconds of its deploy."""
+        self.build()
+        begin = time.monotonic()
+        print(self.cdh("deploy", "--inventory=fleet.py").stdout)
+        return self.seconds_since(begin, "shop")
+
+    def by_hand(self):
+        """Bring the second project to the same version, and return the seconds."""
+        begin = time.monotonic()
+        for host in self.clients:
+            run(["ssh", "-F", "ssh_config", host.address(), f"{NAME} drain hand-web-1 && {UP}"], cwd=self.directory)
+        return self.seconds_since(begin, "hand")
+
+    def seconds_since(self, begin, project):
+        """Return the seconds of an update, which must have reached both clients."""
+        seconds = time.monotonic() - begin
+        for host in self.clients:
+            assert (
+                host.output(f"docker inspect --format {{{{.Config.Image}}}} {project}-web-1") == f"app:{self.version}"
+            )
+        return seconds
+
+
+@pytest.fixture
+def site(lab, upstream, installer, tmp_path):
+    """Give a cluster on which both projects serve."""
+    image, key = application.ready_with_ssh(lab, installer), new_key(tmp_path)
+    (tmp_path / "ssh_config").write_text(SSH_CONFIG.format(tmp_path))
+    for name in ("shop", "group_data"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "group_data/all.py").write_text(f"ssh_config_file = '{tmp_path}/ssh_config'\n")
+    with ExitStack() as stack:
+        server, *clients = hosts = [
+            stack.enter_context(lab.host(image, name=name, resolv_conf=upstream.resolv_conf))
+            for name in ("server", "client-1", "client-2")
+        ]
+        for host in hosts:
+            host.put("/root/.ssh/authorized_keys", key, mode=0o600)
+        made = Site(directory=tmp_path, clients=clients)
+        made.build()
+        addresses = ",".join(host.address() for host in clients)
+        made.cdh("deploy.init", f"--servers={server.address()}", f"--clients={addresses}")
+        print(made.cdh("deploy", "--inventory=fleet.py").stdout)
+        for host in clients:
+            host.run(UP)
+        yield made
+
+
+@pytest.mark.timeout(3600)
+def test_a_new_version_beside_the_steps_by_hand(site, rounds):
+    seconds = in_turn(rounds, "update", {OWN: site.deploy, BY_HAND: site.by_hand})
+    compare("Seconds for a new version on one server and two clients", seconds)
+    tell(f"a new version: `cdh deploy` / {BY_HAND}", f"{seconds[OWN] / seconds[BY_HAND]:.2f}", f"<= {GOAL}")
