@@ -343,6 +343,23 @@ class Itself(FactBase[dict[str, Any]]):
         return {}
 
 
+class AgentStart(FactBase[str]):
+    """What changes with each start of Consul's own unit; empty unless that runs."""
+
+    def command(self) -> str:
+        """Ask systemd."""
+        return script.command("started.sh")
+
+    def process(self, output: list[str]) -> str:
+        """Return the lines."""
+        return " ".join(output) if "ActiveState=active" in output else ""
+
+    @staticmethod
+    def default() -> str:
+        """Return the value for a host without systemd."""
+        return ""
+
+
 class SeenMembers(FactBase[dict[str, str]]):
     """How a host's agent sees other members: by node "alive", or what is wrong; empty without a cluster."""
 

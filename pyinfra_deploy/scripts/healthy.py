@@ -7,7 +7,7 @@
 
 The package does not wait for restarts, which are systemd jobs, so this waits until none is left: until then the check
 may report the former state. A program that keeps crashing is well in between, so the same ones must still run at a
-second look.
+second look, unless they have run for a while. The check that has found the host healthy is printed.
 """
 
 from __future__ import annotations
@@ -21,6 +21,8 @@ from typing import NamedTuple
 
 CHECK_SECONDS = 60.0
 LOOK_SECONDS = 5.0
+# Programs that have run for so long have shown more than a second look would.
+STEADY_SECONDS = 5.0
 # How the check begins the line of a starting application until its containers are started.
 AT_WORK = re.compile(r"([a-z0-9_-]+: )(its unit .*)", re.DOTALL)
 UNITS = (
@@ -59,9 +61,14 @@ class Bad(NamedTuple):
         return f"{self.name}: {text} -> {self.remedy}"
 
 
-def bad_items(may: list[str], must: list[str]) -> list[Bad]:
-    """Return each item that is not in the required state."""
-    check = output_of("consul-docker-host", "check", "--json", seconds=CHECK_SECONDS)
+def run_check() -> str:
+    """Return the report of the host's check."""
+    return output_of("consul-docker-host", "check", "--json", seconds=CHECK_SECONDS)
+
+
+def bad_items(may: list[str], must: list[str], check: str | None = None) -> list[Bad]:
+    """Return each item of this report, or of a new one, that is not in the required state."""
+    check = run_check() if check is None else check
     if not check:
         return [Bad("check", "gives no answer")]
     try:
@@ -81,7 +88,16 @@ def bad_items(may: list[str], must: list[str]) -> list[Bad]:
 
 def running_programs() -> str:
     """Return what changes with each start of one of the units."""
-    return output_of("systemctl", "show", "--property=Id,InvocationID,ActiveState", *UNITS)
+    return output_of(
+        "systemctl", "show", "--property=Id,InvocationID,ActiveState,StateChangeTimestampMonotonic", *UNITS
+    )
+
+
+def is_steady(programs: str, now: float) -> bool:
+    """Return whether Consul's unit runs, and none of the units has started or stopped for a while."""
+    changes = [int(each) / 1e6 for each in re.findall(r"StateChangeTimestampMonotonic=(\d+)", programs)]
+    runs = any({"Id=consul.service", "ActiveState=active"} <= set(each.split()) for each in programs.split("\n\n"))
+    return runs and now - max(changes, default=now) >= STEADY_SECONDS
 
 
 def has_restart() -> bool:
@@ -99,7 +115,8 @@ def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
     while True:
         before = running_programs()
         is_restarting = has_restart()
-        bad = bad_items(json.loads(may), json.loads(must))
+        check = run_check()
+        bad = bad_items(json.loads(may), json.loads(must), check)
         now = time.monotonic()
         failed |= {each.text.partition(": ")[0] for each in bad if (each.name, each.state) == ("application", "broken")}
         if working := {each.text.partition(": ")[0] for each in bad if each.is_at_work}:
@@ -107,7 +124,8 @@ def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
             end = min(end + now - last if working <= failed else now + int(timeout), latest)
         last = now
         is_well = not bad and not is_restarting and not has_restart() and running_programs() == before
-        if is_well and before == former:
+        if is_well and (before == former or is_steady(before, now)):
+            sys.stdout.buffer.write(check.encode())
             return 0
         former = before if is_well else ""
         # A host that has just become well gets its second look.

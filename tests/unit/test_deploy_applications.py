@@ -118,3 +118,21 @@ def test_compose_2_is_installed_if_a_repository_has_it(tmp_path, name, version, 
     assert [line.split()[-1] for line in log_of(tmp_path)] == [name if is_installed else "update"]
     assert (done.returncode, "need Docker Compose 2" in done.stderr) == ((0, False) if is_installed else (1, True))
     assert on_host(tmp_path, "compose.sh").stdout == ("" if is_installed else "missing\n")
+
+
+@pytest.mark.parametrize(("state", "age", "looks"), [("active", 60, 1), ("active", 2, 2), ("inactive", 60, 2)])
+def test_programs_that_have_run_for_a_while_need_no_second_look(monkeypatch, capsys, state, age, looks):
+    clock, checks = Clock(), []
+    clock.now = 100.0
+
+    def output_of(program, *arguments, **_):
+        if program == "systemctl":
+            shown = f"Id=consul.service\nActiveState={state}\nStateChangeTimestampMonotonic={(100 - age) * 10**6}\n"
+            return shown if arguments[0] == "show" else ""
+        checks.append(json.dumps(report(("ok", "shop: serves"))))
+        return checks[-1]
+
+    monkeypatch.setattr(healthy, "time", clock)
+    monkeypatch.setattr(healthy, "output_of", output_of)
+    assert (healthy.main("90", "[]", "[]"), len(checks)) == (0, looks)
+    assert capsys.readouterr().out.strip() == checks[-1]

@@ -114,6 +114,7 @@ class Outcome:
     applications_before: dict[str, str] = field(default_factory=dict, hash=False)
     warnings: tuple[HostWarning, ...] = ()
     applications: tuple[str, ...] = ()
+    has_same_agent: bool = False  # Consul has kept running during the steps
 
     def following(self, first: Outcome) -> Outcome:
         """Return the result of a host that was in two waves."""
@@ -192,6 +193,8 @@ def as_json(
     ``mistakes`` are the reasons why no deploy has begun.
     """
     hosts = [{**asdict(outcome), "remedy": outcome.remedy} for outcome in outcomes]
+    for each in hosts:
+        del each["has_same_agent"]
     is_ok = not stopped and not mistakes and all(outcome.is_good for outcome in outcomes)
     report = {"version": 1, "ok": is_ok, "stopped": stopped, "messages": list(messages), "hosts": hosts}
     report |= {"mistakes": list(mistakes)} if mistakes else {}

@@ -228,15 +228,18 @@ class Rollout:
         # A server that answers but sees no leader has no vote to lose: it is new, or the last deploy stopped at it.
         outside = [name for name in servers if name not in members]
         left = [name for name in (*outside, *(each for each in servers if each in members)) if name not in self.done]
+        # These views are as good as new ones until a server has been changed.
+        fresh = {} if outside else views
         while left:
             name = left[0]
             if name in members:
                 # The leader may have changed since the last server, so the order is decided at each one.
-                reason, leader = self.settled_quorum(members)
+                reason, leader = self.settled_quorum(members, fresh)
                 name = self.placement.ready(servers_in_order(left, leader))[0]
                 if reason:
                     return self.stop(f"stopped before server {name}: {reason}")
             left.remove(name)
+            fresh = {}
             if not all(outcome.is_good for outcome in self.wave([name], f"server {name}")):
                 return self.stop(f"stopped at server {name}")
             members[name] = self.hosts[name]
@@ -259,16 +262,20 @@ class Rollout:
                 return views
             time.sleep(1)
 
-    def settled_quorum(self, servers: Hosts) -> tuple[str, str]:
-        """Wait until these servers are a healthy quorum; return why they are not, empty if they are, and the leader."""
+    def settled_quorum(self, servers: Hosts, views: Mapping[str, View] | None = None) -> tuple[str, str]:
+        """Wait until these servers are a healthy quorum; return why they are not, empty if they are, and the leader.
+
+        ``views`` are answers that the servers have just given.
+        """
         deadline = time.monotonic() + QUORUM_SECONDS
         self.tell("", "wait until the servers are a healthy quorum")
         while True:
-            views, _ = ask(servers, view_of, silent)
+            views = views or ask(servers, view_of, silent)[0]
             reason = quorum_of(list(views.values()), len(servers))
             if not reason or time.monotonic() > deadline:
                 self.tell("", "")
                 return reason, next((name for name, view in views.items() if view.is_leader), "")
+            views = None
             time.sleep(1)
 
     def roll_clients(self) -> None:

@@ -32,7 +32,7 @@ from consul_docker_host.fleet.outcome import Outcome, State, warnings_of
 from consul_docker_host.fleet.ssh_config import why_unreachable
 from consul_docker_host.fleet.waves import LARGEST
 from pyinfra_deploy.applications import LAST_CHECK, STATES
-from pyinfra_deploy.facts import Check, Itself
+from pyinfra_deploy.facts import AgentStart, Check, Itself
 from pyinfra_deploy.host import package_name
 from pyinfra_deploy.operations import DIFFERENCES, installed, is_health_check
 from pyinfra_deploy.script import UnusableHostError, one_line, printable
@@ -194,6 +194,7 @@ def run_steps(
     before: dict[str, str] = {}
     after: dict[str, str] = {}
     nodes: dict[str, str] = {}
+    steady: set[str] = set()
     with session(hosts, tell) as opened:
         state = opened.state
 
@@ -206,6 +207,7 @@ def run_steps(
                     before[host.name] = note_package(host)
 
         def execute(host: Host) -> None:
+            agent = opened.fact(host, AgentStart) if before[host.name] else ""
             for op_hash in list(host.op_hash_order):
                 step = step_of(state, host, op_hash)
                 tell(host.name, step)
@@ -219,7 +221,9 @@ def run_steps(
                 after[host.name] = note_package(host)
             if after[host.name] and steps_with_commands(opened, host, dry=False):
                 nodes[host.name] = node_of(opened.fact(host, Itself))
-                host.connector_data[LAST_CHECK] = opened.fact(host, Check)
+                host.connector_data[LAST_CHECK] = awaited_check(opened, host) or opened.fact(host, Check)
+                if agent and agent == opened.fact(host, AgentStart):
+                    steady.add(host.name)
 
         state.set_stage(StateStage.Prepare)
         opened.each(prepare, step="compare")
@@ -228,9 +232,19 @@ def run_steps(
             state.is_executing = True
             opened.each(execute, step="run")
         return tuple(
-            replace(conclude(opened, host, before, after, dry=dry), node=nodes.get(host.name, ""))
+            replace(
+                conclude(opened, host, before, after, dry=dry),
+                node=nodes.get(host.name, ""),
+                has_same_agent=host.name in steady,
+            )
             for host in opened.inventory
         )
+
+
+def awaited_check(opened: Session, host: Host) -> dict[str, Any] | None:
+    """Return the check by which the steps have found a host healthy; None if they did not wait for one."""
+    metas = (opened.state.ops[host][step].operation_meta for step in steps_with_commands(opened, host, dry=False))
+    return next((Check().process(meta.stdout_lines) for meta in metas if is_health_check(meta)), None)
 
 
 def step_of(state: PyinfraState, host: Host, op_hash: str) -> str:

@@ -32,7 +32,8 @@ def confirmed(outcomes: Sequence[Outcome], hosts: Hosts, ready: Sequence[str], t
     for group in by_datacenter(hosts).values():
         changed = {outcome.host: outcome.node for outcome in outcomes if outcome.node and outcome.host in group}
         if changed:
-            reasons |= seen_by_others(changed, witnesses_of(group, changed, ready), tell)
+            is_steady = all(outcome.has_same_agent for outcome in outcomes if outcome.host in changed)
+            reasons |= seen_by_others(changed, witnesses_of(group, changed, ready), tell, is_steady=is_steady)
     return [with_reason(outcome, reasons.get(outcome.host, "")) for outcome in outcomes]
 
 
@@ -43,8 +44,13 @@ def witnesses_of(group: Hosts, changed: Mapping[str, str], ready: Sequence[str])
     return {name: group[name] for name in ordered}
 
 
-def seen_by_others(changed: Mapping[str, str], witnesses: Hosts, tell: Tell) -> dict[str, str]:
-    """Return by host what is wrong with it as another member sees it, if one can validate it."""
+def seen_by_others(
+    changed: Mapping[str, str], witnesses: Hosts, tell: Tell, *, is_steady: bool = False
+) -> dict[str, str]:
+    """Return by host what is wrong with it as another member sees it, if one can validate it.
+
+    With ``is_steady`` no agent has stopped, so no news of it are on their way, and one good answer is enough.
+    """
     left, reasons = dict(changed), {}
     for witness, data in list(witnesses.items())[:WITNESSES]:
         asked = {name: node for name, node in left.items() if name != witness}
@@ -52,7 +58,9 @@ def seen_by_others(changed: Mapping[str, str], witnesses: Hosts, tell: Tell) -> 
             continue
 
         def question(opened: Session, host: Any, nodes: tuple[str, ...] = tuple(asked.values())) -> dict[str, str]:
-            answer: dict[str, str] = opened.fact(host, SeenMembers, seconds=SECONDS, nodes=nodes)
+            answer: dict[str, str] = opened.fact(host, SeenMembers, seconds=0, nodes=nodes) if is_steady else {}
+            if set(answer.values()) != {"alive"}:
+                answer = opened.fact(host, SeenMembers, seconds=SECONDS, nodes=nodes)
             return answer
 
         answers, _ = ask({witness: data}, question, lambda _host, _step: tell("", STEP.lower()))

@@ -314,3 +314,16 @@ def test_a_failing_client_gets_a_new_consul_only_after_its_servers(monkeypatch):
 def test_an_application_that_moves_starts_before_it_stops(monkeypatch):
     _, waves = rolled(monkeypatch, {"old": {"cdh_applications": []}, "new": SHOP}, {}, {}, shop={"old": "ok"})
     assert waves == [["new"], ["old"]]
+
+
+def test_the_servers_are_asked_once_before_each_of_them_and_once_after_the_last(monkeypatch):
+    asked = []
+    monkeypatch.setattr(rollout, "confirmed", lambda found, *_: found)
+
+    class Counting(dict):
+        def __contains__(self, name):
+            asked.append(name)
+            return super().__contains__(name)
+
+    rolled(monkeypatch, SERVERS, {}, Counting(EXISTING))
+    assert asked.count("s1") == 4

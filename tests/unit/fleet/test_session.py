@@ -17,7 +17,7 @@ from consul_docker_host.fleet.session import ask, run_steps
 from host_program.settings import APPLY
 from pyinfra_deploy import operations
 from pyinfra_deploy.cluster import ENTRY, Entry
-from pyinfra_deploy.facts import Check, InstalledPackage
+from pyinfra_deploy.facts import AgentStart, Check, InstalledPackage
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 
 FINE = json.dumps({"version": 1, "ok": True, "state": "ok", "links": [{"name": "joined", "state": "ok"}]})
@@ -278,3 +278,15 @@ def test_a_failed_host_shows_the_version_that_it_now_has(tmp_path, monkeypatch):
     answers = {"healthy.py": {"success": False, "stderr": "broken"}} | as_it_should_be()
     one = plan({"@fake/a": fake(tmp_path, answers, cdh_datacenter="eu-1")}, dry=False)["@fake/a"]
     assert (one.state, one.row()[1]) == (State.UNHEALTHY, "0.0.9 -> 0.1.0")
+
+
+@pytest.mark.parametrize(("starts", "is_same"), [(["a", "a"], True), (["a", "b"], False), (["", ""], False)])
+def test_an_agent_is_the_same_only_if_it_ran_before_and_after_the_steps(tmp_path, monkeypatch, starts, is_same):
+    monkeypatch.setattr(AgentStart, "process", lambda *_: starts.pop(0))
+    host = fake(tmp_path, {"started.sh": "x"} | as_it_should_be(), cdh_datacenter="eu-1")
+    assert plan({"@fake/a": host}, dry=False)["@fake/a"].has_same_agent is is_same
+
+
+def test_the_check_that_has_found_a_host_healthy_is_not_repeated_for_its_warnings(tmp_path):
+    host = fake(tmp_path, {"healthy.py": check_of(LEFT)} | as_it_should_be(), cdh_datacenter="eu-1")
+    assert [each.text for each in plan({"@fake/a": host}, dry=False)["@fake/a"].warnings] == [LEFT["text"]]

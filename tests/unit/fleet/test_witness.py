@@ -64,3 +64,21 @@ def test_hosts_of_another_datacenter_are_not_asked(monkeypatch: pytest.MonkeyPat
 
 def test_hosts_without_a_change_or_a_cluster_are_not_asked_about(monkeypatch: pytest.MonkeyPatch) -> None:
     assert judged(monkeypatch, {"a": "", "b": ""}, {}) == ({}, [])
+
+
+@pytest.mark.parametrize(
+    ("kept_running", "state", "waits"),
+    [(True, "alive", [0]), (False, "alive", [witness.SECONDS]), (True, "is leaving", [0, witness.SECONDS])],
+)
+def test_one_look_is_enough_for_a_member_whose_agent_has_kept_running(monkeypatch, kept_running, state, waits):
+    asked = []
+
+    class Opened:
+        def fact(self, *_, seconds, **__):
+            asked.append(seconds)
+            return {"na": state}
+
+    monkeypatch.setattr(witness, "ask", lambda _hosts, question, _tell: ({"s1": question(Opened(), "s1")}, ()))
+    outcome = Outcome(host="a", state=State.OK, node="na@192.0.2.1", has_same_agent=kept_running)
+    (found,) = witness.confirmed([outcome], HOSTS, (), print)
+    assert (asked, found.is_good) == (waits, state == "alive")
