@@ -122,7 +122,8 @@ def _kill_consul(server: InstalledHost) -> None:
     """End Consul as a power failure does. The host keeps running, because it also has the site's network."""
     # A backup that is due meanwhile would fail, and `check` would warn of it.
     server.run(["systemctl", "stop", f"{PROJECT}-backup.timer"])
-    server.run(f"{_signal(server, 'KILL')} && systemctl stop {_unit(server)}")
+    server.run(_signal(server, "KILL"))
+    server.run(["systemctl", "stop", _unit(server)])
 
 
 def _start_consul(server: InstalledHost) -> None:
@@ -152,8 +153,8 @@ def test_drill_outage(server: InstalledHost, request: pytest.FixtureRequest) -> 
             provision.power_on(server, client)
             outside = f"{provision.OUTSIDE_NAME} resolves without a server"
             eventually(client, lambda: client.resolve(provision.OUTSIDE_NAME) == [provision.OUTSIDE_ADDRESS], outside)
-            is_searching = f"test -e {host_module('state').CONSUL_OUTAGE} && systemctl --quiet is-active {UPKEEP}"
-            client.wait_until(is_searching, provision.READY_SECONDS, what="the package notices the outage")
+            for sign in (f"test -e {host_module('state').CONSUL_OUTAGE}", f"systemctl --quiet is-active {UPKEEP}"):
+                client.wait_until(sign, provision.READY_SECONDS, what="the package notices the outage")
             first, since = _invocation(client, _unit(client)), client.output(["date", "+%s"])
             # After a long outage, Consul waits up to 12 minutes before it tries again. A suspended agent does not try
             # at all, so only the package's probe and restart can bring it back.

@@ -184,7 +184,8 @@ def power_on(server: InstalledHost, client: InstalledHost) -> None:
         # The kernel may not have removed the former wire yet.
         server.run("ip -n site link delete cdh-link", check=False)
         link(server, client)
-        server.run("ip link set cdh-link netns site && ip -n site link set cdh-link master uplink up")
+        server.run("ip link set cdh-link netns site")
+        server.run("ip -n site link set cdh-link master uplink up")
 
     lab.power_on(client, connect)
     if client.subject.is_deb:
