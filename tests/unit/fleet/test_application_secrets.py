@@ -6,13 +6,11 @@ import base64
 import hashlib
 import json
 import logging
-from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
 from consul_docker_host.core.run import run
-from consul_docker_host.fleet import drive
 from consul_docker_host.fleet.outcome import State, as_json
 from consul_docker_host.fleet.rollout import REPAIRS
 from consul_docker_host.fleet.session import run_steps, silent
@@ -22,6 +20,7 @@ from pyinfra_deploy.data import with_defaults
 from pyinfra_deploy.facts import IsApplied
 from pyinfra_deploy.host import APPLY, INSTALL, consul_docker_host_removed
 from pyinfra_deploy.index import Indexed
+from tests.unit.fleet.kit import with_drive
 from tests.unit.fleet.test_session import as_it_should_be, fake, plan
 
 WORD = "made-up-word"
@@ -166,7 +165,7 @@ def test_a_login_that_cannot_work_changes_nothing(tmp_path, deploy, text, reason
     ],
 )
 def test_a_mistake_is_named_without_a_value(tmp_path, data, reason):
-    (line,) = drive.deploy_mistakes({"a": fake(tmp_path, {}, **data(tmp_path))})
+    (line,) = secret_data.mistakes("a", fake(tmp_path, {}, **data(tmp_path)))
     assert line.startswith("a: cdh_")
     assert reason in line
     assert "made" not in line.replace(str(tmp_path), "")
@@ -196,17 +195,27 @@ def test_a_secret_of_an_interrupted_deploy_is_applied(tmp_path, monkeypatch):
     assert plan({"@fake/a": host})["@fake/a"].changed == (APPLY,)
 
 
+DEPLOY = """
+from contextlib import nullcontext
+from pyinfra_deploy import application_secrets, index, secret_data
+for module in (application_secrets, secret_data):
+    module.applications_index = lambda _: (index.Indexed(name="shop", variables=("PASSWORD",)),)
+drive.guarded = lambda *_: nullcontext(str)
+drive.change_keys = lambda *_, **__: sys.exit("the cluster was changed")
+hosts, dry = json.loads(sys.argv[1])
+assert drive.deploy_mistakes({"a": hosts["@fake/b"] | {"cdh_application_secrets": "shop.env"}})
+asked = drive.Asked(action="deploy", inventory="fleet.py", limit="", waves="1", dry=dry, json=True)
+assert drive.deploy(asked, hosts, ("1",), hosts) == 1
+"""
+
+
 @pytest.mark.parametrize("dry", [False, True])
-def test_a_missing_variable_stops_the_deploy_before_any_host(tmp_path, monkeypatch, capsys, dry):
-    monkeypatch.setattr(drive, "guarded", lambda *_: nullcontext(str))
-    monkeypatch.setattr(drive, "change_keys", lambda *_, **__: pytest.fail("the cluster was changed"))
+def test_a_missing_variable_stops_the_deploy_before_any_host(tmp_path, dry):
     hosts = {
         "@fake/a": fake(tmp_path, as_it_should_be(), **secrets(tmp_path)),
         "@fake/b": fake(tmp_path, as_it_should_be() | {"unset.sh": "PASSWORD"}),
     }
-    asked = drive.Asked(action="deploy", inventory="fleet.py", limit="", waves="1", dry=dry, json=True)
-    assert drive.deploy(asked, hosts, ("1",), hosts) == 1
-    stopped = json.loads(capsys.readouterr().out)["stopped"]
+    stopped = json.loads(with_drive(DEPLOY, json.dumps([hosts, dry], default=str)))["stopped"]
     assert "@fake/b: the application shop needs PASSWORD" in stopped
     assert "@fake/a" not in stopped
     assert stopped.endswith("2 hosts were not tried")

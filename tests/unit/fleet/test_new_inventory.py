@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 from pathlib import Path
 from typing import Any
 
@@ -10,9 +11,9 @@ import pytest
 from consul_docker_host.commands.deploy import deploy_init
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
-from consul_docker_host.fleet.drive import read_inventory
 from consul_docker_host.fleet.new_inventory import make_inventory
 from pyinfra_deploy.data import mistakes
+from tests.unit.fleet.kit import with_drive
 
 
 def test_the_answers_make_an_inventory(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -60,4 +61,5 @@ def test_applications_go_to_the_clients_and_data_to_one_host(tmp_path, monkeypat
     (tmp_path / "cdh.toml").write_text(tables)
     with started_as(Invocation(command="cdh", project=tmp_path)):
         deploy_init(servers="s", clients=clients)
-    assert {host.name: host.data.cdh_applications for host in read_inventory(tmp_path / "fleet.py")} == expected
+    script = "print({host.name: host.data.cdh_applications for host in drive.read_inventory(Path(sys.argv[1]))})"
+    assert ast.literal_eval(with_drive(script, str(tmp_path / "fleet.py"))) == expected

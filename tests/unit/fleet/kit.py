@@ -1,0 +1,20 @@
+"""Run code that needs the module `drive`, which patches the standard library of its process for gevent."""
+
+from __future__ import annotations
+
+import sys
+
+from consul_docker_host.core.run import run
+from consul_docker_host.core.workspace import ROOT, Workspace
+
+PRELUDE = """
+import pyinfra_cli, json, sys
+from pathlib import Path
+from consul_docker_host.fleet import drive
+"""
+
+
+def with_drive(script, *arguments):
+    """Return what a script prints in a process of its own."""
+    environment = {"PYTHONPATH": f"{ROOT / 'packaging'}:{ROOT}", **Workspace().bytecode}
+    return run([sys.executable, "-c", PRELUDE + script, *arguments], env=environment, timeout=120).stdout
