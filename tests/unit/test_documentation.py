@@ -33,7 +33,7 @@ SEPARATORS = re.compile(r"&&|\|\||[;|]|\$\(|^\s*sudo |\)|^[A-Z_]+=\S+ (?=\S)")
 # Variables of containers, of Consul, of other programs, and words that stand for something.
 OTHER_VARIABLES = re.compile(
     r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
-    "|PASSWORD|COMPOSE_.*"
+    "|(DB_)?PASSWORD|NAME|COMPOSE_.*"
 )
 # Files that a host has from the installation or later, and not from the package.
 MADE = re.compile(
@@ -137,6 +137,8 @@ def test_every_setting_exists(path: Path) -> None:
     dotted = re.compile(rf"(?<![\w./-])(?:{tops})\.(?!{files})[a-z_]+(?:\.[a-z_]+)*")
     if path.name == "commands.md":  # it has keys of JSON
         return
+    # This form names an application, which no list of settings has.
+    names.add("applications.shop.variables")
     for line in code_of(path.read_text(encoding="utf-8")):
         assert not [word for word in dotted.findall(line) if word not in names | DEPRECATED], line
 
