@@ -151,7 +151,8 @@ def link(server: Host, client: Host) -> None:
         ["ip", "link", "add", "cdh-link", "type", "veth", "peer", "name", "cdh-link", "netns", "1"],
         network_mode=f"container:{server.container.id}",
         pid_mode=f"container:{client.container.id}",
-        cap_add=["SYS_ADMIN", "NET_ADMIN"],
+        # The kernel shows the namespaces of a process only to one that has all its capabilities.
+        cap_add=client.container.attrs["HostConfig"]["CapAdd"],
         security_opt=list(UNCONFINED),
         labels={LABEL: str(os.getpid())},
         remove=True,

@@ -92,6 +92,8 @@ class Lab:
     client: docker.DockerClient
     network: Network
     around: Callable[[Host], contextlib.AbstractContextManager[object]] = contextlib.nullcontext
+    # Docker on a host needs SYS_PTRACE for `exec` and healthchecks in a container whose program is not root's.
+    has_ptrace: bool = False
     _mode: CgroupMode | None = field(default=None, init=False)
 
     @contextlib.contextmanager
@@ -136,7 +138,7 @@ class Lab:
             hostname=name,
             network=self.network.name,
             labels={LABEL: str(os.getpid())},
-            cap_add=["SYS_ADMIN", "NET_ADMIN"],
+            cap_add=["SYS_ADMIN", "NET_ADMIN", *(["SYS_PTRACE"] if self.has_ptrace else [])],
             security_opt=list(UNCONFINED),
             tmpfs={"/run": "", "/run/lock": "", "/tmp": ""},  # noqa: S108 - of the container
             stop_signal="SIGRTMIN+3",
