@@ -105,8 +105,11 @@ def private_files(files: dict[str, str]) -> operations.Commands:
     """Write each local file to its path on the host, for root alone."""
     texts = {path: secret_text(Path(source)) for path, source in files.items()}
     answer = known(OtherSecrets, _stdin="".join(f"{operations.digest_of(texts[path])} {path}\n" for path in texts))
-    for path in (path for path in texts if path in answer or not answer):
+    differing = [path for path in texts if path in answer or not answer]
+    # A dry run ends at the first command.
+    for path in differing:
         operations.note_difference(path, "differs")
+    for path in differing:
         yield operations.run_script(
             "private-write.sh", path, _stdin=f"{operations.digest_of(texts[path])}\n{texts[path]}"
         )
