@@ -33,7 +33,7 @@ SEPARATORS = re.compile(r"&&|\|\||[;|]|\$\(|^\s*sudo |\)|^[A-Z_]+=\S+ (?=\S)")
 # Variables of containers, of Consul, of other programs, and words that stand for something.
 OTHER_VARIABLES = re.compile(
     r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
-    "|(DB_)?PASSWORD|NAME|COMPOSE_.*"
+    "|(DB_)?PASSWORD|REPORT_TOKEN|NAME|COMPOSE_.*"
 )
 # Files that a host has from the installation or later, and not from the package.
 MADE = re.compile(
@@ -89,6 +89,12 @@ def test_the_install_scenarios_run_every_block_of_commands(name: str) -> None:
     assert len(run) > 4
     # The package is built on another machine, and copied to both.
     assert [block for block in blocks if block not in run and not block.startswith("./inv build\nscp ")] == []
+
+
+def test_the_database_guide_has_no_block_for_the_reader_alone_but_the_installation() -> None:
+    guide = ROOT / "docs/operate/database.md"
+    run = {step.block for step in steps(guide)}
+    assert ["uv tool install" in block for block in shell_blocks(guide) if block not in run] == [True]
 
 
 @pages

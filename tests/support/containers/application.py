@@ -124,11 +124,11 @@ def reboot(host):
 
 
 class Consumer:
-    """programs/consumer.py on a host. Its clock is that of this process."""
+    """programs/consumer.py, or another such program, on a host. Its clock is that of this process."""
 
-    def __init__(self, host, *arguments, timeout=REQUEST_SECONDS):
+    def __init__(self, host, *arguments, timeout=REQUEST_SECONDS, program=CONSUMER):
         self.host = host
-        host.put("/root/consumer.py", CONSUMER.read_bytes())
+        host.put("/root/consumer.py", program.read_bytes())
         host.run("systemctl stop consumer; rm -f /run/consumer.log", check=False)
         options = ("--collect", "--unit=consumer", "--property=StandardOutput=append:/run/consumer.log")
         options += (f"--setenv=REQUEST_SECONDS={timeout}",)
