@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import signal
 import subprocess
 import time
@@ -180,6 +181,8 @@ def test_a_reload_switches_the_dns_cache_off(server, join):
     def resolves_without_server():
         server.process.send_signal(signal.SIGSTOP)
         try:
+            # On a busy machine, a thread may answer before the signal has stopped it.
+            os.waitid(os.P_PID, server.process.pid, os.WSTOPPED)
             return resolves()
         finally:
             server.process.send_signal(signal.SIGCONT)

@@ -45,7 +45,8 @@ def test_no_other_user_can_open_a_lock_or_read_a_checksum_of_a_secret(host: Fake
     host.script("dnsmasq")
     host.call(COMMAND, "registrator-token")
     modes = {path.name: mode(path) for path in (host.root / RUN).iterdir() if path.suffix in {".lock", ".started"}}
-    started = (f"{name}.started" for name in ("consul", "consul-ours", "consul-reload", "dnsmasq", "registrator"))
+    names = ("consul", "consul-ours", "consul-reload", "consul-settings", "dnsmasq", "registrator")
+    started = (f"{name}.started" for name in names)
     assert modes == dict.fromkeys(("dnsmasq.lock", "render.lock", *started), 0o600)
 
 

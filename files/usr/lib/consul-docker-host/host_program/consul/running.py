@@ -75,7 +75,7 @@ FORMS: dict[str, type | str] = {
     "DebugConfig.HTTPAddrs": list,
     "DebugConfig.HTTPBlockEndpoints": list,
     "DebugConfig.LeaveOnTerm": bool,
-    "DebugConfig.RPCHandshakeTimeout": "[0-9][0-9.a-zµ]*",
+    "DebugConfig.RPCHandshakeTimeout": r"[0-9][\w.]*",
     "DebugConfig.SkipLeaveOnInt": bool,
     "DebugConfig.StaticRuntimeConfig.EncryptVerifyIncoming": bool,
     "DebugConfig.TLS.InternalRPC.VerifyIncoming": bool,
