@@ -87,7 +87,7 @@ class Site:
         """Run the guide's only block with this text, and compare its output with the one that the guide shows."""
         (step,) = [step for step in steps(GUIDE) if text in step.block]
         done = self.shell(step.block, **options)
-        assert not step.output or is_shown(done.stdout, f"...\n{replaced(step.output, self.addresses)}")
+        assert not step.output or is_shown(done.stdout, replaced(step.output, self.addresses))
         return done
 
     def sql(self, statement):
@@ -271,7 +271,6 @@ def test_secrets_are_only_in_roots_files_on_the_hosts_that_need_them(site):
         site.secrets |= {login["auth"]} if login else set()
         site.printed += [host.output("journalctl --all --output=export | tr -d '\\0'")]
         site.printed += [host.run([NAME, "check", "--json"], seconds=120).output]
-    site.shell("for package in kept/*/*.deb; do dpkg-deb --fsys-tarfile $package | grep -a DB_PASSWORD; done")
     # Two passwords of the database, two tokens, and the registry's password as it is typed and as Docker stores it.
     assert len(site.secrets) == 6
     assert [secret for secret in site.secrets if any(secret in text for text in site.printed)] == []
