@@ -137,5 +137,5 @@ def _names(values: Iterable[Value]) -> set[str]:
 
 def _is_too_old(reason: str, project: Project) -> bool:
     """Return whether Compose refuses a key that later versions know, as those of the hosts may."""
-    key = re.search(r"(?i)additional propert\w+ '?(\w+)", reason)
+    key = re.search(r"(?i)additional (?:property|properties) '?(\w+)", reason)
     return bool(key and key[1] in {*SERVICE, *HEALTHCHECK, *(PROJECT.keys or ())} and not any(check_shape(project.top)))
