@@ -229,8 +229,8 @@ def test_the_variables_of_the_package_reach_the_containers_and_the_host_override
 
 def test_applications_start_in_the_order_of_the_package(site):
     job = """services:
-      job: {image: app, command: [sh, -c, "%s"], volumes: [/run/order:/order]}
-      web: {image: app, depends_on: {job: {condition: service_completed_successfully}}}"""
+      job: {image: "web:preloaded", command: [sh, -c, "%s"], volumes: [/run/order:/order]}
+      web: {image: "web:preloaded", depends_on: {job: {condition: service_completed_successfully}}}"""
     files = {"zebra/compose.yaml": job % "sleep 4; : >/order/zebra", "ant/compose.yaml": job % "test -e /order/zebra"}
     output = site.install("5.0.0", files, ["zebra", "ant"])
-    assert ("ant serves" in output, "has not come up" in output) == (True, False)
+    assert ("ant serves" in output, "has not come up" in output) == (True, False), output
