@@ -99,6 +99,7 @@ def site(lab, upstream, installer, tmp_path):
         ]
         for host in hosts:
             host.put("/root/.ssh/authorized_keys", key, mode=0o600)
+            run(["ssh", "-F", "ssh_config", host.address(), "true"], cwd=tmp_path)
         made = Site(directory=tmp_path, clients=clients)
         made.build()
         addresses = ",".join(host.address() for host in clients)
