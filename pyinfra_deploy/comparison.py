@@ -49,11 +49,12 @@ def ask_at_once(questions: Sequence[Question]) -> None:
     """Ask the host for these facts, unless steps run already; ``known`` returns the answers."""
     if host.state.is_executing:
         return
+    kept = host.connector_data.setdefault(KEPT, {})
+    questions = [each for each in questions if key_of(*each) not in kept]
     commands = tuple(str(fact().command(**arguments)) for fact, arguments in questions)
     outputs = host.get_fact(SeveralOutputs, commands=commands)
     # After a lost connection there are no outputs, and whoever needs a fact asks again and learns of it.
     if len(outputs) == len(questions):
-        kept = host.connector_data.setdefault(KEPT, {})
         kept.update(answers(questions, outputs))
 
 

@@ -52,6 +52,7 @@ class Rollout:
     planned: dict[str, tuple[str, ...]] = field(default_factory=dict)  # by host, the steps that would change it
     done: dict[str, Outcome] = field(default_factory=dict)
     postponed: dict[str, Outcome] = field(default_factory=dict)  # servers that are done but for new applications
+    checks: dict[str, Any] = field(default_factory=dict)  # by host, its check at the comparison
     stopped: str = ""
     placement: Placement = field(init=False)
 
@@ -107,7 +108,7 @@ class Rollout:
         if self.dry or self.is_removal:
             return
         self.tell("", "compare all hosts with the inventory")
-        outcomes = run_steps(self.hosts, self.steps, dry=True, tell=silent)
+        outcomes = run_steps(self.hosts, self.steps, dry=True, tell=silent, checks=self.checks)
         self.tell("", "")
         self.planned = {outcome.host: outcome.changed for outcome in outcomes}
         self.placement = Placement(self.hosts, {outcome.host: outcome for outcome in outcomes})
@@ -171,7 +172,8 @@ class Rollout:
         joining = {name: data for name, data in chosen.items() if JOIN in self.planned.get(name, ())}
         try:
             with invited(joining, self.secure_servers, self.say) as with_tokens:
-                outcomes = list(run_steps({**chosen, **with_tokens}, self.steps, dry=self.dry, tell=self.tell))
+                chosen |= with_tokens
+                outcomes = list(run_steps(chosen, self.steps, dry=self.dry, tell=self.tell, checks=self.checks))
         except NoTokenError as error:
             raise HaltError(f"stopped before {title}: {error}") from None
         if not self.dry and not self.is_removal:
@@ -242,8 +244,10 @@ class Rollout:
             fresh = {}
             if not all(outcome.is_good for outcome in self.wave([name], f"server {name}")):
                 return self.stop(f"stopped at server {name}")
+            # The quorum was healthy before a member's turn, and stays so if its agent has not stopped.
+            is_settled = name in members and self.done[name].has_same_agent
             members[name] = self.hosts[name]
-        reason, _ = self.settled_quorum(members)
+        reason = "" if is_settled else self.settled_quorum(members)[0]
         return self.stop(f"stopped after the servers: {reason}") if reason else True
 
     def start_cluster(self, servers: Sequence[str]) -> bool:

@@ -31,6 +31,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.fleet.outcome import Outcome, State, warnings_of
 from consul_docker_host.fleet.ssh_config import why_unreachable
 from consul_docker_host.fleet.waves import LARGEST
+from pyinfra_deploy import comparison
 from pyinfra_deploy.applications import LAST_CHECK, STATES
 from pyinfra_deploy.facts import AgentStart, Check, Itself
 from pyinfra_deploy.host import package_name
@@ -188,9 +189,18 @@ def note_package(host: Host) -> str:
 
 
 def run_steps(
-    hosts: Mapping[str, Mapping[str, Any]], steps: Callable[[], object], *, dry: bool, tell: Tell
+    hosts: Mapping[str, Mapping[str, Any]],
+    steps: Callable[[], object],
+    *,
+    dry: bool,
+    tell: Tell,
+    checks: dict[str, Any] | None = None,
 ) -> tuple[Outcome, ...]:
-    """Run the steps on the hosts and return their results, in the given order."""
+    """Run the steps on the hosts and return their results, in the given order.
+
+    A dry run adds each host's check to ``checks``, and a real one plans with it; a step that runs always asks again.
+    """
+    checks = {} if checks is None else checks
     before: dict[str, str] = {}
     after: dict[str, str] = {}
     nodes: dict[str, str] = {}
@@ -200,11 +210,15 @@ def run_steps(
 
         def prepare(host: Host) -> None:
             tell(host.name, "compare")
+            if not dry and host.name in checks:
+                host.connector_data[comparison.KEPT] = {comparison.key_of(Check, {}): checks.pop(host.name)}
             with still_connected(host):
                 try:
                     steps()
                 finally:
                     before[host.name] = note_package(host)
+            if dry:
+                checks[host.name] = host.connector_data.get(LAST_CHECK)
 
         def execute(host: Host) -> None:
             agent = opened.fact(host, AgentStart) if before[host.name] else ""

@@ -13,11 +13,13 @@ create_settings_file() {
 
 # compile_program: translate our Python program once. Otherwise each command does so, which takes
 # half of its time. The files of two versions may have the same time and size, so hashes decide
-# whether the translation is current.
+# whether the translation is current. Two processes need /dev/shm, which a chroot may lack.
 compile_program() {
     [ -z "$root" ] || return 0
-    timeout 60 python3 -I -m compileall -q --invalidation-mode checked-hash \
-        /usr/lib/consul-docker-host >/dev/null 2>&1 || true
+    for workers in 2 1; do
+        ! timeout 60 python3 -I -m compileall -q -j $workers --invalidation-mode checked-hash \
+            /usr/lib/consul-docker-host >/dev/null 2>&1 || return 0
+    done
 }
 
 # update_saved_copy: releases 0.2 and 0.3 saved dnsmasq's files apart from Consul's, and 0.3 a third

@@ -327,3 +327,10 @@ def test_the_servers_are_asked_once_before_each_of_them_and_once_after_the_last(
 
     rolled(monkeypatch, SERVERS, {}, Counting(EXISTING))
     assert asked.count("s1") == 4
+
+
+@pytest.mark.parametrize("has_same_agent", [True, False])
+def test_the_quorum_is_awaited_after_the_last_server_only_if_its_agent_has_stopped(monkeypatch, has_same_agent):
+    monkeypatch.setattr(rollout, "confirmed", lambda found, *_: [replace(found[0], has_same_agent=has_same_agent)])
+    one, _ = rolled(monkeypatch, SERVERS, {}, EXISTING, same=["s1", "s2"], after={"s1": view()})
+    assert one.stopped.startswith("stopped after the servers") is not has_same_agent

@@ -290,3 +290,13 @@ def test_an_agent_is_the_same_only_if_it_ran_before_and_after_the_steps(tmp_path
 def test_the_check_that_has_found_a_host_healthy_is_not_repeated_for_its_warnings(tmp_path):
     host = fake(tmp_path, {"healthy.py": check_of(LEFT)} | as_it_should_be(), cdh_datacenter="eu-1")
     assert [each.text for each in plan({"@fake/a": host}, dry=False)["@fake/a"].warnings] == [LEFT["text"]]
+
+
+def test_a_wave_plans_with_the_check_of_the_comparison_and_judges_by_a_new_one(tmp_path, monkeypatch):
+    asked, checks = [], {}
+    monkeypatch.setattr(Check, "process", lambda *_: asked.append(current.state.is_executing) or json.loads(FINE))
+    hosts = {"@fake/a": fake(tmp_path, as_it_should_be())}
+    for dry, while_executing in ((True, {False}), (False, {True})):
+        asked.clear()
+        run_steps(hosts, consul_docker_host, dry=dry, tell=print, checks=checks)
+        assert set(asked) == while_executing

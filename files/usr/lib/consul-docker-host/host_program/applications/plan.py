@@ -13,7 +13,7 @@ from host_program.system.output import Failure
 from host_program.system.process import run
 
 SUBJECT = "application"
-PAUSE = 0.3
+PAUSE = 0.1
 
 
 def outdated(host: Host) -> list[Application]:

@@ -20,7 +20,7 @@ from host_program.system.process import run, timeout_factor
 
 # A container often crashes until its database is up, so a fault fails the attempt only if it is there after this time.
 GRACE_SECONDS = 20.0
-PAUSE = 0.3
+PAUSE = 0.1
 
 
 def main(host: Host, arguments: list[str]) -> int:
