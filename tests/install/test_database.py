@@ -24,10 +24,10 @@ from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 from tests.deploy.kit import CDH
-from tests.install import database_kit
 from tests.install.compose_kit import SECRETS
-from tests.install.database_kit import REGISTRY
+from tests.support.containers import database
 from tests.support.containers.application import Consumer, ready_with_ssh
+from tests.support.containers.database import REGISTRY
 from tests.support.documented import block_with, is_shown, replaced, steps
 from tests.support.inventory import new_key
 from tests.support.packages import NAME
@@ -139,7 +139,7 @@ def site(lab, upstream, installer, tmp_path_factory):
     image, key = ready_with_ssh(lab, installer), new_key(project)
     lab = replace(lab, has_ptrace=True)
     with ExitStack() as stack:
-        registry = stack.enter_context(database_kit.running_registry(lab, password))
+        registry = stack.enter_context(database.running_registry(lab, password))
         hosts = {
             name: stack.enter_context(lab.host(image, name=name, resolv_conf=upstream.resolv_conf))
             for name in ("server", "web", "database", "engine")
@@ -147,9 +147,9 @@ def site(lab, upstream, installer, tmp_path_factory):
         for host in hosts.values():
             host.put("/root/.ssh/authorized_keys", key, mode=0o600)
             host.put(DOCKER_CONFIG, json.dumps(ROOTS_OWN), mode=0o600)
-            database_kit.trust(host, registry)
-        database_kit.load(registry, "postgres:17", hosts["database"], hosts["engine"])
-        database_kit.load(registry, "python:3.13-slim", hosts["engine"])
+            database.trust(host, registry)
+        database.load(registry, "postgres:17", hosts["database"], hosts["engine"])
+        database.load(registry, "python:3.13-slim", hosts["engine"])
         addresses = {f"10.0.0.{number}": host.address() for number, host in enumerate(hosts.values(), 1)}
         (project / "fleet.py").write_text(replaced((project / "fleet.py").read_text(), addresses))
         (project / "ssh_config").write_text(SSH_CONFIG.format(project))
