@@ -5,14 +5,15 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from host_program.applications import project
+from host_program.applications import progress, project
 from host_program.applications.project import Application
 from host_program.system import systemd
 from host_program.system.process import timeout_factor
 
 # An earlier application may itself wait for a later one, so the order holds only for so long.
 EARLIER_SECONDS, REMOVAL_SECONDS = 60.0, 900.0
-PAUSE = 0.3
+# Asking systemd starts two programs, and many units may wait. So they read the step for so many pauses in between.
+PAUSE, PAUSES = 0.2, 25
 
 
 def wait(application: Application, announce: Callable[[str], None]) -> None:
@@ -25,10 +26,13 @@ def wait(application: Application, announce: Callable[[str], None]) -> None:
         names[: names.index(application.name)] if application.name in names else (), EARLIER_SECONDS
     )
     for name, seconds in limits.items():
-        end = time.monotonic() + seconds * timeout_factor()
-        while _is_at_work(Application(host, name).unit) and time.monotonic() < end:
+        other, end = Application(host, name), time.monotonic() + seconds * timeout_factor()
+        while _is_at_work(other.unit) and time.monotonic() < end:
             announce(name)
-            time.sleep(PAUSE)
+            for _ in range(PAUSES):
+                time.sleep(PAUSE)
+                if progress.last_step(other) == progress.DONE:
+                    break
 
 
 def _is_at_work(name: str) -> bool:
