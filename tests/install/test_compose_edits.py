@@ -18,7 +18,7 @@ from tests.install.compose_edits import EDITS, ENV
 from tests.install.compose_kit import SECRETS, lines_of
 from tests.support.packages import NAME, wait_for_consul
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.timeout(2400)]
 # Like most programs it reads its files once, at its start.
 PROGRAM = b"""#!/bin/sh
 trap exit TERM
@@ -115,7 +115,8 @@ def install(host, package, own):
 
 def settle(host):
     is_idle = f"! systemctl list-units --no-legend '{NAME}-application@*' | grep -v ' exited '"
-    host.wait_until(is_idle, 300, what="the units of all applications have ended")
+    # The applications start one after the other.
+    host.wait_until(is_idle, 15 * len(EDITS), what="the units of all applications have ended")
 
 
 @pytest.fixture(scope="module")

@@ -12,8 +12,8 @@ from host_program.system.process import timeout_factor
 
 # An earlier application may itself wait for a later one, so the order holds only for so long.
 EARLIER_SECONDS, REMOVAL_SECONDS = 60.0, 900.0
-# Asking systemd starts two programs, and many units may wait. So they read the step for so many pauses in between.
-PAUSE, PAUSES = 0.2, 25
+# Asking systemd starts a program, and many units may wait. So they read the step for so many pauses in between.
+PAUSE, PAUSES = 0.3, 30
 
 
 def wait(application: Application, announce: Callable[[str], None]) -> None:
@@ -29,10 +29,20 @@ def wait(application: Application, announce: Callable[[str], None]) -> None:
         other, end = Application(host, name), time.monotonic() + seconds * timeout_factor()
         while _is_at_work(other.unit) and time.monotonic() < end:
             announce(name)
-            for _ in range(PAUSES):
-                time.sleep(PAUSE)
-                if progress.last_step(other) == progress.DONE:
-                    break
+            if _sees_it_finish(other):
+                break
+
+
+def _sees_it_finish(other: Application) -> bool:
+    """Watch a unit's step for some seconds. A step "done" from the beginning is of its former run, or of a removal."""
+    if progress.last_step(other) == progress.DONE:
+        time.sleep(PAUSE)
+        return False
+    for _ in range(PAUSES):
+        time.sleep(PAUSE)
+        if progress.last_step(other) == progress.DONE:
+            return True
+    return False
 
 
 def _is_at_work(name: str) -> bool:
