@@ -16,7 +16,7 @@ from consul_docker_host.testbed.speed import scaled
 from host_program import restarts
 from host_program.cli import config as config_command
 from host_program.cluster import acl, retirement
-from host_program.consul import access, api, disposable, mixed, quorum, running
+from host_program.consul import access, disposable, mixed, quorum, running
 from host_program.consul.admin import maintenance
 from host_program.consul.admin_agent import free_port
 from host_program.consul.client import Client
@@ -172,7 +172,8 @@ def test_maintenance_is_known_by_the_ids_of_its_checks(server):
 def test_an_agent_takes_the_name_of_a_member_that_has_left(server, join):
     with join("departed") as client:
         client.api.call("PUT", "agent/leave")
-    wait_for(lambda: member(server, "departed")["Status"] != api.ALIVE, "it has not left")
+    # While it is still leaving, its name is not free.
+    wait_for(lambda: member(server, "departed")["Status"] == 3, "it has not left")
     with join("departed", **{disposable.SETTING: disposable.TEMPORARY_TIMEOUT}):
         wait_for(lambda: disposable.is_marked(member(server, "departed")), "the name is not taken")
 
