@@ -408,10 +408,10 @@ def has_outdated_application() -> bool:
     """Return whether an application runs with former files or secrets, and report it."""
     # Other warnings, such as that of a kept file, outlast `apply`, and would make every deploy change the host.
     check = known(Check) or {}
-    cured = [
+    outdated = [
         item for item in check.get("links", ()) if item["state"] == "warn" and item.get("remedy") == f"{NAME} apply"
     ]
-    names = list(application_states({"links": cured}))
+    names = list(application_states({"links": outdated}))
     if names:
         note_difference("applications with changed files or secrets", *names)
     return bool(names)

@@ -28,6 +28,7 @@ from pyinfra.api.state import StateStage
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.fleet import connections
 from consul_docker_host.fleet.outcome import Outcome, State, warnings_of
 from consul_docker_host.fleet.ssh_config import why_unreachable
 from consul_docker_host.fleet.waves import LARGEST
@@ -101,7 +102,8 @@ class Session:
         """Connect to a host, and set the socket's options so that a crashed host is noticed."""
         self.tell(host.name, "connect")
         try:
-            host.connect(show_errors=False, raise_exceptions=True)
+            if not connections.resume(host):
+                host.connect(show_errors=False, raise_exceptions=True)
         except ConnectError as error:
             data = host.data.dict()
             reason = "" if host.name.startswith("@") else why_unreachable(host.name, data)
@@ -145,6 +147,7 @@ def session(hosts: Mapping[str, Mapping[str, Any]], tell: Tell) -> Iterator[Sess
                 if host.connected:
                     with gevent.Timeout(CONNECT_SECONDS, False):
                         host.disconnect()
+                        connections.keep(host)
     ctx_state.reset()
 
 
