@@ -83,9 +83,8 @@ def _touched(tag: str) -> Path:
     return use_file(tag)
 
 
-def test_nothing_that_a_short_program_says_is_lost_where_this_process_is_slow(
-    host: Host, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.mark.parametrize("user", ["", "nobody"])
+def test_a_short_program_s_output_arrives_if_this_process_is_slow(host, monkeypatch, user):
     begin = http.client.HTTPResponse.begin
 
     def late(answer: http.client.HTTPResponse) -> None:
@@ -93,5 +92,5 @@ def test_nothing_that_a_short_program_says_is_lost_where_this_process_is_slow(
         begin(answer)
 
     monkeypatch.setattr(http.client.HTTPResponse, "begin", late)
-    result = host.run("echo said; echo complained >&2; exit 3", check=False)
+    result = host.run("echo said; echo complained >&2; exit 3", check=False, user=user)
     assert (result.returncode, result.stdout, result.stderr) == (3, "said\n", "complained\n")

@@ -10,8 +10,9 @@ from docker.models.containers import Container
 
 from consul_docker_host.core.run import Result, failure_text
 from consul_docker_host.testbed.engine import answering, own_engine
-from consul_docker_host.testbed.images import execute, put_bytes
+from consul_docker_host.testbed.images import EXIT_SECONDS, execute, put_bytes
 from consul_docker_host.testbed.machine import COMMAND_SECONDS, Machine
+from consul_docker_host.testbed.shell import run_in
 from consul_docker_host.testbed.speed import scaled
 from consul_docker_host.testbed.tree import Digests, Tree, read_tree
 
@@ -42,7 +43,11 @@ class Host(Machine):
         __tracebackhide__ = True
         argv = ["sh", "-c", command] if isinstance(command, str) else list(command)
         bounded = ["timeout", "--kill-after=5", f"{scaled(seconds):g}", *argv]
-        code, out, error = execute(self.container, bounded, user=user, environment=environment)
+        if user:
+            code, out, error = execute(self.container, bounded, user=user, environment=environment)
+        else:
+            limit = scaled(seconds) + EXIT_SECONDS
+            code, out, error = run_in(self.container, bounded, seconds=limit, environment=environment)
         result = Result(
             argv=tuple(argv),
             returncode=code,

@@ -26,6 +26,7 @@ from consul_docker_host.core.workspace import cache_folder, content_key
 from consul_docker_host.testbed.engine import LABEL
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import UNCONFINED, put_bytes
+from consul_docker_host.testbed.shell import close_shells
 from consul_docker_host.testbed.sources import script
 from consul_docker_host.testbed.speed import scaled
 
@@ -123,6 +124,7 @@ class Lab:
             with self.around(host):
                 yield host
         finally:
+            close_shells(container)
             with contextlib.suppress(APIError):
                 container.remove(force=True, v=True)
 
@@ -170,6 +172,7 @@ class Lab:
         except APIError:
             return False
         finally:
+            close_shells(container)
             with contextlib.suppress(APIError):
                 container.remove(force=True, v=True)
 
@@ -182,6 +185,8 @@ def is_booted(host: Host, seconds: float = BOOT_SECONDS) -> bool:
         if host.container.status != "running":
             return False
         if host.run(BOOTED, check=False, seconds=ROUND_SECONDS).returncode == 0:
+            # A shell from before systemd's start may be in the root cgroup, where it blocks the controllers of v2.
+            close_shells(host.container)
             return True
     return False
 
