@@ -74,3 +74,15 @@ def test_an_upgrade_says_that_consuls_restart_is_not_counted(host: FakeHost) -> 
     output = run_in_place(host, f"{UPGRADE} consul-docker-host apply --upgrade").stdout.splitlines()
     assert output[-2] == "consul-docker-host: DNS kept answering"
     assert "does not count Consul's restart" in output[-1]
+
+
+@pytest.mark.slow
+@needs_root
+@pytest.mark.parametrize(
+    ("change", "reloads"), [("true", 0), ("echo UPSTREAMS=192.0.2.1 >>/etc/default/consul-docker-host", 1)]
+)
+def test_an_upgrade_reloads_systemd_again_only_after_it_has_written_a_file(host, change, reloads):
+    host.fake("systemctl", "echo $1 >>/run/verbs; case $1 in is-active) echo active ;; esac")
+    upgrade = "consul-docker-host apply --upgrade >/dev/null"
+    script = f"{UPGRADE} {upgrade}; {change}; rm /run/verbs; {upgrade}; cat /run/verbs"
+    assert run_in_place(host, script).stdout.split().count("daemon-reload") == reloads

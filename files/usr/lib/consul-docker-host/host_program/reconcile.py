@@ -44,12 +44,18 @@ class Mode(enum.Enum):
 
 
 class Reconciliation:
-    """One pass over a host. With ``is_dry`` the caller executes no change, and no lock is taken."""
+    """One pass over a host. With ``is_dry`` the caller executes no change, and no lock is taken.
 
-    def __init__(self, host: Host, mode: Mode = Mode.ADMINISTRATOR, *, is_dry: bool = False) -> None:
+    ``is_reloaded`` says that the caller has just reloaded systemd's units.
+    """
+
+    def __init__(
+        self, host: Host, mode: Mode = Mode.ADMINISTRATOR, *, is_dry: bool = False, is_reloaded: bool = False
+    ) -> None:
         self.host = host
         self.mode = mode
         self.is_dry = is_dry
+        self._is_reloaded = is_reloaded
         self._consul = consul_render.Plan()
         self.is_consul_started = False
         self.applications: list[project.Application] = []
@@ -107,7 +113,7 @@ class Reconciliation:
         """Bring the running system in line with the files."""
         # A removal that was aborted has left it.
         yield from changes.remove(self.host, "systemd", state.REMOVED)
-        if self.mode is Mode.PACKAGE:
+        if self.mode is Mode.PACKAGE and (self._yielded or not self._is_reloaded):
             yield RELOAD
         units = self._show_units()
         # A target that the administrator has disabled and stopped is not started.

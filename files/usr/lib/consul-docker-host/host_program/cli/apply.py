@@ -20,7 +20,9 @@ CHECK_FOLLOWS = "CONSUL_DOCKER_HOST_CHECK_FOLLOWS"
 def main(host: Host, arguments: list[str]) -> int:
     """Apply the settings; return 0, or REPORTED if a setting is wrong or a change has failed."""
     is_upgrade = arguments == ["--upgrade"]
-    reconciliation = Reconciliation(host, Mode.PACKAGE if is_upgrade else Mode("".join(arguments)))
+    reconciliation = Reconciliation(
+        host, Mode.PACKAGE if is_upgrade else Mode("".join(arguments)), is_reloaded=is_upgrade
+    )
     if is_upgrade:
         from host_program.cli import upgrade  # noqa: PLC0415 - only the package manager needs it
 
