@@ -1,7 +1,7 @@
 """Record the public Python names of a release, and find those that the code on Python's path does not honour.
 
 A public name has no leading underscore, and is defined in its module or listed in that module's ``__all__``. To record
-a release, run this in the root of its source:
+a release, run this in the root of its source. It leaves out what the records in tests/released/ already have:
 
     PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python PATH/python_names.py >python-VERSION.txt
 
@@ -25,6 +25,7 @@ PACKAGES = ("consul_docker_host", "devtools", "host_program", "pyinfra_deploy")
 # These cannot be imported: pyinfra runs them, or the deploy sends them to hosts.
 SCRIPTS = ("pyinfra_deploy.deploy", "pyinfra_deploy.inventory", "pyinfra_deploy.group_data", "pyinfra_deploy.scripts")
 POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
+RECORDS = Path(__file__).parents[1] / "released"
 VARIABLE = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 
 
@@ -83,19 +84,34 @@ def attributes_set_by(code):
     return [step.argval for before, step in pairs if step.opname == "STORE_ATTR" and "self" in str(before.argval)]
 
 
+def lines_of(module, path):
+    """Yield an indented line for each public name of a module."""
+    own = {*defined_in(ast.parse(path.read_bytes()).body), *vars(module).get("__all__", ())}
+    for key in sorted(key for key in own if not key.startswith("_") and hasattr(module, key)):
+        value = getattr(module, key)
+        is_ours = str(getattr(value, "__module__", "")).startswith(PACKAGES) and hasattr(value, "__qualname__")
+        yield f" {key}{signature_of(value) if is_ours else ''}"
+        if is_ours and inspect.isclass(value):
+            yield from (f" {key}.{member}{text}" for member, text in sorted(members_of(value).items()))
+
+
+def recorded():
+    """Yield each line of the records, with the name of its module."""
+    for path in RECORDS.glob("python-*.txt"):
+        for line in path.read_text(encoding="utf-8").splitlines()[1:]:
+            if not line.startswith(" "):
+                module = line
+            yield module, line
+
+
 def record():
-    """Yield a line for each module, and an indented one for each of its names."""
-    yield "# The public Python names of a release, as tests/support/python_names.py printed them in its source."
+    """Yield the lines that no record has, each below the name of its module."""
+    known = set(recorded())
+    yield "# The public Python names of a release that no other record has; tests/support/python_names.py printed them."
     for name, path in (each for package in PACKAGES for each in modules_of(package)):
-        module = importlib.import_module(name)
-        yield name
-        own = {*defined_in(ast.parse(path.read_bytes()).body), *vars(module).get("__all__", ())}
-        for key in sorted(key for key in own if not key.startswith("_") and hasattr(module, key)):
-            value = getattr(module, key)
-            is_ours = str(getattr(value, "__module__", "")).startswith(PACKAGES) and hasattr(value, "__qualname__")
-            yield f" {key}{signature_of(value) if is_ours else ''}"
-            if is_ours and inspect.isclass(value):
-                yield from (f" {key}.{member}{text}" for member, text in sorted(members_of(value).items()))
+        new = [line for line in lines_of(importlib.import_module(name), path) if (name, line) not in known]
+        if new or (name, name) not in known:
+            yield from (name, *new)
 
 
 def parsed(text):

@@ -10,7 +10,8 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
-RECORDS = ("surface-b12270f.toml", "surface-a5ff597.toml", "surface-5f246b5f.toml", "surface-0.4.0.toml")
+# No release before 0.4.0 had a name that 0.4.0 lacks.
+RECORDS = ("surface-0.4.0.toml",)
 
 
 def names_in(text):
