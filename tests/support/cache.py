@@ -41,7 +41,7 @@ from tests.support.first_boot.guests import cloud_disk_name
 from tests.support.machines.disk import disk_name
 from tests.support.machines.musl import program_name
 from tests.support.machines.snapshot import current_keys
-from tests.support.programs import conda, docker_release, podman_release, promtool, tailscale
+from tests.support.programs import conda, docker_release, oldest_python, podman_release, promtool, tailscale
 from tests.support.programs.registrator import standin_name
 from tests.support.releases import RELEASES
 
@@ -82,6 +82,7 @@ def sections() -> dict[str, dict[str, Any]]:
     disks = [name(each) for each in debians for name in (disk_name, cloud_disk_name)]
     return {
         **{program.name: {"current": [program.cached_name()], "is_all": True} for program in conda.PROGRAMS},
+        oldest_python.NAME: {"current": [oldest_python.cached_name()], "is_all": True},
         promtool.NAME: {"current": [promtool.cached_name()], "is_all": True},
         "cloud-init": {"current": ["library"], "is_all": True},
         "docker": {"current": [docker_release.folder_name()], "is_all": True},
