@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from pathlib import Path
 
@@ -12,9 +13,12 @@ from consul_docker_host.testbed.consul_binary import VERSION
 from tests.image.kit import Made, docker_archive, image_of, inv_image, own_options
 from tests.support.machines.hosts import REGISTRATOR_IMAGE, registrator_tar, tools_tar
 from tests.support.programs.registrator import standin_program
+from tests.support.schedule import pytest_xdist_make_scheduler
 from tests.support.tested import DIST
 from tests.support.tested_consul import PROGRAM
 from tests.unit.kit import copy_checkout
+
+__all__ = ["pytest_xdist_make_scheduler"]  # pytest finds hooks here
 
 TOOLS = "tools:latest"
 
@@ -22,6 +26,14 @@ TOOLS = "tools:latest"
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("image", "disk images (tests/image)")
     group.addoption("--suite", default="trixie", metavar="NAME", help="the suite that the images are made of")
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _own_cores():
+    """Keep each worker on its share of the cores, by which an emulated machine gets its number of processors."""
+    number, count = os.environ.get("PYTEST_XDIST_WORKER", "gw0"), os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")
+    cores = sorted(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, cores[int(number.removeprefix("gw")) :: int(count)] or cores)
 
 
 @pytest.fixture(scope="session")

@@ -29,6 +29,7 @@ from consul_docker_host.image.boot_test import EMULATORS, Machine
 from consul_docker_host.testbed.speed import scaled
 from tests.image.kit import Booted
 from tests.image.local_aws import ACCOUNT, REGION
+from tests.support.machines.kvm import has_kvm
 from tests.support.machines.lan import METADATA, NETWORK, ROUTER_MAC, address_of, mac_of, running_lan
 
 SERVICES, PORT = f"{NETWORK}.3", 99
@@ -166,7 +167,8 @@ class Cloud:
             *("-chardev", f"socket,id=commands,path={folder / 'commands'},server=on,wait=off"),
             *("-device", "virtio-serial-pci", "-device", "virtserialport,chardev=commands,name=commands"),
         )
-        machine = Booted(name=identity, folder=folder, machine=Machine(architecture="amd64"), network=devices)
+        hardware = Machine(architecture="amd64", is_emulated=not has_kvm())
+        machine = Booted(name=identity, folder=folder, machine=hardware, network=devices)
         self.stack.callback(machine.cut_power)
         machine.switch_on()
         instance = Instance(identity, address, machine)

@@ -32,6 +32,7 @@ from consul_docker_host.testbed.consul import consul_package
 from consul_docker_host.testbed.engine import Handle
 from consul_docker_host.testbed.speed import scaled
 from tests.support.machines.hosts import image_tar
+from tests.support.machines.kvm import has_kvm
 
 IMAGE_SECONDS = 1500.0
 SHOP_TEXT = "the shop is open"
@@ -131,6 +132,8 @@ def inv_image(
     ``consul`` is the program's own file; without it the package is given.
     """
     argv = [sys.executable, "-m", "invoke", "image", f"--with=consul={consul or consul_package()}", *options]
+    if has_kvm() and not any(option.startswith(("--no-proof", "--architecture")) for option in options):
+        argv.append("--accel=kvm")
     if before:
         argv = ["unshare", "--mount", "--propagation", "private", "--", "sh", "-c", before, "before", *argv]
     return run(argv, cwd=work.root, timeout=seconds, check=False)
@@ -364,7 +367,7 @@ def new_machine(
     commands = [] if user_data else ["cat /root/settings >>/etc/default/consul-docker-host", "consul-docker-host apply"]
     commands.append("systemctl daemon-reload; systemctl --no-block enable --now reporter.timer")
     write_seed(folder / "seed.img", name=name, user_data=[*user_data, cloud_config(own, commands)])
-    machine = Machine(architecture="amd64", is_bios=is_bios)
+    machine = Machine(architecture="amd64", is_bios=is_bios, is_emulated=not has_kvm())
     return Booted(name=name, folder=folder, machine=machine, network=tuple(network))
 
 

@@ -18,8 +18,11 @@ from tests.support.machines.guest import MEMORY, Guest, Plan, running_guest
 from tests.support.machines.hosts import SETTINGS_PATH, Uplink, settings_text, stock
 from tests.support.machines.lan import Lan, running_lan
 from tests.support.machines.snapshot import Scene, resumed
+from tests.support.schedule import pytest_xdist_make_scheduler
 from tests.support.tested import DIST
 from tests.support.tested_consul import assert_version
+
+__all__ = ["pytest_xdist_make_scheduler"]  # pytest finds hooks here
 
 HERE = Path(__file__).resolve().parent
 

@@ -19,6 +19,7 @@ from consul_docker_host.testbed.machine import COMMAND_SECONDS, Machine
 from consul_docker_host.testbed.speed import scaled
 from tests.support.machines.agent import Agent, NoAnswerError
 from tests.support.machines.disk import Disk, identity_tar
+from tests.support.machines.kvm import has_kvm
 from tests.support.machines.lan import Lan, address_of, mac_of
 from tests.support.machines.monitor import Monitor
 
@@ -27,12 +28,13 @@ LOAD_SECONDS = 120.0
 MEMORY = "1024"
 PROGRAM = "qemu-system-x86_64"
 OVERLAY, IDENTITY, CONSOLE = "disk.qcow2", "identity.tar", "console.log"
-# Never the machine's own virtualisation, even where it is offered: not every machine has it, and some only seem to.
+KVM = ("-accel", "kvm", "-cpu", "host", "-smp", "1")
 # Wide registers, and the kernel's detours around leaks, make an emulated processor slower.
 TWO_PROCESSORS = ("-accel", "tcg,thread=multi", "-cpu", "qemu64", "-smp", "2")
 # On a busy machine two emulated processors spend much of their time waiting for each other.
-ONE_PROCESSOR = ("-accel", "tcg,thread=single", "-cpu", "qemu64", "-smp", "1")
-ACCELERATOR = TWO_PROCESSORS if len(os.sched_getaffinity(0)) > 1 else ONE_PROCESSOR
+ONE_PROCESSOR = KVM if has_kvm() else ("-accel", "tcg,thread=single", "-cpu", "qemu64", "-smp", "1")
+CORES = len(os.sched_getaffinity(0)) / int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+ACCELERATOR = TWO_PROCESSORS if CORES > 1 and not has_kvm() else ONE_PROCESSOR
 # The guest's clock counts instructions, a nanosecond each. So a figure hardly depends on this machine's load, and lacks
 # the translation of code that runs once, which takes an emulator most of a boot and a processor nothing. While nothing
 # runs, the clock is this machine's: https://www.qemu.org/docs/master/devel/tcg-icount.html
