@@ -50,7 +50,6 @@ class Fault:
     fill: tuple[tuple[str, str], ...] = ()
     well_after: str = ""
     undo: str = ""
-    is_rare: bool = False
 
 
 def drop_in(unit, name, *lines):

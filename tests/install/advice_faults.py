@@ -1,0 +1,231 @@
+"""Faults of a host's settings, address, DNS and Docker, each with the remedy that `check` prints."""
+
+from __future__ import annotations
+
+from tests.install.advice_kit import (
+    ADD_LINK,
+    ADD_PUBLIC,
+    AGENT,
+    DAEMON,
+    FIRST,
+    LISTENER,
+    NO_LINK,
+    OTHER,
+    OWN,
+    PUBLIC,
+    RESTART_DOCKER,
+    RUN,
+    SETTINGS,
+    THEN,
+    UNBIND,
+    UNITS,
+    WATCH,
+    Fault,
+    consul_with,
+    drop_in,
+    of_dnsmasq,
+    restore,
+    without,
+)
+from tests.support.packages import ADDRESS, NAME
+
+FAULTS = {
+    "a wrong value": Fault(
+        item="settings",
+        text="DRAIN_SECONDS",
+        damage=f"sed -i s/^DRAIN_SECONDS=.*/DRAIN_SECONDS=soon/ {SETTINGS}",
+        fill=(("VALUE", "0"),),
+    ),
+    "a missing file": Fault(
+        item="settings",
+        text="/etc/own.token",
+        damage=f"echo REGISTRATOR_TOKEN_FILE=/etc/own.token >>{SETTINGS}",
+        by_hand="echo anonymous | install -m 0640 -g consul /dev/stdin /etc/own.token",
+        command=THEN,
+        undo=f"{NAME} unset REGISTRATOR_TOKEN_FILE; rm /etc/own.token",
+    ),
+    "a command for Consul that systemd has not read": Fault(
+        item="settings",
+        text="does not read it",
+        damage=f"{consul_with('override', '/bin/true')}; systemctl daemon-reload; {consul_with('override', AGENT)}",
+        undo=restore("consul"),
+    ),
+    "a command for Consul in a late drop-in, beside another drop-in": Fault(
+        item="settings",
+        text="does not read it",
+        damage=f"{drop_in('consul', 'override', 'Environment=KEPT=1')};"
+        f" {consul_with('zzz', AGENT)}; systemctl daemon-reload",
+        undo=f"grep -q KEPT {UNITS}/consul.service.d/override.conf; kept=$?; {restore('consul')}; exit $kept",
+    ),
+    "a flag that overrides a setting": Fault(
+        item="settings",
+        text="NODE_NAME= has no effect",
+        damage=f"{consul_with('override', f'{AGENT} -node=%%H')};"
+        f" systemctl daemon-reload; echo NODE_NAME=another >>{SETTINGS}",
+        command=OTHER,
+        undo=restore("consul"),
+    ),
+    "the address on a second interface": Fault(
+        item="address",
+        text="is also on other0",
+        damage=f"{ADD_LINK} && ip address add {ADDRESS}/32 dev other0",
+        undo=NO_LINK,
+    ),
+    "the address on another interface alone": Fault(
+        item="address",
+        text="but on other0",
+        damage=f"systemctl stop {WATCH}; ip address flush dev dummy0; {ADD_LINK};"
+        f" ip address add {ADDRESS}/32 dev other0",
+        by_hand=NO_LINK,
+        undo=f"systemctl start {WATCH}",
+    ),
+    "no nft": Fault(
+        item="guard",
+        text="nft is not installed",
+        damage=f"nft delete table ip consul_docker_host; {without('/usr/sbin/nft')[0]}",
+        by_hand=without("/usr/sbin/nft")[1],
+        command=THEN,
+    ),
+    "a guard that has failed": Fault(
+        item="guard",
+        text="failed",
+        damage=f"{drop_in(f'{NAME}-guard', 'own', 'ExecStartPre=/bin/false', 'Restart=no')}; systemctl daemon-reload;"
+        f" systemctl restart {NAME}-guard; rm -r {UNITS}/{NAME}-guard.service.d; systemctl daemon-reload",
+    ),
+    "another port": of_dnsmasq("dnsmasq", "does not answer at port 53", "port=5353"),
+    "a cache that keeps stopped services": of_dnsmasq("dnsmasq", "keeps stopped services", "min-cache-ttl=60"),
+    "an address for Consul's names": of_dnsmasq("dnsmasq", "in its place", "address=/service.consul/192.0.2.1"),
+    "an option in dnsmasq's defaults": Fault(
+        item="dnsmasq",
+        text="keeps stopped services",
+        damage=f"echo DNSMASQ_OPTS=--min-cache-ttl=60 >>/etc/default/dnsmasq; {NAME} apply; systemctl restart dnsmasq",
+        by_hand="sed -i /min-cache-ttl/d /etc/default/dnsmasq",
+        command=THEN,
+    ),
+    "a command for dnsmasq": Fault(
+        item="dnsmasq",
+        text="without our arguments",
+        damage=f"{drop_in('dnsmasq', 'zzz', 'ExecStart=', 'ExecStart=/usr/sbin/dnsmasq -x /run/dnsmasq/dnsmasq.pid')};"
+        " systemctl daemon-reload; systemctl restart dnsmasq",
+        by_hand=f"rm -r {UNITS}/dnsmasq.service.d",
+        command=THEN,
+    ),
+    "a dnsmasq that crashes": Fault(
+        item="dnsmasq",
+        text="keeps crashing",
+        damage=f"echo log-facility=/var/log/absent/dns >{OWN}; systemctl restart dnsmasq",
+        by_hand=f"rm {OWN}",
+        command="",
+        undo=f"rm -f {OWN}",
+    ),
+    "a process at port 53": Fault(
+        item="dnsmasq",
+        text="is held by python3",
+        damage=f"systemctl stop dnsmasq; systemd-run --scope {LISTENER} >/dev/null 2>&1 &"
+        f" until ss -Hlun | grep -qF {ADDRESS}:53; do sleep 0.1; done; systemctl start dnsmasq",
+    ),
+    "a container at port 53": Fault(
+        item="dnsmasq",
+        text="docker-proxy",
+        damage=f"systemctl stop dnsmasq; {RUN} -e SERVICE_IGNORE=1 -p 53:53 -p 53:53/udp app; systemctl start dnsmasq",
+        by_hand=f"docker rm --force web && {RUN} -e SERVICE_IGNORE=1 -p 127.0.0.1:53:53 -p 127.0.0.1:53:53/udp app",
+        command=THEN,
+        undo=f"docker rm --force web; {NAME} apply",
+    ),
+    "a container that has had port 53": Fault(
+        item="dnsmasq",
+        text="in the last ten minutes",
+        damage=f"systemctl stop dnsmasq; {RUN} -p 53:53/udp app; systemctl start dnsmasq; docker rm --force web",
+        command=r"any more: (.+)",
+    ),
+    "no server for outside names": of_dnsmasq(
+        "upstreams",
+        "has no server",
+        "no-resolv",
+        by_hand="",
+        command=FIRST,
+        fill=(("ADDRESSES", "UPSTREAM"),),
+        undo=f"rm {OWN}; {NAME} unset UPSTREAMS",
+    ),
+    "a filter of answers": of_dnsmasq("resolver", "bogus-priv", "bogus-priv"),
+    "a filter of answers that the host accepts": of_dnsmasq(
+        "resolver",
+        "bogus-priv",
+        "bogus-priv",
+        by_hand=f"sed -i '1i nameserver {ADDRESS}' /etc/resolv.conf",
+        command="",
+        undo=f"sed -i '/^nameserver {ADDRESS}$/d' /etc/resolv.conf; rm {OWN}; {NAME} apply",
+    ),
+    "a kubelet": Fault(
+        item="resolver",
+        text="kubelet",
+        damage=f"mkdir -p /var/lib/kubelet/pods; systemctl restart dnsmasq; {NAME} apply",
+        by_hand="echo resolvConf: PATH >/var/lib/kubelet/config.yaml",
+        command=THEN,
+        undo="rm -r /var/lib/kubelet",
+    ),
+    "resolv.conf without our line": Fault(
+        item="resolver",
+        text="is not found",
+        damage=f"systemctl stop {NAME}-resolver.path; sed -i /{ADDRESS}/d /etc/resolv.conf",
+    ),
+    "a proxy for all programs": Fault(
+        item="environment",
+        text="/etc/environment sets a proxy",
+        damage="echo http_proxy=http://localhost:1 >>/etc/environment",
+        undo=f"sed -i /^http_proxy/d /etc/environment; {NAME} apply",
+    ),
+    "a proxy for services": Fault(
+        item="environment",
+        text="own.conf sets a proxy",
+        damage="mkdir -p /etc/systemd/system.conf.d; cd /etc/systemd/system.conf.d;"
+        " printf '[Manager]\\nDefaultEnvironment=http_proxy=http://localhost:1\\n' >own.conf",
+        by_hand=f"echo DefaultEnvironment=no_proxy={ADDRESS} >>PATH",
+        command=THEN,
+        undo="rm /etc/systemd/system.conf.d/own.conf; systemctl daemon-reexec",
+    ),
+    "a proxy for containers": Fault(
+        item="environment",
+        text="of new containers",
+        damage="""mkdir -p ~/.docker; echo '{"proxies": {"default": {"httpProxy": "x"}}}' >~/.docker/config.json""",
+        by_hand=f"""sed -i 's/"x"/&, "noProxy": "{ADDRESS}"/' PATH""",
+        command="",
+        undo="rm ~/.docker/config.json",
+    ),
+    "docker-bind at a former address": Fault(
+        item="exposure",
+        text="Docker publishes ports at 192.0.2.1",
+        damage=f'{NAME} docker-bind on; sed -i -E \'s/"10[.][0-9.]+"/"192.0.2.1"/\' {DAEMON}',
+        undo=f"{NAME} docker-bind off",
+    ),
+    "a public port before Docker's restart": Fault(
+        item="exposure",
+        text=f"web at {PUBLIC} port 8080",
+        damage=f"{ADD_PUBLIC}; {RUN} --restart always -p 8080:80 app; {NAME} docker-bind on",
+        by_hand="systemctl reset-failed docker",
+        command=r": (.+?); then recreate",
+        undo=UNBIND,
+    ),
+    "a public port after a restart with live-restore": Fault(
+        item="exposure",
+        text=f"web at {PUBLIC} port 8080",
+        damage=f"""{ADD_PUBLIC}; echo '{{"live-restore": true}}' >{DAEMON}; systemctl reload docker;"""
+        f" {RUN} -p 8080:80 app; {NAME} docker-bind on; {RESTART_DOCKER}",
+        command=r"or: (.+?); then recreate",
+        undo=f"docker port web | grep -q ' 10[.]'; runs=$?; {UNBIND}; exit $runs",
+    ),
+    "Consul at a public address": Fault(
+        item="exposure",
+        text=f"at the public address {PUBLIC}",
+        damage=f"{ADD_PUBLIC}; {NAME} set HOST_INTERFACE=other0",
+        fill=(("=NAME", "=eth0"),),
+        undo=f"{NO_LINK}; {NAME} unset HOST_INTERFACE",
+    ),
+    "Consul at a public address behind a firewall": Fault(
+        item="exposure",
+        text=f"at the public address {PUBLIC}",
+        damage=f"{ADD_PUBLIC}; {NAME} set HOST_INTERFACE=other0",
+        command=r"firewall: (.+)",
+        undo=f"{NAME} unset HOST_INTERFACE HOST_IP; {NO_LINK}",
+    ),
+}
