@@ -33,7 +33,8 @@ MARKS = (
     "slow: a unit or package test that plain ./inv test and plain pytest leave out",
     "long: takes minutes or needs more than the lab; runs with --long",
     "family(name): is about distributions that install this format, deb or rpm",
-    "short_form_on(*names): these distributions are enough for the short form; --long and --distro run the others",
+    "runs_on(*names): these distributions are enough; --distro runs it on another one",
+    "long_also_on(*names): with --long it also runs on these, because they can change the result",
     "only_on(*names): the test environment exists for these distributions alone",
     "not_on(*names): these distributions lack what the scenario is about",
 )

@@ -16,6 +16,8 @@ from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.namespace import CONTAINER
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 
+pytestmark = pytest.mark.long
+
 RESOLV_CONF = "# written by hand\nnameserver 192.0.2.53\n"
 CONFIG = """datacenter = "eu-1"
 data_dir = "/opt/consul"

@@ -19,6 +19,8 @@ from consul_docker_host.core import run
 from tests.install.test_published import ADDRESS, HOSTNAME, World
 from tests.support.containers.publishing import IMAGE, publishing
 
+pytestmark = pytest.mark.long
+
 SOON = 10.0
 VICTIM = f"{HOSTNAME}:victim:80"
 SECRET = "only-for-this-host"  # noqa: S105 - what a program of the host answers to the host itself

@@ -10,6 +10,8 @@ import pytest
 from consul_docker_host.testbed.host import Host
 from tests.support.packages import ADDRESS, DIG, NAME, SERVER_SETTINGS, wait_for_consul
 
+pytestmark = pytest.mark.long
+
 TOKEN = "b1946ac9-2de5-4f0c-9c55-000000000001"  # noqa: S105 - a test's
 # Writes down what it is sent, and answers nothing but the question for a name.
 CATCH = (

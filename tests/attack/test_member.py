@@ -23,7 +23,7 @@ from tests.install.test_native_unit import ENGINE, UNIT
 from tests.support.members import DIRECTORY, MAKE_FRESH, SECONDS, as_root, init, join, token, voters
 from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
 
-pytestmark = pytest.mark.sequence
+pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 API = f"http://{AT}/v1"
 AS_USER = "setpriv --reuid=nobody --regid=nogroup --clear-groups"

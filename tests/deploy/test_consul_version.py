@@ -15,7 +15,7 @@ from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY, TARGET
 from pyinfra_deploy import script
 from tests.deploy.kit import changes, fleet_of, pids, ready_ssh_image, trouble, waves
 
-pytestmark = pytest.mark.sequence
+pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 # Those that no test may install have an empty program.
 VERSIONS = {"1.14.1": True, "1.14.10": False, "1.15.9": False, "1.15.10": True, "1.16.0": False}

@@ -13,7 +13,7 @@ from pyinfra_deploy import script
 from tests.deploy.kit import DEPLOY_SECONDS, changes, fleet_of, install_by_hand, ready_ssh_image, rebuilt
 from tests.support.tested import DIST
 
-pytestmark = pytest.mark.sequence
+pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 SERVICE = '[[services]]\nname = "rebuilt"\nport = {}\n'
 OLD_DEPLOY = r"""

@@ -20,7 +20,7 @@ from tests.support.variants import earlier_version
 
 VERSION = current_version(Workspace())
 
-pytestmark = pytest.mark.sequence
+pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 SETTINGS = f"/etc/default/{NAME}"
 # What Registrator does for a published port, asked from within a container.
@@ -133,7 +133,6 @@ def earlier(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-@pytest.mark.long
 def test_another_version_is_put_exactly_whether_older_or_newer(fleet: Fleet, earlier: Path) -> None:
     for folder, version in ((earlier, "0.0.9"), (DIST, VERSION)):
         fleet.write({"cdh_packages": str(folder)})

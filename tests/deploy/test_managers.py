@@ -14,6 +14,8 @@ from tests.repository.client import Client
 from tests.repository.site import NEW_VERSION, OLD_VERSION, URL, make_keys, published_site
 from tests.support.packages import NAME
 
+pytestmark = pytest.mark.long
+
 SMALL_DEB = """
 mkdir -p /tmp/small/DEBIAN && cd /tmp/small/DEBIAN
 printf 'Package: small\\nVersion: 1\\nArchitecture: all\\nMaintainer: test\\nDescription: small\\n' >control

@@ -10,7 +10,7 @@ from consul_docker_host.testbed.lab import Lab
 from tests.deploy.kit import Fleet, fleet_of, pids, ready_ssh_image, trouble
 from tests.support.packages import ADDRESS
 
-pytestmark = pytest.mark.sequence
+pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 SITE = """
 server = true

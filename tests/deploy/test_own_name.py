@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.deploy.kit import changes, fleet_of, ready_ssh_image, rebuilt
+
+pytestmark = pytest.mark.long
 
 OWN = '[package]\nname = "acme-host"\nversion = "1.0.0"\n'
 

@@ -17,7 +17,7 @@ from tests.repository.site import NEW_VERSION, OLD_VERSION, URL, Site, make_keys
 from tests.support.packages import NAME
 from tests.support.variants import OLD_UNIT
 
-pytestmark = pytest.mark.sequence
+pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 FAMILIES = {"server": Family.DEB, "client-rpm": Family.RPM}
 

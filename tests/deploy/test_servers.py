@@ -23,7 +23,7 @@ from tests.deploy.kit import NO_ANSWER, USER, Fleet, fleet_of, keyring, of, pids
 from tests.support.cluster import API
 from tests.support.packages import ADDRESS, NAME
 
-pytestmark = pytest.mark.sequence
+pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 releases = host_module("consul.releases")
 NAMES = ("server-a", "server-b", "server-c", "client")
@@ -277,7 +277,6 @@ def test_tokens_close_a_cluster_that_denies_by_default(fleet: Fleet, secrets: di
     assert refused == "403"
 
 
-@pytest.mark.long
 def test_without_the_right_to_lock_it_is_reported_and_an_operators_token_gives_it(
     fleet: Fleet, secrets: dict[str, str]
 ) -> None:

@@ -18,7 +18,7 @@ from tests.deploy.kit import DEPLOY_SECONDS, USER, Fleet, fleet_of, of, ready_ss
 from tests.support.cluster import API
 from tests.support.packages import NAME
 
-pytestmark = pytest.mark.sequence
+pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 PASSWORD = "open-sesame-42"  # noqa: S105 - of a user that lives as long as this scenario
 # Notes every command line that has the password, as any user of the host could.

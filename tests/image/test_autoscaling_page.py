@@ -38,7 +38,6 @@ def repository(folder):
     return folder.as_uri()
 
 
-@pytest.mark.long
 @pytest.mark.timeout(1800)
 def test_the_commands_lead_from_a_compose_file_to_a_group_behind_a_load_balancer(aws, plugins, requests, tmp_path):
     programs, project = tmp_path / "bin", tmp_path / "project"

@@ -11,7 +11,6 @@ from tests.image.kit import Made, inv_image
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
-SUITES = ("bookworm", "trixie")
 PROMISES = (
     "Consul leads its cluster",
     "the host is healthy",
@@ -20,9 +19,9 @@ PROMISES = (
 )
 
 
-@pytest.mark.parametrize("firmware", ["uefi", "bios"])
-@pytest.mark.parametrize("wanted", SUITES)
-def test_the_command_itself_boots_what_it_made(
+# test_boot.py boots the default suite with UEFI.
+@pytest.mark.parametrize(("wanted", "firmware"), [("bookworm", "uefi"), ("trixie", "bios")])
+def test_the_image_command_passes_its_own_boot_test(
     made: Made, preload: tuple[Path, ...], wanted: str, firmware: str
 ) -> None:
     options = [f"--suite={wanted}", "--format=raw", f"--preload={','.join(map(str, preload))}"]

@@ -25,7 +25,6 @@ def user_data(instance):
     return base64.b64decode(found["UserData"]["Value"]).decode()
 
 
-@pytest.mark.long
 @pytest.mark.timeout(1200)
 def test_the_commands_start_two_instances(aws, tmp_path):
     (tmp_path / "bin").mkdir()

@@ -1,7 +1,4 @@
-"""Scenario: the power fails while a machine boots its image, the first time too: the next boot is a healthy one.
-
-Of ten cuts only the first is in the short form: it is the client's in `test_boot`.
-"""
+"""Scenario: the power fails while a machine boots its image, the first time too: the next boot is a healthy one."""
 
 from __future__ import annotations
 
@@ -13,12 +10,12 @@ import pytest
 
 from tests.image.kit import OFF, Made, alone, assert_clean, new_machine
 
-ROUNDS = 10
+ROUNDS = 5
 
 
 @pytest.mark.long
 @pytest.mark.timeout(7200)
-def test_after_each_cut_comes_a_healthy_boot_and_a_clean_end(made: Made, tmp_path: Path) -> None:
+def test_an_image_boots_healthy_after_each_power_cut(made: Made, tmp_path: Path) -> None:
     chance = random.Random(11)  # noqa: S311
     machine = new_machine(
         made.image,

@@ -136,9 +136,3 @@ def server(lab: Lab, settled: str, upstream: Upstream, distribution: Distributio
     with lab.host(settled, name=distribution.name, resolv_conf=upstream.resolv_conf) as host:
         wait_for_consul(host)
         yield host
-
-
-@pytest.fixture
-def moments(request: pytest.FixtureRequest) -> int:
-    """Give the number of steps at which a package manager is killed."""
-    return 50 if request.config.getoption("long") else 2

@@ -15,6 +15,8 @@ SOURCE = ROOT / "tests/support/programs/trace_steps.py"
 TRACER = "/var/tmp/trace_steps.py"
 JOURNAL = "/var/tmp/steps"
 KILLED = 137
+# At so many steps a package manager is killed.
+KILLS = 10
 # How the journal names a maintainer script: dpkg's by its name, rpm's by their order.
 SCRIPT = re.compile(r"(?:^|[ .])(preinst|postinst|prerm|postrm|scriptlet-\d)(?= > |$)")
 

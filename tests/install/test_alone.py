@@ -17,7 +17,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, NEXT, NO_DOCKER, Installer
 
 # What apt-get prints is judged; test_rpm tells it of rpm.
-pytestmark = [pytest.mark.family("deb"), pytest.mark.sequence]
+pytestmark = [pytest.mark.family("deb"), pytest.mark.sequence, pytest.mark.runs_on("debian-13")]
 NO_CONSUL = (
     f"{NAME}: Consul is not installed;"
     " install it by https://developer.hashicorp.com/consul/install, and it starts by itself"

@@ -18,7 +18,7 @@ from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import running_upstream
 from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(900)]
 EARLY = "/run/early-python"
 # It takes the place of python3, and notes each start before the end of the boot. On a busy machine the watch may end
 # its wait of 10 s before that.

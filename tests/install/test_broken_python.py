@@ -25,11 +25,10 @@ from tests.install.release_kit import DAEMON, OWN_DAEMON, SETTINGS
 from tests.support.containers.upstream import running_upstream
 from tests.support.packages import ADDRESS, NAME, SERVER_SETTINGS, wait_for_consul
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
 CONSUL = "consul.service.consul"
 # Only the second name server knows these.
 BEFORE, AFTER, THEIR_ADDRESS = "before.test", "after.test", "192.0.2.11"
-SHORT = ("is missing", "fails")
 
 
 @pytest.fixture(scope="module")
@@ -45,9 +44,7 @@ def replace_resolv_conf(host, upstream):
     host.run("mv /etc/resolv.conf.new /etc/resolv.conf")
 
 
-@pytest.fixture(
-    scope="module", params=[name if name in SHORT else pytest.param(name, marks=pytest.mark.long) for name in FAULTS]
-)
+@pytest.fixture(scope="module", params=FAULTS)
 def rebooted(request, lab, settled, second_upstream, upstream):
     """Give a server after a reboot with a broken Python. Before it, it had a container and another name server."""
     with lab.host(settled, name="rebooted", resolv_conf=upstream.resolv_conf) as host:

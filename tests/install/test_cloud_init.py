@@ -30,7 +30,12 @@ from tests.support.packages import ADDRESS, DIG, NAME, SERVER_SETTINGS, Installe
 from tests.support.tested import DIST
 from tests.support.user_data import SETTINGS, archive, settings
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.family("deb"),
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.long_also_on("debian-12"),
+]
 FIRST_BOOT_SECONDS = 180
 # What lies in apt's cache becomes a repository that `apt-get update` reaches without a network.
 REPOSITORY = """
@@ -115,7 +120,6 @@ def test_the_files_in_inline_make_the_host(lab: Lab, image: str, upstream: Upstr
         assert host.file(SETTINGS).text == SERVER_SETTINGS, "the user's own is kept"
 
 
-@pytest.mark.long
 def test_the_deb_of_a_web_server_makes_the_host(lab: Lab, image: str, upstream: Upstream) -> None:
     """The user's settings are there before the package, whose own version of them gives way."""
     user_data = archive(snippet("package.yaml"), settings(SERVER_SETTINGS))
@@ -125,7 +129,6 @@ def test_the_deb_of_a_web_server_makes_the_host(lab: Lab, image: str, upstream: 
         assert host.file(SETTINGS).text == SERVER_SETTINGS
 
 
-@pytest.mark.long
 def test_a_deb_with_another_digest_is_not_installed(lab: Lab, image: str, upstream: Upstream) -> None:
     text = re.sub(r"(DEB_SHA256=)[0-9a-f]{64}", rf"\g<1>{'0' * 64}", snippet("package.yaml"))
     own = {"runcmd": ["touch /run/own"]}
@@ -138,7 +141,6 @@ def test_a_deb_with_another_digest_is_not_installed(lab: Lab, image: str, upstre
         assert re.fullmatch(rf".*{SITE}.*\.deb has SHA-256 [0-9a-f]{{64}}, not 0{{64}}; nothing is installed", line)
 
 
-@pytest.mark.long
 def test_the_package_of_a_repository_makes_the_host(lab: Lab, image: str, upstream: Upstream) -> None:
     """The settings are there before the package, and are its conffile's name: nobody is asked."""
     wanted = {"package_update": True, "packages": [NAME]}

@@ -23,9 +23,9 @@ from tests.install.traffic_kit import NAMES, Site, bare_hosts, failed_of
 from tests.support import members
 from tests.support.containers.application import REQUEST_SECONDS
 from tests.support.packages import NAME
-from tests.support.releases import FIRST, FOURTH, SECOND, THIRD
+from tests.support.releases import FIRST, RELEASES, SECOND, THIRD
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.timeout(1800)]
 # The consumer's own look-ups wait while its dnsmasq and its Consul restart, which takes longer on a busy machine.
 LOOK_UP_SECONDS = 10
 RENDER = f"/usr/lib/{NAME}/host_program/consul/render.py"
@@ -49,7 +49,7 @@ def form_by_settings(site):
         host.run([NAME, "apply"], seconds=members.SECONDS)
 
 
-@pytest.fixture(params=[*(pytest.param(each, marks=pytest.mark.long) for each in (FIRST, SECOND, THIRD)), FOURTH])
+@pytest.fixture(params=RELEASES)
 def site(request, lab, ready, installer, upstream, registrator):
     with bare_hosts(lab, ready, installer, upstream.resolv_conf) as hosts:
         site = Site(*hosts)

@@ -13,7 +13,7 @@ from tests.support.documented import block_with
 from tests.support.members import DIRECTORY, findings, form, fresh_hosts, voters
 from tests.support.packages import NAME
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 PAGE = ROOT / "docs/operate/monitoring.md"
 METRICS = "/var/lib/prometheus/node-exporter/consul-docker-host.prom"

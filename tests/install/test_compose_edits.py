@@ -18,7 +18,7 @@ from tests.install.compose_edits import EDITS, ENV
 from tests.install.compose_kit import SECRETS, lines_of
 from tests.support.packages import NAME, wait_for_consul
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.timeout(2400)]
 # Like most programs it reads its files once, at its start.
 PROGRAM = b"""#!/bin/sh
 trap exit TERM

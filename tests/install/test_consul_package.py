@@ -13,7 +13,7 @@ from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
 
-pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13", "rpm-12")]
 
 KEY = f"/etc/{NAME}/gossip.key"
 PROCESS = "systemctl show --property=MainPID --value consul"

@@ -11,7 +11,7 @@ from consul_docker_host.testbed.consul_binary import VERSION
 from tests.support.members import DIRECTORY, as_root, findings, fresh_hosts, init, join, token
 from tests.support.packages import ADDRESS, NAME
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 POLICY = f"usr/share/{NAME}/policies/agent.hcl"
 UPKEEP = f"{NAME}-upkeep.service"

@@ -19,7 +19,7 @@ from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 from tests.support.programs import dns_prober
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.family("deb"), pytest.mark.runs_on("debian-12"), pytest.mark.long_also_on("debian-13")]
 
 PROBER = "/var/tmp/dns_prober.py"
 CONSUL = "consul.service.consul"

@@ -12,7 +12,7 @@ from consul_docker_host.testbed.lab import reboot
 from tests.support import members
 from tests.support.packages import DIG, NAME
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(900)]
 NODE_ID = "/opt/consul/node-id"
 
 

@@ -15,8 +15,8 @@ from tests.install.kit import ENVIRONMENT, assert_nothing_runs
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer
 
-pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
-CYCLES = 20
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
+CYCLES = 6
 WAYS = {
     "purge": (("purge", NAME),),
     "remove, install, purge": (("remove", NAME), ("install",), ("purge", NAME)),

@@ -14,7 +14,7 @@ from tests.install.runbook_kit import API, DIE, Hosts, run
 from tests.support.members import DIRECTORY, SECONDS, findings, form, fresh_hosts, join, token
 from tests.support.packages import DIG, NAME
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 STORE, UNIT = "/root/store", f"{NAME}-join.service"
 ALIVE, LEFT, FAILED = 1, 3, 4
@@ -155,7 +155,6 @@ def test_a_group_is_rotated_by_replacing_its_hosts(hosts, launch):
         assert (findings(server), findings(heir)) == ([], [])
 
 
-@pytest.mark.long
 def test_a_host_that_has_fetched_the_secrets_just_before_a_rotation_takes_the_next_token(hosts, launch):
     server, *_ = hosts
 
@@ -177,7 +176,6 @@ def test_a_host_that_has_fetched_the_secrets_just_before_a_rotation_takes_the_ne
         run(server, "rotate --finish")
 
 
-@pytest.mark.long
 @pytest.mark.timeout(PROMISED_SECONDS + SECONDS)
 def test_gone_hosts_are_forgotten_in_time_and_need_a_token_after_a_rotation(hosts):
     server, *_, killed, stopped = hosts

@@ -30,15 +30,15 @@ from tests.support.tested import DIST
 
 pytestmark = [
     pytest.mark.family("deb"),
-    pytest.mark.short_form_on("debian-13"),
+    pytest.mark.runs_on("debian-13"),
     pytest.mark.sequence,
     pytest.mark.timeout(900),
 ]
 
 # Both pages lead through the same commands; the second one explains them.
 PAGES = (
-    pytest.param(ROOT / "README.md", id="README"),
-    pytest.param(ROOT / "docs" / "getting-started.md", id="getting started", marks=pytest.mark.long),
+    pytest.param(ROOT / "docs" / "getting-started.md", id="getting started"),
+    pytest.param(ROOT / "README.md", id="README", marks=pytest.mark.long_also_on("debian-12")),
 )
 SHOWN = {"host-1": "10.0.0.1", "host-2": "10.0.0.2"}
 GUIDE = ROOT / "docs" / "operate" / "cluster.md"
@@ -116,7 +116,7 @@ def archive(lab: Lab, image: str) -> Iterator[ConsulArchive]:
         yield running
 
 
-@pytest.fixture(scope="module", params=PAGES)
+@pytest.fixture(scope="module", params=PAGES[:1])
 def reader(
     request: pytest.FixtureRequest,
     lab: Lab,
@@ -145,6 +145,7 @@ def reader(
         yield Reader(page=page, hosts=hosts, addresses={**addresses, **servers, SHOWN_CONSUL: VERSION})
 
 
+@pytest.mark.parametrize("reader", PAGES, indirect=True)
 def test_the_commands_lead_to_a_cluster_in_ten_minutes(reader: Reader) -> None:
     begin = time.monotonic()
     for step in steps(reader.page):

@@ -14,7 +14,7 @@ from tests.install.test_existing_names import INSTALL, with_downloads
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DNS_ANSWERS, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 
 OWN = "10.255.0.1"
 # A bridge is what any kernel has.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 import pytest
@@ -22,7 +22,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 
 __all__ = ["neighbours"]  # pytest finds the fixture here
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 
 READY_SECONDS = 60.0
 # A login shell has the variables of /etc/profile.d, as a person and most scripts have them.
@@ -69,7 +69,6 @@ class Existing:
     works: tuple[str, ...]
     ours: tuple[str, ...] = ()
     resolv_conf: str = "nameserver 127.0.0.1\n"
-    marks: Any = field(default=())
 
 
 # A container's port is opened some time after the boot, and the engine does not try twice. The engines do not run here,
@@ -124,7 +123,6 @@ HOSTS = {
         units="consul",
         works=(MEMBERS.format("consul"), NAME_WORKS, OUTSIDE_WORKS),
         ours=(API_WORKS, *(f"{DIG} {name} @{ADDRESS} | grep -q ." for name in (OUTSIDE, "consul.service.consul"))),
-        marks=pytest.mark.long,
     ),
     "agents of two datacenters behind a dnsmasq": Existing(
         files={
@@ -149,7 +147,6 @@ HOSTS = {
             OUTSIDE_WORKS,
         ),
         ours=(API_WORKS, f'[ -n "$({DIG} consul.service.west @{ADDRESS})" ]'),
-        marks=pytest.mark.long,
     ),
     # As roles for hardening leave it: processes are hidden, /tmp runs nothing, and dnsmasq has nobody's rights.
     "a hardened host with a dnsmasq for its network": Existing(
@@ -167,7 +164,6 @@ HOSTS = {
             f"{DIG} {OUTSIDE} @{{host}} | grep -q .",
         ),
         ours=(f"{DIG} {OUTSIDE} @{ADDRESS} | grep -q .",),
-        marks=pytest.mark.long,
     ),
     "a slow unbound at every address": Existing(
         files={
@@ -179,13 +175,11 @@ HOSTS = {
         setup=f"systemctl disable --now dnsmasq; {INSTALL} unbound",
         units="unbound",
         works=(OUTSIDE_WORKS, f"{DIG} only.site.lan @{{host}} | grep -qx 10.7.7.7"),
-        marks=pytest.mark.long,
     ),
     "a name server in a container of Docker": boxed("docker", BOXED),
     "a name server in a container of Podman": boxed(
         "podman-restart",
         BOXED.replace("exec ", "exec systemd-run --scope --unit=libpod-conmon-0123456789ab "),
-        marks=pytest.mark.long,
     ),
 }
 
@@ -204,7 +198,7 @@ def assert_works(host: Host, commands: tuple[str, ...], when: str) -> None:
 
 @pytest.mark.parametrize(
     "existing",
-    [pytest.param(existing, id=name.replace(" ", "-"), marks=existing.marks) for name, existing in HOSTS.items()],
+    [pytest.param(existing, id=name.replace(" ", "-")) for name, existing in HOSTS.items()],
 )
 def test_what_worked_works_after_each_step(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, existing: Existing
@@ -232,7 +226,6 @@ def test_what_worked_works_after_each_step(
 SCRIPT = "#!/bin/sh\nexec consul agent -config-dir=/etc/consul.d\n"
 
 
-@pytest.mark.long
 def test_the_remedy_for_a_consul_that_a_script_starts_outlives_boots_and_the_package(
     lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:

@@ -16,7 +16,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer
 from tests.support.programs.cloud import put_into_cloud
 
-pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 
 SERVER = """datacenter = "eu-1"
 server = true

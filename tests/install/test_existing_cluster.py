@@ -21,7 +21,7 @@ from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from tests.support.packages import ADDRESS, NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12"), pytest.mark.sequence]
 
 SERVERS, CLIENTS = ("server-1", "server-2", "server-3"), ("client-1", "client-2")
 LOCKING = ("server-2", "client-1")
@@ -192,7 +192,6 @@ def test_every_host_gains_the_address_in_turn(cluster: Cluster, gap: float, inst
     assert_nothing_lost(cluster)
 
 
-@pytest.mark.long
 def test_another_build_of_the_same_restarts_no_consul(cluster: Cluster, gap: float, installer: Installer) -> None:
     process = "systemctl show --property=MainPID --value consul.service"
     before = [host.output(process) for host in cluster.hosts.values()]
@@ -204,7 +203,6 @@ def test_another_build_of_the_same_restarts_no_consul(cluster: Cluster, gap: flo
     assert_nothing_lost(cluster)
 
 
-@pytest.mark.long
 def test_the_removal_gives_every_host_back_in_turn(cluster: Cluster, gap: float, installer: Installer) -> None:
     with cluster.watched() as watch:
         for host in cluster.hosts.values():

@@ -17,7 +17,7 @@ from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer
 
-pytestmark = pytest.mark.short_form_on("debian-12")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-12")]
 
 OWN_UNIT = """[Unit]
 Description=Consul of the administrator
@@ -210,16 +210,9 @@ def assert_is_what_it_was(host: Host, layout: Layout, *, at: str) -> None:
     assert host.output(f"curl -fsS 'http://{at}/v1/kv/precious?raw'") == "precious"
 
 
-# The others differ from these in paths, which the generator's own tests have as well.
-SHORT = ("two-addresses", "ansible")
-
-
 def layouts() -> list[Any]:
     """Return the layouts as parameters; those outside the short form need --long."""
-    return [
-        pytest.param(layout, id=name, marks=() if name in SHORT else pytest.mark.long)
-        for name, layout in LAYOUTS.items()
-    ]
+    return [pytest.param(layout, id=name) for name, layout in LAYOUTS.items()]
 
 
 @pytest.fixture(params=layouts())
@@ -277,7 +270,6 @@ CLIENT = DATA + 'datacenter = "eu-1"\nbind_addr = "{address}"\n'
 MEMBERS = "consul members -http-addr=127.0.0.1:8500 | grep -c ' alive '"
 
 
-@pytest.mark.long
 def test_a_client_that_was_joined_by_hand_stays_in_its_cluster(
     lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:

@@ -21,7 +21,7 @@ from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 
 DOCKER = """
 set -e

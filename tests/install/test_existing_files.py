@@ -22,7 +22,7 @@ from tests.support.packages import ADDRESS, DIG, NAME, SERVER_SETTINGS, Installe
 pytestmark = [
     pytest.mark.long,
     pytest.mark.family("deb"),
-    pytest.mark.short_form_on("debian-12"),
+    pytest.mark.runs_on("debian-12"),
     pytest.mark.sequence,
 ]
 

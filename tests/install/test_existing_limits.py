@@ -13,7 +13,7 @@ from tests.install.deb_kit import Deb
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 
 API = "http://127.0.0.1:8500/v1"
 PROCESS = "systemctl show --property=MainPID --value consul.service"
@@ -49,7 +49,6 @@ def start_consul(host: Host, text: str = CONFIG) -> str:
     return host.output(PROCESS)
 
 
-@pytest.mark.long
 def test_a_script_that_starts_consul_is_not_changed(host: Host, installer: Installer) -> None:
     host.put("/usr/local/bin/run-consul", "#!/bin/sh\nexec consul agent -config-dir=/etc/consul.d\n", mode=0o755)
     host.put("/etc/systemd/system/consul.service", WRAPPED)
@@ -80,7 +79,6 @@ def test_a_file_that_consul_would_refuse_keeps_the_running_agent(host: Host, ins
     host.wait_until(f"curl -fsS http://{ADDRESS}:8500/v1/status/leader | grep -q :8300", seconds=60)
 
 
-@pytest.mark.long
 def test_an_agent_at_every_address_is_not_restarted(host: Host, installer: Installer) -> None:
     process = start_consul(host, CONFIG + 'client_addr = "0.0.0.0"\n')
     output = installer.install(host).output
@@ -110,7 +108,6 @@ def test_an_agent_that_keeps_its_data_in_memory_keeps_them(host: Host, installer
     host.run(f"sleep 3; {precious}")
 
 
-@pytest.mark.long
 @pytest.mark.needs_consul("server_rejoin_age_max")
 def test_a_server_that_slept_for_days_is_not_taken_out_of_its_cluster(host: Host, installer: Installer) -> None:
     """It would refuse to start until it has noted the time again, which it does every hour."""
@@ -145,7 +142,6 @@ def test_an_installation_that_ends_half_way_leaves_consul_as_it_was(host: Host, 
     host.wait_until(f"curl -fsS http://{ADDRESS}:8500/v1/status/leader | grep -q :8300", seconds=60)
 
 
-@pytest.mark.long
 def test_without_a_default_route_consul_starts_on_the_only_address(host: Host, installer: Installer) -> None:
     installer.install(host)
     address = host.address()

@@ -22,7 +22,7 @@ from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 
 # Downloaded but not installed: a scenario installs the neighbour that it is about.
 NEIGHBOURS = ("unbound", "bind9", "openresolv", "resolvconf", "iptables")
@@ -243,18 +243,9 @@ def assert_answers(host: Host, answers: dict[str, str], when: str) -> None:
         host.wait_until(f'[ "$({command})" = {answer} ]', READY_SECONDS, what=f"{when}: {command} is {answer}")
 
 
-# Another short scenario has the site whose server forwards Consul's names.
-SHORT = {"a stock dnsmasq that serves the LAN"}
-
-
 @pytest.mark.parametrize(
     "existing",
-    [
-        pytest.param(
-            existing, id=name.replace(" ", "-"), marks=() if name in SHORT else (pytest.mark.long, *existing.marks)
-        )
-        for name, existing in HOSTS.items()
-    ],
+    [pytest.param(existing, id=name.replace(" ", "-"), marks=existing.marks) for name, existing in HOSTS.items()],
 )
 def test_what_answered_before_answers_after(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, existing: Existing
@@ -310,7 +301,6 @@ WantedBy=multi-user.target
 """
 
 
-@pytest.mark.long
 def test_a_stopped_dnsmasq_leaves_a_host_the_servers_that_it_asked_in_turn(
     lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
@@ -344,7 +334,6 @@ forward-zone:
 LISTENING = "ss -Hlun 'sport = :53'"
 
 
-@pytest.mark.long
 def test_a_server_at_every_address_starts_again_after_a_pause(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
@@ -365,7 +354,6 @@ def test_a_server_at_every_address_starts_again_after_a_pause(
         host.wait_until(f"{LISTENING} | grep -qF {ADDRESS}:53", READY_SECONDS, what="dnsmasq has the address")
 
 
-@pytest.mark.long
 def test_a_purge_ends_a_dnsmasq_that_came_with_the_package_unless_it_is_used(
     lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
@@ -385,7 +373,6 @@ def test_a_purge_ends_a_dnsmasq_that_came_with_the_package_unless_it_is_used(
         host.wait_until(f"{LISTENING} | grep -qF {ADDRESS}:53", READY_SECONDS, what="dnsmasq has the address again")
 
 
-@pytest.mark.long
 def test_a_dnsmasq_that_could_not_start_does_not_begin_to_serve_the_network(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
@@ -418,7 +405,6 @@ LESS = {
 }
 
 
-@pytest.mark.long
 def test_a_host_that_asks_the_site_is_not_led_to_a_dnsmasq_that_answers_less(
     lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
@@ -484,7 +470,6 @@ def test_a_dnsmasq_at_every_address_beside_another_server_answers_no_stranger(
                 host.run(OUTSIDERS)
 
 
-@pytest.mark.long
 def test_a_bind_at_each_address_goes_on_and_the_remedy_gives_us_ours(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:

@@ -19,7 +19,7 @@ from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12"), pytest.mark.sequence]
 
 BINARY, UNIT = "/usr/bin/consul", "/usr/lib/systemd/system/consul.service"
 # What a role leaves: no package knows the program, its user and its unit.

@@ -18,7 +18,7 @@ from consul_docker_host.testbed.speed import is_within, scaled
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 
 SITE = "/etc/consul.d/site.hcl"
 OVERRIDE = "/etc/systemd/system/consul.service.d/override.conf"

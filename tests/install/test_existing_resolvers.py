@@ -26,7 +26,12 @@ from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer, wait_for_consul
 
-pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.family("deb"),
+    pytest.mark.runs_on("debian-12"),
+    pytest.mark.long_also_on("debian-13"),
+]
 
 TUNNEL = "198.51.100.7"
 IPV6 = "fd00:53::1"

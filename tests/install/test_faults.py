@@ -23,7 +23,7 @@ from consul_docker_host.testbed.speed import is_within
 from tests.support.containers import upstream
 from tests.support.packages import ADDRESS, DIG, DNS_ANSWERS, NAME, wait_for_consul
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = pytest.mark.runs_on("debian-13")
 
 SCHEMA = json.loads((ROOT / "tests/host/check.schema.json").read_text())
 HEALED_SECONDS = 15.0

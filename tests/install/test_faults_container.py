@@ -14,7 +14,7 @@ import pytest
 from consul_docker_host.testbed.host import Host
 from tests.support.packages import ADDRESS, NAME
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13")]
 
 FOLDER = "/run/docker-story"  # where Registrator's unit may write
 DOCKER = f"""#!/bin/sh

@@ -19,7 +19,7 @@ from tests.support.containers.settled import ready_image
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, DNS_ANSWERS, NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
 
 FOLDER = "/run/firewall-story"
 DOCKER = f"""#!/bin/sh

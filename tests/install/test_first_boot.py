@@ -24,8 +24,9 @@ from tests.support.packages import ADDRESS, NAME
 
 pytestmark = [
     pytest.mark.only_on("debian-13", "rpm-12", "ubuntu-22.04", "ubuntu-24.04", "ubuntu-26.04"),
-    pytest.mark.short_form_on("debian-13"),
+    pytest.mark.runs_on("debian-13"),
     pytest.mark.timeout(1200),
+    pytest.mark.long_also_on("rpm-12"),
 ]
 PROGRAMS = f"for each in consul dnsmasq docker {NAME}; do command -v $each; done; true"
 STANDALONE = {Family.DEB: "standalone.yaml", Family.RPM: "standalone-dnf.yaml"}
@@ -58,6 +59,7 @@ def assert_works(cloud: Cloud, host: Host) -> None:
         raise
 
 
+@pytest.mark.long
 def test_standalone_makes_a_host_without_our_package(cloud: Cloud, distribution) -> None:
     with cloud.machine("standalone", cloud.archives.snippet(STANDALONE[distribution.family])) as host:
         assert_works(cloud, host)

@@ -8,7 +8,7 @@ from tests.install.init_kit import kill
 from tests.support import members
 from tests.support.packages import DIG, NAME
 
-pytestmark = pytest.mark.only_on("debian-13")
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13")]
 
 
 def test_a_service_of_a_file_resolves_after_init(lab, settled, upstream):

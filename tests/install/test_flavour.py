@@ -22,7 +22,11 @@ from tests.support.containers.upstream import Upstream
 from tests.support.flavour import DEFAULTS_PATH, cluster_of_one, flavoured
 from tests.support.packages import ADDRESS, DIG, NAME, READY_SECONDS, Installer
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.sequence,
+    pytest.mark.long_also_on("debian-12", "rpm-12", "rpm-13"),
+]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -11,7 +11,7 @@ from tests.support.containers.with_docker import load_images
 from tests.support.packages import NAME, READY_SECONDS
 from tests.support.releases import FIRST
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.timeout(900)]
 REGISTERED = "consul catalog services | grep -qx nginx"
 
 

@@ -17,7 +17,7 @@ from tests.support.exposure import Limit, read_limits
 from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
 from tests.unit.kit import copy_checkout, plan_of
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("debian-12")]
 
 LIMITS = {limit.name: limit for limit in read_limits()}
 MARKER = "/opt/consul/executed"  # where Consul's user may write

@@ -14,6 +14,8 @@ from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, Installer, wait_for_consul
 
+pytestmark = pytest.mark.long_also_on("rpm-13")
+
 
 @pytest.fixture(scope="module")
 def server(

@@ -19,7 +19,7 @@ from tests.install.test_secrets import SAMPLER
 from tests.support.members import DIRECTORY, SECONDS, as_root, findings, fresh_hosts, init, join, token, voters
 from tests.support.packages import ADDRESS, DIG, NAME
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 API = f"http://{ADDRESS}:8500/v1"
 UPKEEP = f"{NAME}-upkeep.service"

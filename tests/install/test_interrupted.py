@@ -12,11 +12,11 @@ from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from tests.install.deb_kit import Deb, heal
 from tests.install.kit import assert_late_writers_leave_nothing
-from tests.install.step_kit import Interruption, choose, script_of, scripts
+from tests.install.step_kit import KILLS, Interruption, choose, script_of, scripts
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
 
 
 @pytest.fixture(scope="module")
@@ -40,15 +40,13 @@ def assert_as_before(host: Host, before: tree.Tree) -> None:
 
 
 @pytest.mark.timeout(1800)
-def test_an_install_killed_at_any_step_is_repaired(
-    host: Host, before: tree.Tree, installer: Installer, moments: int
-) -> None:
+def test_an_install_killed_at_any_step_is_repaired(host: Host, before: tree.Tree, installer: Installer) -> None:
     deb = Deb(host)
     command = ["dpkg", "--force-confold", "--install", installer.target]
     install = Interruption(host=host, command=command, back=lambda: deb.dpkg("--purge", NAME))
     steps = install.steps()
     assert scripts(steps) == ["preinst", "postinst"]
-    for number, step in enumerate(choose(steps, moments)):
+    for number, step in enumerate(choose(steps, KILLS)):
         install.kill(step)
         deb.dpkg("--configure", "--pending", check=False)
         # Of one that was half unpacked dpkg knows no conffiles yet, and wants it installed before it removes it.
@@ -61,10 +59,9 @@ def test_an_install_killed_at_any_step_is_repaired(
         assert_as_before(host, before)
 
 
-@pytest.mark.long
 @pytest.mark.timeout(1800)
 def test_a_purge_killed_at_any_step_leaves_nothing_when_repeated(
-    host: Host, before: tree.Tree, installer: Installer, moments: int
+    host: Host, before: tree.Tree, installer: Installer
 ) -> None:
     deb = Deb(host)
     deb.dpkg("--install", installer.target)
@@ -72,7 +69,7 @@ def test_a_purge_killed_at_any_step_leaves_nothing_when_repeated(
     purge = Interruption(host=host, command=command, back=lambda: deb.dpkg("--install", installer.target))
     steps = purge.steps()
     assert scripts(steps) == ["prerm", "postrm"]
-    for step in choose(steps, moments // 2):
+    for step in choose(steps, KILLS // 2):
         purge.kill(step)
         deb.dpkg("--purge", NAME)
         assert_as_before(host, before)
@@ -98,7 +95,6 @@ def test_a_repeated_script_knows_that_dnsmasq_ran_before_the_package(host, befor
     assert_as_before(host, before)
 
 
-@pytest.mark.long
 def test_a_start_that_is_under_way_does_not_hinder_a_purge(host: Host, installer: Installer) -> None:
     Deb(host).dpkg("--install", installer.target)
     assert_late_writers_leave_nothing(host, ["dpkg", "--purge", NAME])

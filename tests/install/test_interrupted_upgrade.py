@@ -13,11 +13,11 @@ from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from tests.install.deb_kit import Deb, heal
 from tests.install.kit import FILL
-from tests.install.step_kit import Interruption, choose, scripts
+from tests.install.step_kit import KILLS, Interruption, choose, scripts
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
 LOAD_BYTECODE = """
 import marshal, pathlib, sys
 for path in pathlib.Path(sys.argv[1]).rglob("*.pyc"):
@@ -38,7 +38,7 @@ def host(
 
 @pytest.mark.timeout(1800)
 def test_an_upgrade_killed_at_any_step_is_the_old_or_the_new_version(
-    host: Host, installer: Installer, old: Path, moments: int
+    host: Host, installer: Installer, old: Path
 ) -> None:
     deb, before = Deb(host), host.tree()
 
@@ -52,7 +52,7 @@ def test_an_upgrade_killed_at_any_step_is_the_old_or_the_new_version(
     assert scripts(steps) == ["prerm", "preinst", "postrm", "postinst"]
     deb.dpkg("--force-confold", "--install", installer.target)
     new = deb.version()
-    for step in choose(steps, moments):
+    for step in choose(steps, KILLS):
         go_back()
         upgrade.kill(step)
         heal(host, installer.target)
@@ -62,9 +62,7 @@ def test_an_upgrade_killed_at_any_step_is_the_old_or_the_new_version(
     assert tree.compare(before, host.tree()) == tree.Difference(left=(), changed=(), missing=())
 
 
-@pytest.mark.parametrize(
-    "folder", ["/usr/lib/consul-docker-host", pytest.param("/etc/dnsmasq.d", marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize("folder", ["/usr/lib/consul-docker-host", "/etc/dnsmasq.d"])
 def test_a_full_disk_leaves_the_old_version_whole(host: Host, installer: Installer, old: Path, folder: str) -> None:
     deb = Deb(host)
     deb.dpkg("--force-confold", "--install", f"/var/tmp/{old.name}")

@@ -18,7 +18,7 @@ from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, wait_for_consul
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = pytest.mark.runs_on("debian-13")
 MOUNTS = ("etc-resolv.conf.mount", "etc-hosts.mount", "etc-hostname.mount")
 
 

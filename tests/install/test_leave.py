@@ -10,7 +10,7 @@ from consul_docker_host.testbed.host import Host
 from tests.support.cluster import configure, links, pid
 from tests.support.packages import NAME, SERVER_SETTINGS, wait_for_consul
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 DROP_IN = "/etc/systemd/system/consul.service.d/60-leave.conf"
 STATE = "systemctl show --property=ActiveState --value consul"

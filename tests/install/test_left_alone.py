@@ -15,7 +15,7 @@ from consul_docker_host.testbed.lab import Lab, reboot
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 
 AGENT = "/usr/bin/consul agent -server -bootstrap-expect=1 -datacenter=own1 -client=0.0.0.0 -data-dir=/srv/consul"
 UNIT = """[Service]
@@ -36,7 +36,7 @@ MEMBER = "timeout 5 consul members -http-addr={address}:8500 | grep -q ' alive .
 
 @pytest.fixture(
     scope="module",
-    params=["a script", "another unit", pytest.param("another user", marks=pytest.mark.long)],
+    params=["a script", "another unit", "another user"],
 )
 def runner(request: pytest.FixtureRequest) -> str:
     """Give the name of one of them."""

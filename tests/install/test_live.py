@@ -18,7 +18,7 @@ from consul_docker_host.testbed.speed import is_within
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, NAME, Installer, wait_for_consul
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-12"), pytest.mark.sequence]
 INSPECTED = json.dumps(
     [
         {"Name": "/asks", "HostConfig": {"Dns": [ADDRESS]}, "Config": {"Env": []}, "ResolvConfPath": ""},
@@ -75,7 +75,6 @@ def test_an_upgrade_that_restarts_dnsmasq_says_how_long(host: Host, installer: I
     assert host.output("pidof dnsmasq") != before
 
 
-@pytest.mark.long
 def test_an_upgrade_waits_for_a_slow_restart(host: Host, installer: Installer) -> None:
     slow = "/etc/systemd/system/dnsmasq.service.d/slow.conf"
     host.put(slow, "[Service]\nExecStartPre=/bin/sleep 6\n")
@@ -122,7 +121,6 @@ def test_a_removal_waits_for_nobody(host: Host, installer: Installer) -> None:
     assert host.failed_units() == ""
 
 
-@pytest.mark.long
 def test_a_purge_does_not_hang_with_a_hung_docker(host: Host, installer: Installer) -> None:
     installer.install(host)
     host.wait_until("systemctl --quiet is-active consul-docker-host-registrator", 20)

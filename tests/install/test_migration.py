@@ -18,7 +18,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.documented import steps
 from tests.support.packages import ADDRESS, DIG, Installer, wait_for_consul
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 STEPS = steps(ROOT / "docs" / "install" / "existing-hosts.md")
 FILES = {

@@ -16,7 +16,7 @@ from tests.support.cluster import links
 from tests.support.documented import block_with
 from tests.support.packages import NAME
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 UNIT = f"{NAME}-registrator.service"
 SERVICES = "curl --silent http://127.0.0.1:8500/v1/agent/services"

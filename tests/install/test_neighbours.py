@@ -15,7 +15,7 @@ from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer, wait_for_consul
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [pytest.mark.family("deb"), pytest.mark.runs_on("debian-12")]
 DNSMASQ = f"""server=/consul/{ADDRESS}#8600
 server=/corp.example/192.0.2.53
 listen-address=127.0.0.1,{ADDRESS}

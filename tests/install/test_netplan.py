@@ -15,7 +15,12 @@ from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DNS_ANSWERS, NAME, Installer
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-12")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.family("deb"),
+    pytest.mark.runs_on("debian-12"),
+    pytest.mark.long_also_on("debian-13"),
+]
 
 UPLINK = """network:
   version: 2
@@ -126,7 +131,6 @@ def assert_works(host: Host, when: str) -> None:
     assert host.failed_units() == "", when
 
 
-@pytest.mark.long
 def test_an_interface_of_netplans_keeps_its_address(
     lab: Lab, image: str, upstream: Upstream, installer: Installer
 ) -> None:

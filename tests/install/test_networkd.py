@@ -13,7 +13,12 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, Installer
 
 # Rpm distributions have networkd in no base repository.
-pytestmark = [pytest.mark.long, pytest.mark.family("deb")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.family("deb"),
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.long_also_on("debian-12"),
+]
 
 UPLINK = """
 [Match]

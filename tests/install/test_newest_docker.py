@@ -25,7 +25,7 @@ from tests.support.containers.publishing import AGENT, ENGINE, IMAGE, SETTINGS, 
 from tests.support.packages import ADDRESS
 from tests.support.programs.docker_release import VERSION, docker_folder
 
-pytestmark = [pytest.mark.long, pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 HOST_ADDRESS, NEIGHBOUR_ADDRESS = "10.1.2.3", "10.1.2.4"
 CONSUL = "consul.service.consul"

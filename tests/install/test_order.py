@@ -18,7 +18,7 @@ from tests.install.deb_kit import Deb
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer, wait_for_consul
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
 WANTED = f"/etc/systemd/system/multi-user.target.wants/{NAME}.target"
 DENY = "#!/bin/sh\nexit 101\n"
 

@@ -19,7 +19,7 @@ from tests.support.members import SECONDS, form, fresh_hosts
 from tests.support.packages import ADDRESS, NAME
 from tests.support.programs.cloud import CERTIFICATE, put_into_cloud
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13")]
 
 GOAL = 30
 SERVERS = "servers.example.test"
@@ -129,7 +129,7 @@ def end_bypass(client):
     client.wait_until(f"[ ! -e {BYPASS} ] && systemctl is-active {UPKEEP} | grep -qx inactive", 20)
 
 
-@pytest.mark.parametrize("seconds", [30, pytest.param(180, marks=pytest.mark.long)])
+@pytest.mark.parametrize("seconds", [30, 180])
 def test_a_client_is_not_restarted_for_servers_that_were_off(pairs, seconds):
     def outage(pair):
         end_bypass(pair.client)
@@ -147,7 +147,7 @@ def test_a_client_is_not_restarted_for_servers_that_were_off(pairs, seconds):
     at_once(outage, pairs)
 
 
-@pytest.mark.parametrize("seconds", [35, *(pytest.param(each, marks=pytest.mark.long) for each in (20, 100, 180))])
+@pytest.mark.parametrize("seconds", [35, 20, 100, 180])
 def test_a_client_is_right_after_a_cut_of_its_network(pairs, seconds):
     def outage(pair):
         end_bypass(pair.client)
@@ -172,7 +172,7 @@ def test_a_client_is_right_after_a_cut_of_its_network(pairs, seconds):
     at_once(outage, pairs)
 
 
-@pytest.mark.parametrize("seconds", [25, pytest.param(240, marks=pytest.mark.long)])
+@pytest.mark.parametrize("seconds", [25, 240])
 def test_a_member_that_starts_without_servers_gets_its_certificate(pairs, seconds):
     server, client = pairs[0].server, pairs[0].client
     server.run(DIE)
@@ -214,7 +214,6 @@ def assert_stays_stopped(client):
     assert client.output(last) == before
 
 
-@pytest.mark.long
 def test_the_cloud_is_asked_again_for_servers_that_were_replaced(lab, settled, upstream):
     with (
         lab.host(settled, name="first", resolv_conf=upstream.resolv_conf) as old,

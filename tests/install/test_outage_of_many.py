@@ -21,7 +21,7 @@ from tests.support.packages import NAME
 pytestmark = [
     pytest.mark.long,
     pytest.mark.family("deb"),
-    pytest.mark.short_form_on("debian-13"),
+    pytest.mark.runs_on("debian-13"),
     pytest.mark.timeout(1800),
 ]
 

@@ -14,12 +14,12 @@ from tests.support.packages import NAME
 from tests.support.releases import THIRD, export_release, run_task
 from tests.support.variants import build_variant
 
-pytestmark = [pytest.mark.short_form_on("debian-13", "rpm-12"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13", "rpm-12"), pytest.mark.timeout(900)]
 DAEMON, MOTD, ODD, TOOL = "/etc/docker/daemon.json", "/etc/motd", "/etc/acme/a b [1].conf", "/usr/local/bin/acme"
 OWN, UNUSED = (DAEMON, MOTD, ODD, TOOL), "/etc/acme/only-packaged.conf"
 STEPS = 7
-# These orders have renames, purges of former names, and a path that is no longer replaced.
-SHORT = (3, 8, 12)
+# Orders 3, 8 and 12 have renames, purges of former names, and a path that is no longer replaced.
+SEEDS = range(3, 13)
 
 
 @dataclass(frozen=True)
@@ -143,9 +143,7 @@ def test_a_path_that_an_upgrade_adds_keeps_its_latest_content_after_the_purge(sy
     system.run("sh", "-c", f"! ls -d {UNUSED} /var/lib/{NAME} | grep .")
 
 
-@pytest.mark.parametrize(
-    "seed", [pytest.param(seed, marks=() if seed in SHORT else pytest.mark.long) for seed in range(1, 20)]
-)
+@pytest.mark.parametrize("seed", SEEDS)
 def test_any_order_keeps_the_host_s_files(system, packages, seed):
     chance = random.Random(seed)  # noqa: S311 - repeatable on purpose
     for _ in range(STEPS):

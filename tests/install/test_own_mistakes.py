@@ -123,9 +123,8 @@ MISTAKES = {
         "datacenter", consul('datacenter = "eu"'), ("test_consul_starts", "datacenter eu, not dc1")
     ),
 }
-LONG = {"syntax", "domain", "datacenter"}
 RUNS = [
-    pytest.param(run, marks=[pytest.mark.long] if run in LONG else [])
+    pytest.param(run, marks=[] if run == "compose" else [pytest.mark.long])
     for run in dict.fromkeys(each.run for each in MISTAKES.values())
 ]
 # How many lines a cause may have, and how many may follow the last cause.

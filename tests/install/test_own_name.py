@@ -12,7 +12,7 @@ from tests.support.packages import NAME, Installer
 from tests.support.releases import RELEASES
 from tests.support.variants import build_variant
 
-pytestmark = [pytest.mark.short_form_on("debian-13", "rpm-12"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13", "rpm-12"), pytest.mark.sequence]
 OWN = "acme-host"
 SITE = "/etc/acme/site one.conf"
 ADDED = "/etc/acme/added.conf"
@@ -116,7 +116,6 @@ def test_it_replaces_ours_without_apt_or_dnf_and_is_removed(server, node, own, d
         assert not server.file(path).exists, path
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("commit", RELEASES)
 def test_it_replaces_a_release_that_knows_of_no_successor(lab, ready, upstream, own, distribution, commit):
     with lab.host(ready, name=f"{distribution.name}-{commit}", resolv_conf=upstream.resolv_conf) as host:

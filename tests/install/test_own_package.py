@@ -25,7 +25,7 @@ from consul_docker_host.testbed.images import execute, temporary_container
 from host_program.consul import releases
 from tests.install.own_kit import IMAGE, SERVE, application, save_image, write
 
-pytestmark = pytest.mark.timeout(1500)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 
 DRILLS = [f"test_drill_{name}" for name in ("reboot", "outage", "rotation", "restore")]
 OWN_TESTS = """
@@ -128,7 +128,7 @@ def outcomes(project, distribution):
     return {case.get("name"): next((part.tag for part in case if part.tag in tags), "passed") for case in cases}
 
 
-@pytest.mark.short_form_on("debian-13", "rpm-12")
+@pytest.mark.runs_on("debian-13", "rpm-12")
 def test_the_defaults_pass_with_an_upgrade_and_own_tests_have_the_host(project, distribution):
     earlier = subject_of(distribution, "package.version=0.1.9").package
     (project / "tests").mkdir()
@@ -149,7 +149,7 @@ def test_the_defaults_pass_with_an_upgrade_and_own_tests_have_the_host(project, 
 
 
 @pytest.mark.family("deb")
-@pytest.mark.short_form_on("debian-13")
+@pytest.mark.runs_on("debian-13")
 def test_the_examples_of_a_new_project_pass_with_the_drills(project, distribution, engine, capfd):
     (project / "cdh.toml").unlink()
     start_project(Workspace(), pipeline="none")
@@ -171,7 +171,7 @@ def test_the_examples_of_a_new_project_pass_with_the_drills(project, distributio
         assert found["test_application_is_reached[shop]"] == "passed"
 
 
-@pytest.mark.short_form_on("debian-13", "rpm-12")
+@pytest.mark.runs_on("debian-13", "rpm-12")
 def test_applications_pass_and_what_is_left_out_is_named(project, distribution, engine, capfd):
     save_image(engine, project / "shop.tar")
     variables = {"GIVEN": "${GIVEN}", "SECRET": "${SECRET}", "SERVICE_81_IGNORE": "1"}
@@ -204,7 +204,7 @@ def test_applications_pass_and_what_is_left_out_is_named(project, distribution, 
 
 
 @pytest.mark.family("deb")
-@pytest.mark.short_form_on("debian-13")
+@pytest.mark.runs_on("debian-13")
 def test_a_job_finds_the_database_that_runs_on_one_host(project, distribution, engine, capfd):
     save_image(engine, project / "shop.tar")
     password = {"environment": {"PASSWORD": "${PASSWORD}"}}
@@ -240,7 +240,7 @@ def listeners(lab, base):
 
 
 @pytest.mark.family("deb")
-@pytest.mark.short_form_on("debian-13")
+@pytest.mark.runs_on("debian-13")
 def test_a_secured_package_passes_and_contacts_none_of_its_addresses(project, distribution, listeners, capfd):
     address, port = listeners[0].getsockname()
     (project / "cdh.toml").write_text(SECURED.replace("@ADDRESS@", address).replace("@PORT@", str(port)))
@@ -267,7 +267,7 @@ def test_a_secured_package_passes_and_contacts_none_of_its_addresses(project, di
 
 
 @pytest.mark.family("deb")
-@pytest.mark.short_form_on("debian-13")
+@pytest.mark.runs_on("debian-13")
 @pytest.mark.parametrize(
     ("level", "case"),
     [("dns", "read-key-with-token-unreachable"), ("full", "take-snapshot-allowed"), ("read", "write-key-refused")],
@@ -278,7 +278,7 @@ def test_the_other_levels_pass(project, distribution, level, case):
     assert outcomes(project, distribution)[f"test_container_access[{case}]"] == "passed"
 
 
-@pytest.mark.short_form_on("rpm-12")
+@pytest.mark.runs_on("rpm-12")
 def test_the_hosts_run_the_consul_of_a_file(project, distribution, capfd):
     program = consul_binary().read_bytes() + b"another program than the cached one"
     with zipfile.ZipFile(project / "consul.zip", "w") as archive:
@@ -303,7 +303,7 @@ def official_stand_in(client, distribution, base):
 
 
 @pytest.mark.family("deb")
-@pytest.mark.short_form_on("debian-13")
+@pytest.mark.runs_on("debian-13")
 def test_a_package_that_breaks_promises_fails_exactly_their_checks(project, distribution, base, capfd):
     """The host is made in the way of an official image."""
     with own_engine() as (client, url), official_stand_in(client, distribution, base) as stand_in:

@@ -14,7 +14,7 @@ from tests.support import members
 from tests.support.containers import application
 from tests.support.packages import ADDRESS, DIG, NAME
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(900)]
 
 SECONDS = 60
 OWN = "/etc/consul.d/own.hcl"
@@ -190,7 +190,6 @@ def test_a_server_that_would_lose_writes_gets_the_key_against_that(hosts):
     assert "lose writes" not in patched(server, patch, "check").stdout
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("text", FAULTS)
 def test_the_command_in_the_remedy_fixes_a_common_fault(hosts, text):
     server, client = hosts
@@ -204,7 +203,7 @@ def test_the_command_in_the_remedy_fixes_a_common_fault(hosts, text):
     server.wait_until(FIND_WEB, SECONDS)
 
 
-@pytest.mark.parametrize("is_waiting", [pytest.param(True, marks=pytest.mark.long), False], ids=["by itself", "now"])
+@pytest.mark.parametrize("is_waiting", [True, False], ids=["by itself", "now"])
 def test_a_server_that_answers_again_is_not_blamed(hosts, is_waiting):
     _, client = hosts
     client.run(f"systemctl stop {WATCH}")
@@ -267,7 +266,6 @@ def test_an_expelled_client_returns_with_a_new_join_token(hosts):
     server.wait_until(FIND_WEB, SECONDS)
 
 
-@pytest.mark.long
 def test_hosts_without_init_find_each_other_as_advised(lab, settled, upstream):
     with members.fresh_hosts(lab, settled, upstream, "one", "two") as (one, two):
         with refused(one, 8301):

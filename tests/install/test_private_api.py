@@ -9,7 +9,7 @@ from tests.install.test_native_unit import ENGINE, UNIT
 from tests.support.cluster import links, pid, two_hosts
 from tests.support.packages import ADDRESS, NAME
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13")]
 
 SERVER = """
 server = true

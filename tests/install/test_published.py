@@ -26,7 +26,7 @@ from tests.support.containers.publishing import (
 )
 from tests.support.packages import ADDRESS as GUARDED
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = pytest.mark.runs_on("debian-13")
 
 HOSTNAME = Path("/proc/sys/kernel/hostname").read_text(encoding="ascii").strip()
 ADDRESS = "10.1.2.3"

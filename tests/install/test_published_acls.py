@@ -28,7 +28,7 @@ from tests.support.containers.publishing import Publishing, publishing
 from tests.support.packages import ADDRESS
 from tests.support.programs.registrator import World, running_world
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 MANAGEMENT = str(uuid.uuid4())
 WEB = f"{HOSTNAME}:web:80"

@@ -14,7 +14,7 @@ from tests.install.rpm_kit import is_settled
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import INSTALL_SECONDS, Installer
 
-pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
+pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12")]
 # What root's programs send. Consul and dnsmasq, which ask the network for an existing, are not root's.
 COUNTER = """
 table inet story {

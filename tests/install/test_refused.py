@@ -10,7 +10,7 @@ from consul_docker_host.testbed.lab import Lab
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, INSTALL_SECONDS, NAME, Installer
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12")]
 INSTALL = {Family.DEB: "dpkg --install", Family.RPM: "rpm --force-debian --upgrade"}
 # A provider's gateway. While this host has the address itself, the kernel refuses the route.
 NEIGHBOUR = "ip link add up0 type veth peer name up1 && ip link set up0 up && ip link set up1 up"

@@ -21,7 +21,7 @@ from tests.install.native import ADDRESS, NATIVE, engine_command
 from tests.install.registrator_kinds import FURTHER, HOSTNAME, TWO, UDP, container, service, summary
 from tests.support.programs.registrator import World, running_world
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13")]
 
 # By what is special about it: the container, and the services that it becomes.
 KINDS: dict[str, tuple[dict[str, Any], list[dict[str, Any]]]] = {
@@ -100,7 +100,7 @@ class Running:
             time.sleep(0.02)
 
 
-@pytest.fixture(params=[pytest.param("image", marks=pytest.mark.long), NATIVE])
+@pytest.fixture(params=["image", NATIVE])
 def running(request: pytest.FixtureRequest, registrator: Path, tmp_path: Path) -> Iterator[Running]:
     """Give Registrator, started where an earlier one left a ghost and others have services of their own."""
     world = World()

@@ -18,7 +18,7 @@ from tests.support.cluster import FOLDER, GOSSIP, Cluster, configure, give, goss
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, SERVER_SETTINGS
 
-pytestmark = [pytest.mark.long, pytest.mark.short_form_on("debian-13")]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13")]
 
 SETTINGS = f"/etc/default/{NAME}"
 SECONDS = 60.0

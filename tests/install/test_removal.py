@@ -16,7 +16,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import DIG, NAME, Installer, wait_for_consul
 
 # Remove and purge are dpkg's; test_rpm tells it of rpm.
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 DNSMASQ_FILE = "/etc/dnsmasq.d/consul.conf"
 DNSMASQ_NOTE = f"/var/lib/{NAME}/dnsmasq-everywhere"
 

@@ -20,7 +20,7 @@ from tests.support.members import SECONDS, as_root, form, fresh_hosts, voters
 from tests.support.packages import ADDRESS, DIG, NAME
 from tests.support.variants import build_variant
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 API = f"http://{ADDRESS}:8500/v1"
 RESTART_UNIT = f"{NAME}-restart.service"
@@ -171,7 +171,6 @@ def test_a_replaced_program_is_reported_by_the_package_and_restarted_by_apply(se
     assert json.loads(host.output(f"{NAME} plan --json"))["changes"] == []
 
 
-@pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_simultaneous_upgrades_keep_the_quorum(hosts, servers, rounds, installer, tmp_path, capsys):
     # The packages differ in a setting of Consul, so each upgrade restarts it.
@@ -193,7 +192,6 @@ def test_simultaneous_upgrades_keep_the_quorum(hosts, servers, rounds, installer
     assert_turns(outcome, rounds)
 
 
-@pytest.mark.long
 def test_a_client_is_not_killed_before_a_server_can_sign_its_certificate(hosts, servers):
     client = hosts[3]
     before = process(client)
@@ -206,7 +204,6 @@ def test_a_client_is_not_killed_before_a_server_can_sign_its_certificate(hosts, 
     client.wait_until(f"! test -e /run/{NAME}/consul-restart", 30)
 
 
-@pytest.mark.long
 def test_apply_refuses_to_cost_the_quorum_and_is_the_way_out_without_one(servers):
     one, two, three = servers
     before = process(one)
@@ -237,7 +234,6 @@ def move(host, number):
     return new
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("index", "number"), [(0, 201), (3, 202)], ids=["server", "client"])
 def test_apply_brings_a_host_back_after_its_address_has_changed(hosts, index, number):
     host, other = hosts[index], hosts[1]
@@ -248,7 +244,6 @@ def test_apply_brings_a_host_back_after_its_address_has_changed(hosts, index, nu
     assert len(voters(other)) == 3
 
 
-@pytest.mark.long
 def test_a_lone_server_works_after_its_address_has_changed(server):
     server.run("consul kv put -http-addr=127.0.0.1:8500 kept 1")
     address = move(server, 203)
@@ -257,7 +252,6 @@ def test_a_lone_server_works_after_its_address_has_changed(server):
     assert server.output(f"curl -fsS '{API}/kv/kept?raw'") == "1"
 
 
-@pytest.mark.long
 def test_servers_without_acls_take_turns_as_well(lab, settled, upstream, capsys):
     """They have Consul's default timing, block the handover's endpoint, and remove a server that starts slowly."""
     with fresh_hosts(lab, settled, upstream, "open-1", "open-2", "open-3") as servers:

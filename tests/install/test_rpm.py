@@ -18,7 +18,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, BLOCKS, DIG, NAME, NEXT, NO_DOCKER, Installer, wait_for_consul
 from tests.support.variants import build_variant
 
-pytestmark = pytest.mark.family("rpm")
+pytestmark = [pytest.mark.family("rpm"), pytest.mark.long_also_on("rpm-13")]
 CYCLES = 20
 
 

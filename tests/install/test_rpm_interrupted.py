@@ -12,11 +12,11 @@ from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from tests.install.rpm_interrupted_kit import TARGET, assert_healed, upgrade_command
 from tests.install.rpm_kit import Rpm, is_settled
-from tests.install.step_kit import Interruption, choose, scripts
+from tests.install.step_kit import KILLS, Interruption, choose, scripts
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer
 
-pytestmark = pytest.mark.family("rpm")
+pytestmark = [pytest.mark.long, pytest.mark.family("rpm")]
 # In systemctl's place: as if the power failed when a scriptlet asks for the preset, and the files are unpacked. An
 # earlier question is answered as on a host without units.
 POWER_FAILURE = """#!/bin/sh
@@ -42,11 +42,11 @@ def before(host: Host) -> tree.Tree:
 
 
 @pytest.mark.timeout(1800)
-def test_a_killed_installation_recovers(host: Host, before: tree.Tree, moments: int, installer: Installer) -> None:
+def test_a_killed_installation_recovers(host: Host, before: tree.Tree, installer: Installer) -> None:
     install = Interruption(host=host, command=upgrade_command(installer), back=lambda: Rpm(host).run("--erase", NAME))
     steps = install.steps()
     assert scripts(steps) == ["scriptlet-1", "scriptlet-2", "scriptlet-3"], "%pre, %post, %posttrans"
-    for number, step in enumerate(choose(steps, moments)):
+    for number, step in enumerate(choose(steps, KILLS)):
         # Where rpm alone is killed, as when memory is short, the script that it has started runs to its end.
         install.kill(step, is_all=number % 2 == 1)
         assert len(Rpm(host).versions()) <= 1
@@ -55,11 +55,8 @@ def test_a_killed_installation_recovers(host: Host, before: tree.Tree, moments: 
     assert tree.compare(before, host.tree()) == tree.Difference(left=(), changed=(), missing=())
 
 
-@pytest.mark.long
 @pytest.mark.timeout(1800)
-def test_a_killed_erasure_leaves_nothing_when_repeated(
-    host: Host, before: tree.Tree, moments: int, installer: Installer
-) -> None:
+def test_a_killed_erasure_leaves_nothing_when_repeated(host: Host, before: tree.Tree, installer: Installer) -> None:
     def install() -> None:
         Rpm(host).run("--upgrade", installer.target)
         host.wait_until(lambda: is_settled(host), 30)
@@ -68,7 +65,7 @@ def test_a_killed_erasure_leaves_nothing_when_repeated(
     erasure = Interruption(host=host, command=["rpm", "--force-debian", "--erase", NAME], back=install)
     steps = erasure.steps()
     assert scripts(steps) == ["scriptlet-1", "scriptlet-2"], "%preun, %postun"
-    for number, step in enumerate(choose(steps, moments // 2)):
+    for number, step in enumerate(choose(steps, KILLS // 2)):
         erasure.kill(step, is_all=number % 2 == 1)
         if Rpm(host).versions():
             Rpm(host).run("--erase", NAME)
@@ -91,7 +88,6 @@ def test_a_first_installation_cut_short_is_one_still(host: Host, installer: Inst
     Rpm(host).run("--erase", NAME)
 
 
-@pytest.mark.long
 def test_a_read_only_etc_is_reported_and_the_repetition_succeeds(
     host: Host, before: tree.Tree, installer: Installer
 ) -> None:

@@ -14,12 +14,12 @@ from consul_docker_host.testbed.lab import Lab
 from tests.install.kit import FILL
 from tests.install.rpm_interrupted_kit import NEXT_SECOND, TARGET, assert_healed, upgrade_command
 from tests.install.rpm_kit import Rpm, is_settled
-from tests.install.step_kit import Interruption, choose, scripts, spread
+from tests.install.step_kit import KILLS, Interruption, choose, scripts, spread
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer
 from tests.support.variants import build_variant
 
-pytestmark = pytest.mark.family("rpm")
+pytestmark = [pytest.mark.long, pytest.mark.family("rpm")]
 EARLIER = "/var/tmp/earlier.rpm"
 
 
@@ -77,11 +77,11 @@ def go_back(host: Host) -> None:
 
 @pytest.mark.timeout(1800)
 def test_a_killed_upgrade_recovers(
-    host: Host, clean: tree.Tree, upgrade: Interruption, upgrade_steps: list[str], moments: int, installer: Installer
+    host: Host, clean: tree.Tree, upgrade: Interruption, upgrade_steps: list[str], installer: Installer
 ) -> None:
     ran = ["scriptlet-1", "scriptlet-2", "scriptlet-3", "scriptlet-4", "scriptlet-5"]
     assert scripts(upgrade_steps) == ran, "%pre, %post, %preun and %postun of the earlier version, %posttrans"
-    for number, step in enumerate(choose(upgrade_steps, moments)):
+    for number, step in enumerate(choose(upgrade_steps, KILLS)):
         go_back(host)
         upgrade.kill(step, is_all=number % 2 == 1)
         assert host.service(TARGET).is_active
@@ -90,7 +90,6 @@ def test_a_killed_upgrade_recovers(
     assert tree.compare(clean, host.tree()) == tree.Difference(left=(), changed=(), missing=())
 
 
-@pytest.mark.long
 def test_disabled_stays_disabled_when_the_upgrade_was_killed(
     host: Host, before: tree.Tree, upgrade: Interruption, upgrade_steps: list[str], installer: Installer
 ) -> None:
@@ -104,9 +103,7 @@ def test_disabled_stays_disabled_when_the_upgrade_was_killed(
     assert tree.compare(before, host.tree()) == tree.Difference(left=(), changed=(), missing=())
 
 
-@pytest.mark.parametrize(
-    "folder", [f"/usr/lib/{NAME}", pytest.param("/usr/lib/systemd/system", marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize("folder", [f"/usr/lib/{NAME}", "/usr/lib/systemd/system"])
 def test_a_full_disk_leaves_the_old_version_whole(host: Host, installer: Installer, folder: str) -> None:
     go_back(host)
     host.run(FILL.format(folder=folder))

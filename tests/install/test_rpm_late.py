@@ -22,7 +22,7 @@ from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 
-pytestmark = [pytest.mark.family("rpm"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.family("rpm"), pytest.mark.sequence]
 TARGET = f"{NAME}.target"
 # A root of its own in which nothing runs: the host's own files below, what is changed above.
 ROOT = "/mnt/root"

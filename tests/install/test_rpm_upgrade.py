@@ -19,7 +19,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import NAME, Installer, wait_for_consul
 from tests.support.variants import build_variant
 
-pytestmark = [pytest.mark.family("rpm"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.family("rpm"), pytest.mark.sequence, pytest.mark.long_also_on("rpm-13")]
 CONFIG = f"/etc/default/{NAME}"
 EDITED = "/etc/dnsmasq.d/consul.conf"
 TARGET = f"{NAME}.target"
@@ -110,7 +110,7 @@ def test_what_an_earlier_version_had_more_is_taken_back(host: Host, before: tree
     host.wait_until(f"{services} | jq -e '. == {{}}'", 20)
 
 
-@pytest.mark.parametrize("manager", [pytest.param("rpm", marks=pytest.mark.long), "dnf"])
+@pytest.mark.parametrize("manager", ["rpm", "dnf"])
 def test_down_and_up_again_nothing_restarts(host: Host, installer: Installer, version: str, manager: str) -> None:
     assert "0" not in processes(host)
     running = processes(host)

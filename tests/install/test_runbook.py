@@ -23,7 +23,7 @@ from tests.install.runbook_kit import (
 from tests.support.members import DIRECTORY, SECONDS, findings, form, fresh_hosts, join, token, voters
 from tests.support.packages import DIG, NAME, wait_for_consul
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 ACLS_BY_HAND = f"""
 set -e; umask 077; consul keygen >/root/gossip.key

@@ -17,7 +17,7 @@ from tests.support.members import DIRECTORY, as_root, findings, form, fresh_host
 from tests.support.packages import ADDRESS, DIG, NAME
 from tests.support.programs import dns_prober
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 KILLED = 128 + 9
 IMPATIENT = "from host_program.cluster import rotation; rotation.NOTICE_SECONDS = 1"

@@ -26,7 +26,7 @@ from tests.support.packages import ADDRESS, NAME
 from tests.support.programs import dns_prober
 from tests.support.releases import FOURTH, SECOND
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 SERVICE = "web.service.eu-1.consul"
 PROBER = f"python3 /var/tmp/dns_prober.py {ADDRESS}"
 # These run during the upgrade; each writes to a file of its name.
@@ -55,7 +55,7 @@ def starts_of_consul(host):
     return int(host.output("journalctl --sync; journalctl --output=cat --unit=consul.service | grep -c ^Started"))
 
 
-@pytest.fixture(scope="module", params=[pytest.param(SECOND, marks=pytest.mark.long), FOURTH])
+@pytest.fixture(scope="module", params=[SECOND, FOURTH])
 def upgrade(request, lab, ready, upstream, distribution, installer):
     with lab.host(ready, name="running-upgrade", resolv_conf=upstream.resolv_conf) as host:
         install_release(host, request.param, distribution.family)

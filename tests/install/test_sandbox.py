@@ -11,7 +11,7 @@ from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from tests.support.packages import ADDRESS, DIG, NAME, READY_SECONDS, wait_for_consul
 
-pytestmark = pytest.mark.short_form_on("debian-13")
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("debian-12")]
 
 MARKER = "/opt/consul/executed"
 SELF = "http://127.0.0.1:8500/v1/agent/self"

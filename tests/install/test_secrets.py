@@ -40,7 +40,7 @@ from tests.support.containers.upstream import Upstream
 from tests.support.documented import block_with
 from tests.support.packages import ADDRESS, DIG, NAME
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 HAS_DNS_TOKEN = releases.has(VERSION, releases.DNS_TOKEN)
 GUIDE = ROOT / "docs" / "operate" / "cluster.md"

@@ -18,7 +18,7 @@ from tests.support.containers import application
 from tests.support.containers.application import Consumer, reboot
 from tests.support.packages import NAME
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1800)]
 ENGINES = {"server": "docker", "client": "docker", "podman": "podman"}
 # A restarted Consul would call the check of the second one critical until it has run.
 KINDS = {"plain": "", "checked": "--env SERVICE_CHECK_HTTP=/ --env SERVICE_CHECK_INTERVAL=3s"}

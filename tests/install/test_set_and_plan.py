@@ -10,7 +10,7 @@ from tests.install.fallback_kit import GUARD_TABLE, assert_check_passes
 from tests.install.release_kit import SETTINGS
 from tests.support.packages import ADDRESS, NAME, wait_for_consul
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.short_form_on("debian-13")]
+pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
 # One attempt, in the same shell as the command before it.
 AGENT = f"curl --silent --fail --max-time 5 http://{ADDRESS}:8500/v1/agent/self"
 # All that `apply` may change. A table that is loaded again gets a new handle.

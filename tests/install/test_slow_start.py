@@ -12,7 +12,7 @@ from tests.support.containers import application
 from tests.support.containers.application import Consumer, reboot
 from tests.support.packages import DIG, NAME
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
 RUN = "docker run --detach --restart always --name {0} --env SERVICE_NAME={0} --publish {1}:80 app"
 SLOW = f"{RUN.format('slow', 8081)} sh /bin/ordinary 4"
 # It listens only when DNS has two instances of its service.

@@ -32,7 +32,7 @@ from tests.support.containers.publishing import AGENT, ENGINE, IMAGE, Publishing
 
 pytestmark = [
     pytest.mark.long,
-    pytest.mark.short_form_on("debian-13"),
+    pytest.mark.runs_on("debian-13"),
     # Docker's library leaves a connection open when the engine is killed.
     pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
 ]

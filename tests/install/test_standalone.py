@@ -21,7 +21,7 @@ from tests.support.programs.cloud_init import read_yaml
 from tests.support.user_data import archive
 from tests.unit.kit import copy_checkout, plan_of
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1200), pytest.mark.runs_on("debian-13", "rpm-12")]
 KEY_FILE, KEY = "/etc/gossip.key", "A" * 43 + "="
 SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "DATACENTER": "west", "GOSSIP_KEY_FILE": KEY_FILE}
 API = f"http://{ADDRESS}:8500/v1"

@@ -16,7 +16,7 @@ from tests.support.packages import ADDRESS, DIG, NAME, Installer
 pytestmark = [
     pytest.mark.long,
     pytest.mark.family("deb"),
-    pytest.mark.short_form_on("debian-12"),
+    pytest.mark.runs_on("debian-12"),
     pytest.mark.sequence,
 ]
 

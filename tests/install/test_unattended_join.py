@@ -13,7 +13,7 @@ from consul_docker_host.testbed.lab import reboot
 from tests.support.members import DIRECTORY, SECONDS, findings, init, token, voters
 from tests.support.packages import ADDRESS, DIG, NAME
 
-pytestmark = [pytest.mark.short_form_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 UNIT = f"{NAME}-join.service"
 SETTINGS = f"/etc/default/{NAME}"

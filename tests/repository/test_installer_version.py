@@ -11,7 +11,7 @@ from tests.deploy.test_managers import HOLD, SLEEP
 from tests.repository.consul_versions import MIRROR, SITE, Offered, offer
 from tests.unit.kit import copy_checkout, plan_of
 
-pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
+pytestmark = pytest.mark.runs_on("debian-13", "rpm-12")
 
 
 @pytest.fixture(scope="module")

@@ -8,7 +8,7 @@ from consul_docker_host.snippets.installer import pin_script
 from consul_docker_host.snippets.programs import SCRIPTS, parts
 from tests.repository.consul_versions import NEIGHBOURS, Offered, offer
 
-pytestmark = pytest.mark.short_form_on("debian-13", "rpm-12")
+pytestmark = pytest.mark.runs_on("debian-13", "rpm-12")
 
 
 @pytest.fixture(scope="module")

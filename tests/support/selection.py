@@ -1,11 +1,12 @@
-"""Which tests run on which distributions: the options ``--distro`` and ``--long``, and three marks.
+"""Which tests run on which distributions: the options ``--distro`` and ``--long``, and the marks of conftest.py.
 
-``family("deb")``: the test is about that package format. ``short_form_on("debian-13")``: the short form runs it there
-alone; ``--long`` and ``--distro`` run it on the other distributions as well. ``only_on("rpm-12")``: no option runs
-it on another one.
+A test without ``runs_on`` runs on each local distribution. ``--long`` adds only those of ``long_also_on``, and
+``--distro`` runs every test on that one, unless ``family``, ``only_on`` or ``not_on`` excludes it.
 """
 
 from __future__ import annotations
+
+import functools
 
 import pytest
 
@@ -23,23 +24,30 @@ def parametrize_distribution(metafunc: pytest.Metafunc) -> None:
 
 def leave_out_by_marks(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Deselect the runs on distributions that a test's marks exclude."""
-    is_short = not (config.getoption("long") or config.getoption("distro", default=""))
-    leave_out(config, items, lambda item: is_excluded(item, is_short=is_short))
+    is_long, is_named = config.getoption("long"), bool(config.getoption("distro", default=""))
+    leave_out(config, items, lambda item: is_excluded(item, is_long=is_long, is_named=is_named))
 
 
-def is_excluded(case: pytest.Item, *, is_short: bool) -> bool:
+@functools.cache
+def known_names() -> set[str]:
+    """Return the names of all distributions."""
+    return {distribution.name for distribution in read_distributions()}
+
+
+def is_excluded(case: pytest.Item, *, is_long: bool, is_named: bool) -> bool:
     """Return whether a test's marks exclude its distribution; UsageError for a mark with an unknown name."""
     parameters = case.callspec.params if isinstance(case, pytest.Function) and hasattr(case, "callspec") else {}
     distribution = parameters.get("distribution")
     families = names_of(case, "family", {str(family) for family in Family})
-    known = {distribution.name for distribution in read_distributions()}
-    enough, only = names_of(case, "short_form_on", known), names_of(case, "only_on", known)
+    known = known_names()
+    enough, further, only = (names_of(case, mark, known) for mark in ("runs_on", "long_also_on", "only_on"))
     if not isinstance(distribution, Distribution):
         return False
     if (only and distribution.name not in only) or distribution.name in names_of(case, "not_on", known):
         return True
     is_of_another_family = bool(families) and distribution.family not in families
-    return is_of_another_family or (is_short and bool(enough) and distribution.name not in enough)
+    is_usual = distribution.name in enough if enough else distribution.is_local
+    return is_of_another_family or not (is_named or is_usual or (is_long and distribution.name in further))
 
 
 def names_of(case: pytest.Item, mark: str, known: set[str]) -> set[str]:

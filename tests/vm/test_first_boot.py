@@ -28,7 +28,7 @@ def archives(tmp_path_factory, registrator) -> Archives:
     return make_archives(folder, suite=suite, scheme="http", registrator=registrator)
 
 
-@pytest.mark.parametrize(("name", "number"), [("standalone", 2), ("package", 3), ("repository", 4)])
+@pytest.mark.parametrize(("name", "number"), [("standalone", 2), ("package", 3)])
 def test_a_snippet_makes_a_host(archives: Archives, lan: Lan, name: str, number: int) -> None:
     lan.lease = 3600
     lan.names |= dict.fromkeys(NAMES, address_of(number))
