@@ -1,4 +1,4 @@
-# What `./inv test --all` runs, a job for each suite and each tested Consul, for every pull request.
+# What `./inv test --all` runs, in shards, with the oldest and the newest Consul, for every pull request.
 name: check
 
 on:
@@ -6,6 +6,11 @@ on:
   push:
     branches: [main]
   workflow_call:
+    inputs:
+      consul:
+        description: The versions of Consul, as a JSON list
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -17,19 +22,15 @@ concurrency:
 
 jobs:
   check:
-    name: ${{ matrix.task }}, Consul ${{ matrix.consul }}
+    name: shard ${{ matrix.shard }}, Consul ${{ matrix.consul }}
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
-        task: [lint, verify, test.unit, test.package, test.smoke, test.install, test.attack, test.clients, test.repository, test.deploy, test.vm, test.image]
-        # All but the first come only from HashiCorp's site. The tests marked needs_consul run with those.
-        consul: ["1.14.11", "1.22.7", "2.0.4", "2.1.0"]
-        exclude:
-          - { task: lint, consul: "1.22.7" }
-          - { task: lint, consul: "2.0.4" }
-          - { task: lint, consul: "2.1.0" }
+        shard: [1, 2, 3, 4]
+        # Versions after 1.14.11 come only from HashiCorp's site. The tests marked needs_consul run with those.
+        consul: ${{ fromJSON(inputs.consul || '["1.14.11", "2.1.0"]') }}
     env:
       XDG_CACHE_HOME: /var/tmp/cache
       CONSUL_DOCKER_HOST_TEST_CONSUL: ${{ matrix.consul }}
@@ -43,17 +44,16 @@ jobs:
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
-          key: ${{ matrix.task }}-${{ matrix.consul }}-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**', 'packaging/testbed/**', 'packaging/consul_docker_host/testbed/**') }}
-          restore-keys: ${{ matrix.task }}-${{ matrix.consul }}-
-      # The tests get Vault and other clients with micromamba, which has to be on sudo's PATH.
-      - if: matrix.task == 'test.clients'
-        run: |
+          key: check-${{ matrix.shard }}-${{ matrix.consul }}-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**', 'packaging/testbed/**') }}
+          restore-keys: check-${{ matrix.shard }}-${{ matrix.consul }}-
+      # The tests get Traefik, Vault and other programs with micromamba, which has to be on sudo's PATH.
+      - run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
-      # Root: the tests install system packages and make namespaces and base images. Linting needs none of that.
-      - run: ${{ matrix.task != 'lint' && 'sudo --preserve-env=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL' || '' }} ./inv test --strict --suite "${TASK#test.}"
+      # Root: the tests install system packages and make namespaces and base images.
+      - run: sudo --preserve-env=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL ./inv test --strict --all --shard "$SHARD/4"
         env:
-          TASK: ${{ matrix.task }}
+          SHARD: ${{ matrix.shard }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
         if: always()
 

@@ -1,5 +1,5 @@
-# Images with the real tools of others: Packer validates the templates, mkosi and Podman build their images; ours in their
-# long form.
+# Images with the real tools of others: Packer validates the templates, mkosi and Podman build their images; ours of
+# Debian 12 in their long form, a shard each night. 30-nightly-long.yml has those of Debian 13.
 name: images
 
 on:
@@ -78,14 +78,9 @@ jobs:
       - run: sudo podman run --rm docker-host rpm --verify consul-docker-host
 
   image:
-    name: long ${{ matrix.suite }} ${{ matrix.shard }}
+    if: github.event_name != 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
-    strategy:
-      fail-fast: false
-      matrix:
-        suite: [bookworm, trixie]
-        shard: [1/6, 2/6, 3/6, 4/6, 5/6, 6/6]
+    timeout-minutes: 150
     env:
       XDG_CACHE_HOME: /var/tmp/cache
     steps:
@@ -96,7 +91,8 @@ jobs:
       - run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
-      - run: sudo --preserve-env=XDG_CACHE_HOME,PYTEST_ADDOPTS ./inv test --strict --long --suite image --shard "$SHARD"
+      - run: |
+          shard=$(($(date +%s) / 86400 % 4 + 1))
+          sudo --preserve-env=XDG_CACHE_HOME,PYTEST_ADDOPTS ./inv test --strict --long --suite image --shard "$shard/4"
         env:
-          PYTEST_ADDOPTS: --suite=${{ matrix.suite }}
-          SHARD: ${{ matrix.shard }}
+          PYTEST_ADDOPTS: --suite=bookworm

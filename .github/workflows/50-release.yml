@@ -21,11 +21,15 @@ env:
 jobs:
   check:
     uses: ./.github/workflows/10-pr-check.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
+    with:
+      consul: '["1.14.11", "1.22.7", "2.0.4", "2.1.0"]'
     permissions:
       contents: read
 
   distributions:
-    uses: ./.github/workflows/20-pr-install.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
+    uses: ./.github/workflows/20-distributions.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
+    with:
+      all: true
     permissions:
       contents: read
 

@@ -30,4 +30,5 @@ def test_nothing_is_published_before_the_other_workflows_have_passed() -> None:
     # YAML reads the key "on" as true.
     assert [each["name"] for each in called if "workflow_call" in each[True]] == ["check", "install", "consul"]
     assert len({each["concurrency"]["group"] for each in called}) == 3, "one would cancel the other"
+    assert jobs["distributions"]["with"] == {"all": True}
     assert [jobs[name]["needs"] for name in ("pages", "install", "publish")] == ["repository", "pages", "install"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import sys
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -44,13 +44,16 @@ SCHEMAS = {
 }
 
 
-def lint(work: Workspace, *, without: Collection[str] = ()) -> dict[str, str]:
-    """Run the linters, except those named in ``without``; return what each complains about, empty if nothing."""
+def lint(
+    work: Workspace, *, without: Collection[str] = (), more: Mapping[str, Callable[[], str]] | None = None
+) -> dict[str, str]:
+    """Run the linters and ``more``, except those in ``without``; return what each complains about, empty if nothing."""
     scripts = [str(path.relative_to(work.root)) for path in shell_scripts(work)]
     linters: dict[str, Callable[[], str]] = {
         "shellcheck": lambda: complaint_of(ask_shellcheck(scripts, work)),
         **{name: partial(_run_linter, argv, work) for name, argv in commands(work, without=without).items()},
         "shfmt": lambda: _check_style(scripts, work),
+        **(more or {}),
     }
     names = [name for name in linters if name not in without]
     shown = dict.fromkeys("check-jsonschema" if name in SCHEMAS else name for name in names)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import sys
+import time
 import tomllib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -13,6 +15,9 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT
 
 FILE = ROOT / "packaging" / "testbed" / "distributions.toml"
+
+JOBS_A_NIGHT = 4
+DAY_SECONDS = 86400
 
 
 class Family(StrEnum):
@@ -85,6 +90,12 @@ def workflow_matrix() -> dict[str, list[dict[str, str]]]:
     }
 
 
+def nightly_matrix(day: int) -> dict[str, list[dict[str, str]]]:
+    """Return the jobs whose turn it is on a day; the next day has the following ones."""
+    jobs = workflow_matrix()["include"]
+    return {"include": [jobs[(day * JOBS_A_NIGHT + turn) % len(jobs)] for turn in range(JOBS_A_NIGHT)]}
+
+
 def titles(distributions: Iterable[Distribution]) -> str:
     """Return the names of distributions for people: Debian 12, 13; Fedora 44."""
     versions: dict[str, list[str]] = {}
@@ -104,11 +115,12 @@ def platform_rows(distributions: Sequence[Distribution]) -> list[tuple[str, str]
     shown = [each for each in distributions if each.title and not each.has_ended]
     rows = {
         "`./inv test --all` and `--long`, with Consul 1.14.11": [each for each in shown if each.has_passed],
-        "written (workflow `20-pr-install.yml`), but not run yet": [each for each in shown if not each.has_passed],
+        "written (workflow `20-distributions.yml`), but not run yet": [each for each in shown if not each.has_passed],
         "not supported: past its end of life": [each for each in distributions if each.title and each.has_ended],
     }
     return [(titles(systems), state) for state, systems in rows.items() if systems]
 
 
 if __name__ == "__main__":
-    print(json.dumps(workflow_matrix()))
+    today = int(time.time() // DAY_SECONDS)
+    print(json.dumps(nightly_matrix(today) if sys.argv[1:] == ["tonight"] else workflow_matrix()))

@@ -105,7 +105,9 @@ def test_what_the_check_calls_tested_is_what_the_tests_run_with() -> None:
     assert not untested(image.rpartition(":")[2]), "the image that the package starts by default"
 
 
-def test_the_workflow_runs_every_suite_with_each_version() -> None:
+def test_a_pull_request_runs_the_oldest_and_the_newest_consul_and_a_release_all() -> None:
     job = yaml.safe_load((ROOT / ".github/workflows/10-pr-check.yml").read_text(encoding="utf-8"))["jobs"]["check"]
-    assert tuple(job["strategy"]["matrix"]["consul"]) == VERSIONS
+    release = yaml.safe_load((ROOT / ".github/workflows/50-release.yml").read_text(encoding="utf-8"))["jobs"]
+    assert f'["{VERSIONS[0]}", "{VERSIONS[-1]}"]' in job["strategy"]["matrix"]["consul"]
+    assert tuple(yaml.safe_load(release["check"]["with"]["consul"])) == VERSIONS
     assert job["env"][VARIABLE] == "${{ matrix.consul }}"

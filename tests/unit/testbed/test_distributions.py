@@ -13,6 +13,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.distributions import (
     Distribution,
     Family,
+    nightly_matrix,
     platform_rows,
     read_distributions,
     select,
@@ -24,7 +25,7 @@ PROMISED = (
     *("debian-12", "debian-13", "ubuntu-22.04", "ubuntu-24.04", "ubuntu-26.04"),
     *("rocky-9", "rocky-10", "fedora-43", "fedora-44", "amazonlinux-2023", "opensuse-leap-16.0"),
 )
-WORKFLOW = ROOT / ".github" / "workflows" / "20-pr-install.yml"
+WORKFLOW = ROOT / ".github" / "workflows" / "20-distributions.yml"
 
 
 @pytest.fixture
@@ -43,7 +44,7 @@ def test_the_workflow_takes_its_matrix_from_the_list(jobs: dict[str, Any]) -> No
     assert "python3 -m consul_docker_host.testbed.distributions" in jobs["list"]["steps"][-1]["run"]
     assert jobs["install"]["strategy"]["matrix"] == "${{ fromJSON(needs.list.outputs.matrix) }}"
     (step,) = [step for step in jobs["install"]["steps"] if "./inv" in step.get("run", "")]
-    assert step["run"].endswith('./inv test.install --strict --distro "$DISTRO" --args=--official')
+    assert './inv test.install --distro "$DISTRO" --args=--official' in step["run"]
     assert step["env"] == {"DISTRO": "${{ matrix.distro }}"}
     text = WORKFLOW.read_text(encoding="utf-8")
     assert all(f"${{{{ matrix.{key} }}}}" in text for key in workflow_matrix()["include"][0])
@@ -78,9 +79,14 @@ def test_a_release_that_has_ended_is_listed_as_unsupported():
     assert rows == [("Debian 11", "not supported: past its end of life")]
 
 
-def test_the_long_form_and_the_workflow_each_have_a_host_with_the_oldest_python():
-    with_python_3_9 = {"debian-11", "rocky-9", "amazonlinux-2023"}
-    assert with_python_3_9 & {each.name for each in select("", is_long=True)}
+@pytest.mark.parametrize("first", [0, 20818])
+def test_six_nights_run_every_job_of_the_matrix(first):
+    ran = [job for day in range(first, first + 6) for job in nightly_matrix(day)["include"]]
+    assert [job for job in workflow_matrix()["include"] if job not in ran] == []
+
+
+def test_the_workflow_has_a_host_with_the_oldest_python():
+    with_python_3_9 = {"rocky-9", "amazonlinux-2023"}
     assert with_python_3_9 & {job["distro"] for job in workflow_matrix()["include"]}
 
 

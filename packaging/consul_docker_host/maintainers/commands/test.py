@@ -36,7 +36,7 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
     suite: str = "",
     junit: str = "",
     retries: str = "0",
-    at_once: str = "2",
+    at_once: str = "",
     keep: bool = False,
     long: bool = False,
     settings: Given = NOTHING_GIVEN,
@@ -186,7 +186,7 @@ def _test(
     settings: Given = NOTHING_GIVEN,
 ) -> list[SuiteResult]:
     from consul_docker_host.maintainers import lint as linters
-    from consul_docker_host.maintainers.runner import suites
+    from consul_docker_host.maintainers.runner import goals, suites
     from consul_docker_host.maintainers.runner.choices import OF_SOURCES, Choice
 
     work, chosen = Workspace(), choice or Choice()
@@ -197,8 +197,9 @@ def _test(
     if chosen.is_flavour and (unaffected := [name for name in needed if name in OF_SOURCES]):
         say(f"== {chosen.settings}: has no effect on {', '.join(unaffected)}")
     _prepare_tests(work, needed, with_slow=not chosen.is_default, settings=settings)
+    more = {"test times": partial(goals.complaint, work)}
     steps = {
-        "lint": lambda: linters.lint(work, without=suites.lacking("lint")),
+        "lint": lambda: linters.lint(work, without=suites.lacking("lint"), more=more),
         "verify": lambda: _verify_step(settings),
     }
     return suites.run_suites(names, steps=steps, choice=chosen, args=args)
@@ -266,7 +267,7 @@ def repeat_test(name: str, *, times: str = "20", load: str = "0", long: bool = F
 
 
 def write_times() -> None:
-    """Write tests/times.toml, by which shards are balanced, from the last complete runs."""
+    """Record the times of the last runs, by which shards are balanced, and the commits at which long tests passed."""
     from consul_docker_host.maintainers.runner import suites, times
 
     work = Workspace()

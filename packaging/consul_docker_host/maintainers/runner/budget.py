@@ -15,7 +15,7 @@ from consul_docker_host.maintainers.runner.times import read_run, results_folder
 WARM, COLD, WHOLE = "warm", "cold", "whole"
 TITLES = {WARM: "./inv test, warm cache", COLD: "./inv test, cold cache", WHOLE: "./inv test --all"}
 # Seconds on two quiet cores.
-BUDGET = {WARM: 6 * 60, COLD: 20 * 60}
+BUDGET = {WARM: 5 * 60, COLD: 20 * 60, WHOLE: 45 * 60}
 
 
 def seconds_since_start() -> float:

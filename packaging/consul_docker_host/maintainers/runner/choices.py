@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.maintainers.runner.shards import Shard
+from consul_docker_host.maintainers.runner.shards import NEXT, Shard
 
 MOST_SHARDS = 99
 MOST_RETRIES = 9
@@ -91,6 +91,8 @@ def choose(  # noqa: PLR0913 - one for each option
         names = QUICK
     if is_flavour:
         names = QUICK_FLAVOUR if quick else with_settings(names, settings, mistakes) if suite else FLAVOUR
+    if shard == str(NEXT) and (is_flavour or not long):
+        mistakes.append("--shard next: needs --long, and the default settings")
     choice = Choice(
         shard=shard_of(shard, mistakes),
         junit=junit_folder(junit, mistakes),
@@ -103,7 +105,7 @@ def choose(  # noqa: PLR0913 - one for each option
         is_strict=strict,
         settings=settings,
         # Whoever looks at a failed machine reads what the suite prints at that moment.
-        at_once=1 if keep else number_at_once(at_once, mistakes),
+        at_once=1 if keep else number_at_once(at_once or ("1" if long or shard else "2"), mistakes),
     )
     if mistakes:
         raise BuildError("\n".join(mistakes), hint="./inv --help test shows the options")
@@ -140,6 +142,8 @@ def shard_of(text: str, mistakes: list[str]) -> Shard | None:
     """Return the shard that K/N names."""
     if not text:
         return None
+    if text == str(NEXT):
+        return NEXT
     match = re.fullmatch(r"([0-9]{1,4})/([0-9]{1,4})", text)
     if not match:
         mistakes.append(f"--shard {text}: must be K/N, such as 2/4")

@@ -22,6 +22,7 @@ from consul_docker_host.core.workspace import write_text
 from consul_docker_host.testbed.distributions import read_distributions, select
 
 PRECISION = 0.05  # seconds
+HOUR = 3600.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,7 +34,11 @@ class Shard:
 
     def __str__(self) -> str:
         """Return how a user writes it."""
-        return f"{self.number}/{self.count}"
+        return "next" if self == NEXT else f"{self.number}/{self.count}"
+
+
+# The next hour of the long groups that have no recorded pass.
+NEXT = Shard(number=0, count=0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -121,6 +126,37 @@ def parts_of(
     return parts
 
 
+def next_parts(
+    due: Sequence[tuple[str, str]], times: Mapping[str, Mapping[str, float]], workers: Mapping[str, int]
+) -> dict[str, Part]:
+    """Return the first of these groups, as many as take an hour, and all of their suites that have no recorded time."""
+    chosen = due[: max(1, fitting(due, times, workers, HOUR))]
+    parts = {}
+    for suite in dict.fromkeys(suite for suite, _ in chosen):
+        own = frozenset(group for name, group in chosen if name == suite)
+        parts[suite] = Part(number=0, own=own, others=frozenset(times[suite]) - own, holders=(0,))
+    return parts
+
+
+def fitting(
+    groups: Sequence[tuple[str, str]],
+    times: Mapping[str, Mapping[str, float]],
+    workers: Mapping[str, int],
+    limit: float,
+) -> int:
+    """Return how many of the first groups take no more than ``limit`` seconds together."""
+    return bisect.bisect(range(len(groups)), limit, key=lambda last: seconds_of(groups[: last + 1], times, workers))
+
+
+def shard_seconds(
+    groups: Sequence[tuple[str, str]], times: Mapping[str, Mapping[str, float]], workers: Mapping[str, int], count: int
+) -> list[float]:
+    """Return how long each of ``count`` shards of these groups takes."""
+    numbered = list(zip(groups, split(groups, times, workers, count), strict=True))
+    shards = ((group for group, its in numbered if its == number) for number in range(1, count + 1))
+    return [seconds_of(shard, times, workers) for shard in shards]
+
+
 def split(
     groups: Sequence[tuple[str, str]],
     times: Mapping[str, Mapping[str, float]],
@@ -129,15 +165,12 @@ def split(
 ) -> list[int]:
     """Return the shard's number of each group: parts are as short as can be, and a longer group stands alone."""
 
-    def fitting(rest: Sequence[tuple[str, str]], limit: float) -> int:
-        return bisect.bisect(range(len(rest)), limit, key=lambda last: seconds_of(rest[: last + 1], times, workers))
-
     def filled(limit: float) -> list[int]:
         numbers: list[int] = []
         number = 0
         while rest := groups[len(numbers) :]:
             number += 1
-            numbers += [number] * max(1, fitting(rest, limit))
+            numbers += [number] * max(1, fitting(rest, times, workers, limit))
         return numbers
 
     low, high = 0.0, seconds_of(groups, times, workers)

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from consul_docker_host.acceptance.report import report_file
+from consul_docker_host.core.checkout import clean_commit
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import follow
@@ -30,14 +31,21 @@ from consul_docker_host.maintainers.runner.results import (
     step_result,
 )
 from consul_docker_host.maintainers.runner.scratch import in_memory
-from consul_docker_host.maintainers.runner.shards import Part, flavour_times, parts_of
+from consul_docker_host.maintainers.runner.shards import NEXT, Part, flavour_times, next_parts, parts_of
 from consul_docker_host.maintainers.runner.summary import conclude
-from consul_docker_host.maintainers.runner.times import read_times, results_folder, save_long_run, save_run, times_file
+from consul_docker_host.maintainers.runner.times import (
+    passed_groups,
+    read_times,
+    results_folder,
+    save_long_run,
+    save_run,
+    times_file,
+)
 from consul_docker_host.maintainers.runner.together import Run, longest_first, run_together
 from consul_docker_host.testbed import tools
 from consul_docker_host.testbed.distributions import select
 
-# Ends a suite that hangs. The install suite needs about half of it on two slow cores, beside another suite.
+# Ends a suite that hangs. None takes as long in its long form.
 SUITE_TIMEOUT = 4 * 3600.0
 # A user may look at a failed machine for as long as it takes.
 KEPT_TIMEOUT = 24 * 3600.0
@@ -61,6 +69,8 @@ class Suite:
     leaves time for. Tests that are ``independent`` go to whichever worker is free; those of a test stay with one. A
     suite that ``takes_packages`` needs built packages. One that is ``emulating`` boots machines whose processors
     are emulated, which occupies all cores.
+
+    A suite on hosts that has the machine to itself runs twice as many tests, so two cores have the load of two suites.
     """
 
     name: str
@@ -70,6 +80,11 @@ class Suite:
     independent: bool = False
     takes_packages: bool = False
     emulating: bool = False
+
+    def processes(self, *, is_alone: bool, cores: int = 2) -> int:
+        """Return how many of its tests run at a time."""
+        count = max(1, min(self.workers, cores) + self.beside)
+        return 2 * count if is_alone and self.takes_packages and (self.workers or self.emulating) else count
 
 
 SUITES = {
@@ -87,7 +102,7 @@ SUITES = {
         Suite(name="repository", folders=("repository",), workers=2, takes_packages=True),
         # The tests of a fleet depend on each other; two fleets run in parallel, because they mostly wait.
         Suite(name="deploy", folders=("deploy",), workers=2, takes_packages=True),
-        # Tests run one at a time, because the guests of one test occupy both cores of a small machine.
+        # A guest occupies a core, so beside another suite their tests run one at a time.
         Suite(name="vm", folders=("vm",), takes_packages=True, emulating=True),
         Suite(name="image", folders=("image",), takes_packages=True, emulating=True),
     )
@@ -157,8 +172,8 @@ def pytest_command(suite: Suite, *, choice: Choice, args: str, root: Path) -> li
     words = shlex.split(args)
     folders = [] if names_tests(words, root) else [f"tests/{folder}" for folder in suite.folders]
     argv = [sys.executable, "-m", "pytest", *folders, "-q", "-rfE", "--durations=5"]
-    if suite.workers:
-        workers = min(suite.workers, os.cpu_count() or 1) + suite.beside
+    workers = suite.processes(is_alone=is_alone(choice, words, root), cores=os.cpu_count() or 1)
+    if suite.workers or workers > 1:
         argv += ["-n", str(workers), "--dist", "worksteal" if suite.independent else "loadgroup"]
     if suite.independent:
         # Otherwise a run leaves a million files, and a later one waits minutes for their removal.
@@ -168,6 +183,12 @@ def pytest_command(suite: Suite, *, choice: Choice, args: str, root: Path) -> li
     if choice.is_kept:
         argv.append("--keep")
     return [*argv, *words]
+
+
+def is_alone(choice: Choice, words: Sequence[str], root: Path) -> bool:
+    """Return whether a whole suite, or a shard of it, has the machine to itself."""
+    is_selection = names_tests(words, root) or any(word.startswith(("--story", "-k")) for word in words)
+    return choice.at_once == 1 and not (choice.is_kept or is_selection)
 
 
 def names_tests(words: Sequence[str], root: Path) -> bool:
@@ -199,6 +220,8 @@ def run_suite(
     begin = time.monotonic()
     argv = pytest_command(suite, choice=choice, args=args, root=work.root)
     print_or_log(log, f"== {suite.name}: {' '.join(f'tests/{folder}' for folder in suite.folders)}")
+    if suite.processes(is_alone=is_alone(choice, shlex.split(args), work.root)) > suite.processes(is_alone=False):
+        choice = replace(choice, at_once=2)  # for its timeouts, which follow the load
     folder = results_folder(work)
     folder.mkdir(parents=True, exist_ok=True)
     report, second = report_file(choice.junit or folder, suite.name), folder / f"{suite.name}.retry.xml"
@@ -311,7 +334,7 @@ def run_suites(
     wanted = [name for name in names if parts is None or name in parts]
     together = min(choice.at_once, max(1, len(set(wanted) & set(SUITES))))
     choice = replace(choice, at_once=together)
-    begin, results = time.monotonic(), {}
+    begin, results, commit = time.monotonic(), {}, clean_commit(work.root)
     if choice.junit:
         for name in wanted:
             report_file(choice.junit, name).unlink(missing_ok=True)
@@ -322,7 +345,7 @@ def run_suites(
         if given.get(result.suite, "").strip():
             continue
         if choice.is_long and not choice.is_flavour:
-            save_long_run(work, result)
+            save_long_run(work, result, commit=commit)
         elif choice.is_complete and not result.not_run:
             save_run(work, result, at_once=choice.at_once)
     ordered = [results[name] for name in wanted]
@@ -365,15 +388,15 @@ def results_of(
                 record=record_file(work, name),
                 emulating=SUITES[name].emulating,
             )
-            for name in longest_first(suites, times, workers_of_suites())
+            for name in longest_first(suites, times, workers_of_suites(at_once=choice.at_once))
         ],
         at_once=choice.at_once,
     )
 
 
-def workers_of_suites() -> dict[str, int]:
-    """Return how many groups of each suite run at a time."""
-    return {suite.name: suite.workers or 1 for suite in SUITES.values()}
+def workers_of_suites(*, at_once: int = 1) -> dict[str, int]:
+    """Return how many groups of each suite run at a time on two cores."""
+    return {suite.name: suite.processes(is_alone=at_once == 1) for suite in SUITES.values()}
 
 
 def shard_parts(work: Workspace, names: Sequence[str], choice: Choice) -> dict[str, Part] | None:
@@ -382,4 +405,15 @@ def shard_parts(work: Workspace, names: Sequence[str], choice: Choice) -> dict[s
         return None
     if choice.is_flavour:
         return parts_of(choice.shard, {**read_times(work), **flavour_times()}, {}, names)
-    return parts_of(choice.shard, read_times(work, is_long=choice.is_long), workers_of_suites(), names)
+    times = read_times(work, is_long=choice.is_long)
+    if choice.shard != NEXT:
+        return parts_of(choice.shard, times, workers_of_suites(), names)
+    for name in set(names) & set(SUITES):
+        known = {group.rpartition(" ")[2] for group in times.setdefault(name, {})}
+        files = (path for folder in SUITES[name].folders for path in (work.root / "tests" / folder).rglob("test_*.py"))
+        times[name] |= dict.fromkeys({str(path.relative_to(work.root)) for path in files} - known, 0.0)
+    passed = passed_groups(work)
+    due = [(name, group) for name in names for group in sorted(times.get(name, {})) if group not in passed]
+    if not due:
+        raise BuildError("--shard next: every group has a recorded pass", hint="to repeat them, use --shard K/N")
+    return next_parts(due, times, workers_of_suites())

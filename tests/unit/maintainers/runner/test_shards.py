@@ -13,10 +13,10 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.maintainers.runner.shards import Part, Shard, group_of, parts_of, read_part, seconds_of
-from consul_docker_host.maintainers.runner.suites import EVERYTHING, SUITES
-from consul_docker_host.maintainers.runner.times import read_times
+from consul_docker_host.maintainers.runner.suites import EVERYTHING, workers_of_suites
+from consul_docker_host.maintainers.runner.times import RUNS, read_times
 
-WORKERS = {suite.name: suite.workers or 1 for suite in SUITES.values()}
+WORKERS = workers_of_suites()
 NAMES = st.text("abc/. -", min_size=1, max_size=8)
 TIMES = st.dictionaries(
     st.sampled_from(EVERYTHING), st.dictionaries(NAMES, st.floats(0.1, 900), min_size=1, max_size=6), min_size=1
@@ -54,7 +54,7 @@ def test_no_shard_takes_longer_than_an_even_share_and_one_group(times: dict[str,
 
 def test_the_committed_times_are_those_of_the_suites_and_four_shards_are_balanced() -> None:
     times = read_times(Workspace())
-    assert tuple(times) == EVERYTHING
+    assert tuple(name for name in times if name != RUNS) == EVERYTHING
     seconds = [
         seconds_of([(suite, group) for suite, part in shard.items() for group in part.own], times, WORKERS)
         for shard in all_parts(times, 4)

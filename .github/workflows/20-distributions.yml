@@ -1,18 +1,28 @@
-# The install scenarios on the official images of every distribution in packaging/testbed/distributions.toml, on amd64 and arm64.
+# The install scenarios on the official images of the distributions in packaging/testbed/distributions.toml, on amd64 and
+# arm64. Each night runs the long form on four of them, in turn. A release runs the short form on all.
 name: install
 
 on:
-  pull_request:
-    paths: ["files/**", "packaging/**", "tests/install/**", "tests/support/**", ".github/workflows/20-pr-install.yml"]
+  schedule:
+    - cron: "47 1 * * *"
   workflow_dispatch:
+    inputs:
+      all:
+        description: The short form on every distribution, in place of tonight's long ones
+        type: boolean
+        default: true
   workflow_call:
+    inputs:
+      all:
+        type: boolean
+        required: true
 
 permissions:
   contents: read
 
 # When the release calls this workflow, github.workflow is the release's name.
 concurrency:
-  group: install-${{ github.ref }}
+  group: install-${{ github.ref }}-${{ github.event_name }}
   cancel-in-progress: true
 
 jobs:
@@ -26,13 +36,15 @@ jobs:
         with:
           persist-credentials: false
       - id: read
-        run: echo "matrix=$(PYTHONPATH=packaging python3 -m consul_docker_host.testbed.distributions)" >>"$GITHUB_OUTPUT"
+        run: echo "matrix=$(PYTHONPATH=packaging python3 -m consul_docker_host.testbed.distributions "$WHICH")" >>"$GITHUB_OUTPUT"
+        env:
+          WHICH: ${{ inputs.all && 'all' || 'tonight' }}
 
   install:
     needs: list
     name: ${{ matrix.distro }} ${{ matrix.architecture }}
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
+    timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix: ${{ fromJSON(needs.list.outputs.matrix) }}
@@ -50,7 +62,15 @@ jobs:
           path: /var/tmp/cache/consul-docker-host
           key: install-${{ matrix.architecture }}-${{ hashFiles('locks/test.txt', 'tests/support/**', 'packaging/consul_docker_host/testbed/**') }}
           restore-keys: install-${{ matrix.architecture }}-
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test.install --strict --distro "$DISTRO" --args=--official
+      # The tests get Traefik, Vault and other programs with micromamba, which has to be on sudo's PATH.
+      - if: runner.arch == 'X64'
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
+      # The arm64 runners have no conda, so their summary lists the tests that need micromamba as not run.
+      - run: >-
+          sudo --preserve-env=XDG_CACHE_HOME ./inv test.install --distro "$DISTRO" --args=--official
+          ${{ runner.arch == 'X64' && '--strict' || '' }} ${{ !inputs.all && '--long' || '' }}
         env:
           DISTRO: ${{ matrix.distro }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
