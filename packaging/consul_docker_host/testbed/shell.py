@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import os
 import select
 import shlex
 import threading
@@ -17,18 +18,13 @@ from typing import Any
 from docker.models.containers import Container
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.testbed.sources import script
 
 # As long as Docker waits for the streams of a program that has ended.
 STREAMS_SECONDS = 2.0
 KILLED = 137
 HEAD_BYTES = 8
-# The shell's own remarks, such as "Killed", are not the command's output.
-OPENING = "exec 3>&1 4>&2 2>/dev/null\n"
-# Prints the mark with the exit code when the command has ended, and the mark on both streams when its pipes are closed.
-LINE = (
-    "{{ {{ ({command} </dev/null 2>&5 3>&- 4>&- 5>&-); printf '{mark}%03d' $?; }} | cat >&3; }} 5>&1 | cat >&4; "
-    "printf '{mark}end'; printf '{mark}end' >&4\n"
-)
+OPENING = script("open-shell.sh")
 _idle: dict[str, list[Shell]] = {}
 _lock = threading.Lock()
 
@@ -57,12 +53,12 @@ class Shell:
             with contextlib.suppress(OSError):
                 each.close()
 
-    def run(self, command: str, seconds: float) -> tuple[int, bytes, bytes]:
+    def run(self, argv: Sequence[str], seconds: float) -> tuple[int, bytes, bytes]:
         """Return the exit code and both streams of a command; TimeoutError after ``seconds`` of silence."""
         mark = uuid.uuid4().hex.encode()
         streams = {1: bytearray(), 2: bytearray()}
         self._socket.settimeout(seconds)
-        self._socket.sendall(LINE.format(command=command, mark=mark.decode()).encode(errors="surrogateescape"))
+        self._socket.sendall(os.fsencode(shlex.join(["run", mark.decode(), *argv]) + "\n"))
         has_code = False
         try:
             while not all(stream.endswith(mark + b"end") for stream in streams.values()):
@@ -92,10 +88,10 @@ def run_in(
     container: Container, argv: Sequence[str], *, seconds: float, environment: Mapping[str, str] | None = None
 ) -> tuple[int, bytes, bytes]:
     """Run a program as root, and return its exit code and its two streams; it must end itself within ``seconds``."""
-    exports = "".join(f"export {shlex.quote(f'{name}={value}')}; " for name, value in (environment or {}).items())
+    before = ["env", *(f"{name}={value}" for name, value in environment.items())] if environment else []
     shell = _idle_shell(container) or Shell(container)
     try:
-        result = shell.run(f"{exports}exec {shlex.join(argv)}", seconds)
+        result = shell.run([*before, *argv], seconds)
     except TimeoutError:
         raise BuildError(f"{container.name}: no answer within {seconds:g} s to {shlex.join(argv)}") from None
     except BaseException:
