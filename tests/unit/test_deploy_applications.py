@@ -65,6 +65,7 @@ def test_each_application_s_line_counts():
 @pytest.mark.parametrize(
     ("text", "pull", "code"), [(PULLING, "60", 0), (JOB[1], "60", 0), (PULLING, "0", 1), ("does not listen", "60", 1)]
 )
+@pytest.mark.slow
 def test_the_timeout_does_not_run_while_the_unit_is_at_work(tmp_path, text, pull, code):
     starting, serving = json.dumps(report(("starting", f"shop: {text}"))), json.dumps(report(("ok", "shop: serves")))
     body = f"""if [ "$(wc -l <"$HOME/log")" -le 2 ]; then echo '{starting}'; else echo '{serving}'; fi"""

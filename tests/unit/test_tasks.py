@@ -72,7 +72,7 @@ def test_every_option_explains_itself(task: str, capsys: pytest.CaptureFixture[s
     assert "none" not in shown.partition("Options:")[2].split()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_help_has_the_tasks_and_no_option_without_effect(work: Workspace) -> None:
     shown = inv(work, "--help")
     assert shown.stdout.startswith("Usage: inv [OPTIONS] TASK [TASK OPTIONS]\n\n  build  ")
@@ -105,7 +105,7 @@ MISTAKES = [
 ]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(("arguments", "told"), MISTAKES, ids=[" ".join(arguments) for arguments, _ in MISTAKES])
 def test_a_mistake_is_one_message_with_its_remedy_and_exit_code_1(
     work: Workspace, tmp_path: Path, arguments: tuple[str, ...], told: str
@@ -141,7 +141,7 @@ TYPOS = [
 
 
 @pytest.mark.parametrize(("arguments", "told"), TYPOS, ids=[ascii(" ".join(arguments)) for arguments, _ in TYPOS])
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_typing_mistake_is_answered_by_the_nearest_option_or_task(
     work: Workspace, arguments: tuple[str, ...], told: str
 ) -> None:
@@ -208,7 +208,7 @@ def test_a_bug_keeps_its_traceback() -> None:
         tasks.wired("fails", fails)(Context())
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_task_names_what_it_needs_and_how_to_get_it(work: Workspace) -> None:
     project = work.root / "pyproject.toml"
     text = project.read_text(encoding="utf-8")

@@ -62,7 +62,7 @@ def test_help_names_every_command(host: FakeHost, arguments: list[str]) -> None:
 
 @pytest.mark.parametrize("name", COMMANDS)
 @pytest.mark.parametrize("option", ["-h", "--help"])
-@pytest.mark.slow
+@pytest.mark.long
 def test_each_command_has_a_help_of_its_own(host: FakeHost, name: str, option: str) -> None:
     output = host.call(COMMAND, name, option).stdout
     assert output.startswith(f"Usage: consul-docker-host {name}")
@@ -70,7 +70,7 @@ def test_each_command_has_a_help_of_its_own(host: FakeHost, name: str, option: s
     assert_one_screen(output)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_any_user_gets_help_while_nothing_runs(host: FakeHost) -> None:
     host.root.parent.chmod(0o755)
@@ -122,7 +122,7 @@ def test_env_gives_the_lines_of_a_compose_file(host: FakeHost) -> None:
     assert output == {"dns": ["169.254.1.1"], "env_file": ["/etc/consul-docker-host/container.env"]}
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_env_gives_the_dns_block_of_a_job_of_nomad(host: FakeHost) -> None:
     output = host.call(COMMAND, "env", "--nomad").stdout
     values = hcl2.SerializationOptions(explicit_blocks=False, strip_string_quotes=True)
@@ -166,7 +166,7 @@ def test_check_says_for_each_broken_item_what_fixes_it(host: FakeHost, tmp_path:
 
 
 @pytest.mark.needs("iproute2", "dnsmasq-base")
-@pytest.mark.slow
+@pytest.mark.long
 def test_check_names_two_keys_that_exclude_each_other(host: FakeHost) -> None:
     host.write("etc/dnsmasq.d/lan.conf", "bind-interfaces\n")
     host.write("etc/dnsmasq.d/old.conf.rpmsave", "bind-dynamic\n")
@@ -240,7 +240,7 @@ def restarts(record: Path, unit: str) -> int:
     return len([call for call in calls_of(record, "try-restart") if call.endswith(f" {unit}")])
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_an_apply_right_behind_another_restarts_nothing_again(host: FakeHost) -> None:
     """A restart that is only asked for has not rendered anew yet; a server needs 10 s to come back from it."""
@@ -251,7 +251,7 @@ def test_an_apply_right_behind_another_restarts_nothing_again(host: FakeHost) ->
     assert [restarts(record, f"{name}.service") for name in RESTARTED] == [1, 1, 1]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_a_change_between_two_applies_is_taken_up(host: FakeHost) -> None:
     record = host.fake("systemctl", "case $1 in is-active) echo active ;; esac")
@@ -261,7 +261,7 @@ def test_a_change_between_two_applies_is_taken_up(host: FakeHost) -> None:
     assert [restarts(record, f"{name}.service") for name in RESTARTED] == [2, 1, 1]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_a_restart_that_could_not_be_asked_for_is_asked_for_again(host: FakeHost) -> None:
     record = host.fake("systemctl", 'case "$*" in is-active*) echo active ;; *try-restart*consul*) exit 1 ;; esac')

@@ -149,7 +149,7 @@ def report(
     return run
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("place", PLACES)
 def test_foreign_text_changes_no_report(
     healthy: HealthyHost, report: Callable[[str], tuple[str, tuple[object, ...]]], place: str

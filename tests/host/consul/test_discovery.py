@@ -17,7 +17,7 @@ from pyinfra_deploy import script
 from tests.host.existing import DATA, EXTENDED, LIBRARY, OWN, SITE, UPLINK, existing_host
 from tests.host.healthy import ADDRESS
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 DECIDE = f"""import sys; sys.path.insert(0, "{LIBRARY}")
 from host_program import settings

@@ -12,7 +12,7 @@ import pytest
 
 from tests.host.dns_cluster import OURS, PORT_53, make_cluster, running_cluster, wait_until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 MANAGEMENT, TOKEN = str(uuid.uuid4()), str(uuid.uuid4())
 ACL = {"enabled": True, "default_policy": "deny"}

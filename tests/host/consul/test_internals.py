@@ -169,6 +169,7 @@ def test_maintenance_is_known_by_the_ids_of_its_checks(server):
     assert [(each.service, each.is_ours) for each in found] == [("", True), ("drained", True)]
 
 
+@pytest.mark.slow
 def test_an_agent_takes_the_name_of_a_member_that_has_left(server, join):
     with join("departed") as client:
         client.api.call("PUT", "agent/leave")

@@ -28,7 +28,7 @@ from tests.host.healthy import ADDRESS
 from tests.host.judge import consul_program
 from tests.support import documented
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("root", "iproute2", "consul")]
+pytestmark = [pytest.mark.long, pytest.mark.needs("root", "iproute2", "consul")]
 
 ADDRESSES = [f"10.0.0.{number}" for number in (1, 2, 3)]
 NETWORK = "ip link set lo up" + "".join(f" && ip address add {each}/32 dev lo" for each in (ADDRESS, *ADDRESSES))

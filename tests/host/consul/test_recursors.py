@@ -24,7 +24,7 @@ from tests.host.dns_cluster import (
     wait_until,
 )
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 HCL, SETTINGS = "etc/consul.d/site.hcl", "etc/default/consul-docker-host"
 REVERSE = "rev-server=10.0.0.0/8,127.0.0.1#8600\n"

@@ -130,7 +130,7 @@ def test_an_apply_does_not_let_it_start_in_the_clear_either(host: FakeHost) -> N
 
 @pytest.mark.parametrize("kind", TOKENS)
 @pytest.mark.parametrize(("content", "said"), [*FAULTS.values(), *TOKEN_FAULTS.values()])
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_wrong_token_is_reported_and_the_one_before_stays(
     host: FakeHost, kind: str, content: str | None, said: str
 ) -> None:
@@ -202,7 +202,7 @@ def test_certificates_are_copied_for_consul_alone(host: FakeHost) -> None:
         ("openssl genpkey -algorithm ed25519 -out key", "3: KEY_FILE: /etc/pki/key is not the key of /etc/pki/cert"),
     ],
 )
-@pytest.mark.slow
+@pytest.mark.long
 def test_wrong_certificates_are_reported_and_those_before_stay(host: FakeHost, change: str, said: str) -> None:
     certificates(host, "etc/pki")
     host.configure(tls_lines("etc/pki"))
@@ -267,7 +267,7 @@ VERBS = ("try-restart", "reload")
 APPLY = "consul-docker-host apply >/dev/null 2>&1"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 @pytest.mark.parametrize(
     ("change", "restarts", "reloads"),

@@ -22,7 +22,7 @@ from tests.host.dns_cluster import (
 from tests.host.judge import consul_program
 from tests.support.machines.musl import musl_program
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 BUILDS = {"default": "", "reverse zones": '[dns]\nreverse_zones = ["10.0.0.0/8"]\n'}
 KINDS = ("A", "AAAA", "SRV", "TXT", "ANY")

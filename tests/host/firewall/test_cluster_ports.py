@@ -14,7 +14,7 @@ from tests.host.firewall.common import BRIDGE, GUARD, NAMING, NOBODY, attach, sy
 from tests.host.wires import Network, ip
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_containers_reach_no_port_at_which_agents_speak_to_each_other(host: FakeHost, network: Network) -> None:
     """A server's port 8300 answers what the API refuses, the gossip key included."""
@@ -47,7 +47,7 @@ def test_containers_reach_no_port_at_which_agents_speak_to_each_other(host: Fake
     assert 8300 in reached(network.container, "10.99.0.2")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_containers_reach_no_server_by_ipv6(host: FakeHost, routed: Network) -> None:
     attach(routed, BRIDGE)
@@ -140,7 +140,7 @@ def listener(netns: str, *ports: int, user: int = 0) -> Iterator[None]:
         process.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 @pytest.mark.parametrize("port", [8300, 8301])
 def test_a_server_in_a_container_reaches_its_peers_on_other_hosts(host: FakeHost, routed: Network, port: int) -> None:
@@ -169,7 +169,7 @@ def test_a_server_in_a_container_reaches_its_peers_on_other_hosts(host: FakeHost
 
 @needs_root
 @pytest.mark.parametrize("bridge", ["cni0", "nomad", "lxdbr0", "incusbr0", "lxcbr0", "apps"])
-@pytest.mark.slow
+@pytest.mark.long
 def test_agents_of_engines_that_publish_no_port_reach_their_servers(
     host: FakeHost, routed: Network, bridge: str
 ) -> None:
@@ -184,7 +184,7 @@ def test_agents_of_engines_that_publish_no_port_reach_their_servers(
 
 @needs_root
 @pytest.mark.parametrize("bridge", [BRIDGE, "appnet", "podman1", "lxdbr0", "incusbr0", "lxcbr0", "cni0", "vz-apps"])
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_container_whose_network_is_new_reaches_no_server(host: FakeHost, routed: Network, bridge: str) -> None:
     """It is started as soon as its bridge is there, and one packet is enough to get the gossip key."""
     host.call(GUARD, "up", netns=routed.host)
@@ -321,7 +321,7 @@ def test_a_connection_from_before_the_guard_ends_with_it(host: FakeHost, routed:
         assert process.stdout.readline() == "nothing\n"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_containers_that_no_engine_names_reach_no_server_of_this_host(host: FakeHost, routed: Network) -> None:
     """Those of systemd-nspawn are such ones. Virtual machines are not: their bridge has other ports."""
@@ -356,7 +356,7 @@ def test_containers_of_one_host_reach_each_others_servers(host: FakeHost, routed
     assert not routed.reaches(routed.container, "10.99.0.2", 8300)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_who_was_kept_from_a_server_is_named(host: FakeHost, routed: Network) -> None:
     attach(routed, BRIDGE)

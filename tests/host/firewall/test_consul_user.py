@@ -38,7 +38,7 @@ def cloud(network: Network) -> Iterator[Callable[[str], str]]:
         process.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_a_check_that_a_container_registers_gets_no_credentials_of_the_cloud(
     host: FakeHost, network: Network, cloud: Callable[[str], str]
@@ -92,7 +92,7 @@ USES = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 @pytest.mark.parametrize("name", USES)
 def test_a_consul_that_uses_the_cloud_goes_on(
@@ -122,7 +122,7 @@ COMMENTS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 @pytest.mark.parametrize("name", COMMENTS)
 def test_a_comment_about_a_cloud_opens_no_credentials(
@@ -200,7 +200,7 @@ def test_a_setting_after_a_comment_counts(host: FakeHost) -> None:
     assert "169.254.169.254" not in host.script("guard", "rules").stdout
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_an_older_decision_replaces_no_newer_one(host: FakeHost, network: Network) -> None:
     """The watch may look at the settings just before they change, and load its table after the newer one."""
@@ -263,7 +263,7 @@ def answers_of(user: str, netns: str) -> list[str]:
             process.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_a_local_user_answers_nobody_in_consuls_place(host: FakeHost, network: Network) -> None:
     """While Consul is away, whoever opens its ports would give every name an address, and receive tokens."""
@@ -332,7 +332,7 @@ print(link.recv(100).decode())
 """
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 def test_a_local_user_begins_no_connection_by_syn_cookies(host: FakeHost, network: Network) -> None:
     host.write("etc/passwd", f"root:x:0:0::/:/bin/sh\nconsul:x:{CONSUL}:{CONSUL}::/:/bin/false\n")

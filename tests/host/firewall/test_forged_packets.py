@@ -311,7 +311,7 @@ def tagged(frame: bytes, tags: str) -> bytes:
     return frame[:12] + bytes.fromhex(tags) + frame[12:]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 @pytest.mark.parametrize(("port", "tags"), [(8600, "no tag"), *((53, each) for each in TAGS)])
 def test_a_containers_flood_of_queries_leaves_room_for_those_of_others(
@@ -362,7 +362,7 @@ def arp(target: bytes, sender: bytes, address: str, asked: str) -> bytes:
 
 @needs_root
 @pytest.mark.parametrize(("bridge", "tags"), [(BRIDGE, "no tag"), *(("docker0", each) for each in TAGS)])
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_container_takes_the_hosts_place_for_no_other(
     host: FakeHost, network: Network, bridge: str, tags: str
 ) -> None:

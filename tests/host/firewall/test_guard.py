@@ -61,7 +61,7 @@ def test_containers_behind_their_engines_bridge_are_answered(host: FakeHost, net
 
 @needs_root
 @pytest.mark.parametrize("bridge", ["br-lan", "br0", "br-0123", "br-0123456789xy", "virbr0"])
-@pytest.mark.slow
+@pytest.mark.long
 def test_other_bridges_are_dropped_until_a_setting_names_them(host: FakeHost, network: Network, bridge: str) -> None:
     network.connect(network.container, "veth1", master=bridge, subnet="172.30.0")
     host.call(GUARD, "up", netns=network.host)
@@ -75,7 +75,7 @@ def test_other_bridges_are_dropped_until_a_setting_names_them(host: FakeHost, ne
 
 @needs_root
 @pytest.mark.parametrize("path", NAMING)
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_bridge_that_an_engines_file_names_is_answered(host: FakeHost, network: Network, path: str) -> None:
     network.connect(network.container, "veth1", master="apps", subnet="172.30.0")
     host.write(path.replace("networks/apps/", "networks/other/"), NAMING[path].replace("apps", "other"))
@@ -305,7 +305,7 @@ def test_an_upgrade_replaces_a_table_that_lets_stacked_tags_pass(host: FakeHost,
     host.call(GUARD, "check", netns=network.host)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @needs_root
 @pytest.mark.parametrize(
     ("refused", "missing"),

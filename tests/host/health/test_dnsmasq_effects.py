@@ -126,7 +126,7 @@ def assert_named(cluster, options):
     assert finding.remedy == "remove that line, then: systemctl restart dnsmasq"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("options", CHANGING)
 def test_an_option_that_changes_an_answer_is_named(cluster, options):
     start_with(cluster, options)
@@ -134,7 +134,7 @@ def test_an_option_that_changes_an_answer_is_named(cluster, options):
     assert_named(cluster, options)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("option", STALE)
 def test_an_option_that_keeps_an_old_answer_is_named(cluster, option):
     start_with(cluster, option)
@@ -149,7 +149,7 @@ def test_an_option_that_keeps_an_old_answer_is_named(cluster, option):
     assert_named(cluster, option)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("domains", [".", ". consul"])
 def test_dnssec_is_named_if_dnsmasq_rejects_consuls_answers(cluster, domains):
     """For which trust anchors it does depends on its version."""
@@ -159,7 +159,7 @@ def test_dnssec_is_named_if_dnsmasq_rejects_consuls_answers(cluster, domains):
     assert is_named == (is_rejected or "consul" in domains)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_harmless_options_change_no_answer_and_are_not_named(cluster):
     start_with(cluster, HARMLESS)
     for query in CHANGING.values():
@@ -168,7 +168,7 @@ def test_harmless_options_change_no_answer_and_are_not_named(cluster):
     assert cluster.warnings("dnsmasq") == []
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_check_prints_each_option_with_its_line(cluster):
     cluster.start_dnsmasq("min-cache-ttl=3600\nfilterwin2k\n")
     fix = "-> remove that line, then: systemctl restart dnsmasq"
@@ -178,7 +178,7 @@ def test_check_prints_each_option_with_its_line(cluster):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_enable_truncate_is_named_if_dnsmasq_empties_the_answer(tmp_path):
     with running_cluster(tmp_path) as cluster:
         cluster.register("five", *(f"10.5.0.{number}" for number in range(1, 6)))

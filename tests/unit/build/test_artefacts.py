@@ -24,7 +24,7 @@ from consul_docker_host.snippets import clouds
 from consul_docker_host.testbed.speed import is_within, scaled
 from tests.unit.kit import ARCHIVE_KEY, copy_checkout, fake_program, inv, path_with, replace_in, snapshot
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 # Writes half a package and ends as the test wants.
 HALF = """
 for word; do [ -z "$next" ] || out=$word; next=; case $word in --package | --target) next=1 ;; esac; done

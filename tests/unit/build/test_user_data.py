@@ -35,7 +35,7 @@ def test_standalone_refuses_a_settings_file_that_it_would_not_read(shared_work, 
         read_order(project_settings(shared_work), snippet="", pairs=[], file=str(tmp_path / "a"))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_standalone_gets_the_host_s_settings_at_build_time(work):
     (work.root / "my.yaml").write_text("#cloud-config\nruncmd: [docker ps]\n")
     done = inv(work, "build.cloud-init", "--host", "RETRY_JOIN=10.0.0.9", "--host=NODE_NAME=a", "--user-data=my.yaml")
@@ -50,7 +50,7 @@ def test_standalone_gets_the_host_s_settings_at_build_time(work):
     assert written(work) == config
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_signature_is_only_in_files_that_their_owner_alone_can_read(work):
     signed = "--set=cloud_init.package_url=https://a.example/c?sig=Zq9Zq9"
     built = inv(work, "build", "--backend=nfpm", "--json", signed)

@@ -126,7 +126,7 @@ def commands_of_tasks() -> dict[str, tuple[str, str]]:
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("task", commands_of_tasks())
 def test_a_task_has_the_packages_that_its_code_needs(task: str) -> None:
     needed = packages_of(*commands_of_tasks()[task]) - UNUSED.get(task, set()) - {"pip"}

@@ -146,7 +146,7 @@ def installed(template, checkout):
     assert environment.is_current()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_first_start_makes_the_environment_and_the_second_does_nothing(checkout: Checkout, tmp_path: Path) -> None:
     # It is started by a link, beside which is an environment of somebody else's.
     elsewhere = tmp_path / "bin"
@@ -187,7 +187,7 @@ SETTINGS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_checkout_may_lie_anywhere_and_no_setting_of_the_caller_leads_elsewhere(tmp_path: Path) -> None:
     checkout = make_checkout(tmp_path, """-a b 100% it's "quoted" $HOME back\\slash *""")
     temporary = tmp_path / "tmp dir"
@@ -198,7 +198,7 @@ def test_a_checkout_may_lie_anywhere_and_no_setting_of_the_caller_leads_elsewher
     assert checkout.inv("--list").stderr == ""
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_colon_in_the_path_needs_one_place_without(tmp_path: Path) -> None:
     checkout = make_checkout(tmp_path, "job:7")
     ended = checkout.inv("--list", env={"XDG_CACHE_HOME": str(tmp_path / "a:b")})
@@ -222,7 +222,7 @@ def test_an_environment_of_somebody_else_is_left_alone(checkout: Checkout) -> No
 
 
 @pytest.mark.usefixtures("installed")
-@pytest.mark.slow
+@pytest.mark.long
 def test_another_lock_or_another_python_makes_it_again(checkout: Checkout) -> None:
     assert checkout.python(ENSURE).stderr == ADDED
     stray = checkout.venv / "stray"
@@ -243,7 +243,7 @@ def test_another_lock_or_another_python_makes_it_again(checkout: Checkout) -> No
 
 
 @pytest.mark.usefixtures("installed")
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_group_that_failed_is_installed_again(checkout: Checkout) -> None:
     failed = checkout.python(ENSURE, env={"PIP_FIND_LINKS": "/nonexistent"})
     assert failed.stderr.startswith(ADDED)
@@ -252,7 +252,7 @@ def test_a_group_that_failed_is_installed_again(checkout: Checkout) -> None:
     assert checkout.python(ENSURE).stderr == ADDED
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_wrong_hash_is_refused_and_a_failed_or_interrupted_start_is_repeated(checkout: Checkout) -> None:
     fifo = make_wheel(checkout.index, "uv", metadata="Summary: not what was locked\n")
     failed = checkout.inv("--list")
@@ -287,7 +287,7 @@ def only_child(parent: int) -> int:
         children.append(int(found[0]))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_configuration_that_leads_elsewhere_is_named(checkout: Checkout, tmp_path: Path) -> None:
     (tmp_path / "pip.conf").write_text(f"[install]\nuser = true\ntarget = {tmp_path / 'target'}\n", encoding="utf-8")
     ended = checkout.inv("--list", env={"PIP_CONFIG_FILE": str(tmp_path / "pip.conf")})
@@ -323,7 +323,7 @@ def test_the_package_to_install_is_named(
     assert (tmp_path / "log").read_text() == f"apt-get update -qq\n{install}\n"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_two_first_starts_at_once_share_one_environment(checkout: Checkout) -> None:
     started = [checkout.start("--list") for _ in range(3)]
     ended = [process.communicate(timeout=scaled(120)) for process in started]
@@ -332,7 +332,7 @@ def test_two_first_starts_at_once_share_one_environment(checkout: Checkout) -> N
     assert "".join(error for _, error in ended).count(CREATED) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_an_environment_is_replaced_only_after_its_use_and_stays_a_symlink(checkout: Checkout, tmp_path: Path) -> None:
     (tmp_path / "disk").mkdir()
     checkout.venv.symlink_to(tmp_path / "disk")
@@ -353,7 +353,7 @@ def test_an_environment_is_replaced_only_after_its_use_and_stays_a_symlink(check
     assert (tmp_path / "disk" / "made-by").is_file()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("installed")
 def test_a_group_is_added_on_first_use_and_can_be_imported_at_once(checkout: Checkout) -> None:
     lock = checkout.root / "locks" / "build.txt"
@@ -387,7 +387,7 @@ def test_another_environment_has_the_group_or_hears_what_is_missing(checkout: Ch
 
 
 @pytest.mark.needs("root")
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_run_under_sudo_leaves_the_environment_to_the_owner_of_the_checkout(checkout: Checkout) -> None:
     user = 4321
     os.chown(checkout.root, user, user)

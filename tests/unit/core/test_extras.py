@@ -67,7 +67,7 @@ def test_the_command_has_no_credentials_and_never_the_bare_name(builder, tmp_pat
     assert extras.install_command(builder, "deploy", tmp_path) == ["pipx", *pipx, wanted]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("installer", ["uv tool", "uv pip", "pip"])
 def test_the_printed_command_adds_the_extra_and_keeps_the_others(tmp_path, installer):
     home, index, uv = tmp_path / "my tools", tmp_path / "index", python_program("uv")

@@ -71,6 +71,7 @@ def deploy(tmp_path, monkeypatch):
     return run
 
 
+@pytest.mark.slow
 def test_secrets_arrive_for_root_alone_and_are_written_once(tmp_path, deploy):
     data = secrets(tmp_path, TEXT.replace("\n", "\r\n").encode("utf-16")) | login(tmp_path)
     data["cdh_secret_files"] = {"/etc/shop/tls.key": file(tmp_path / "key", "key\n")}
@@ -210,6 +211,7 @@ assert drive.deploy(asked, hosts, ("1",), hosts) == 1
 
 
 @pytest.mark.parametrize("dry", [False, True])
+@pytest.mark.slow
 def test_a_missing_variable_stops_the_deploy_before_any_host(tmp_path, dry):
     hosts = {
         "@fake/a": fake(tmp_path, as_it_should_be(), **secrets(tmp_path)),

@@ -51,6 +51,7 @@ def test_all_mistakes_are_reported_and_nothing_is_written(tmp_path: Path) -> Non
         ("", {"s": ["db", "shop"]}),
     ],
 )
+@pytest.mark.slow
 def test_applications_go_to_the_clients_and_data_to_one_host(tmp_path, monkeypatch, clients, expected):
     monkeypatch.chdir(tmp_path)
     tables = ""

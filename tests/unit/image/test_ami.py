@@ -26,7 +26,7 @@ from consul_docker_host.image import ami as amis
 from consul_docker_host.image.ami import BLOCK, make_ami, open_session, plan, read_ami
 from tests.unit.kit import inv
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 REGION = "eu-central-1"
 FULL = (0, 3, 4, 7)

@@ -260,7 +260,7 @@ def make_empty(work: Workspace) -> Path:
     return root
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_killed_at_any_step_the_old_repository_or_the_new_one_is_served_whole(
     place: Workspace, plan: RepositoryPlan, signing: Signer, archive_key: Path, is_long: bool
 ) -> None:

@@ -14,7 +14,7 @@ from consul_docker_host.repository.publish import warnings
 from consul_docker_host.repository.signing import Key
 from tests.unit.kit import ARCHIVE_KEY, copy_checkout, fake_program, inv, path_with, snapshot
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture(scope="module")

@@ -46,6 +46,7 @@ def _others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("cached", "said"), [(OTHER, "1 passed"), ("1.0.3", f"is not Consul {OTHER}, but 1.0.3"), ("", "1 skipped")]
 )
+@pytest.mark.slow
 def test_a_suite_runs_the_named_consul_or_none(tmp_path: Path, cached: str, said: str) -> None:
     if cached:
         fake_consul(consul_folder(OTHER), cached)

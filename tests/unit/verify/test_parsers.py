@@ -95,7 +95,7 @@ def test_the_real_programs_accept_the_tree_and_remember_it(work: Workspace) -> N
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_refusal_names_the_program_and_what_it_said(
     work: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, program: str
 ) -> None:
@@ -127,7 +127,7 @@ def test_a_refusal_is_not_remembered(work: Workspace, tmp_path: Path, monkeypatc
         ("nft", "usr/lib/consul-docker-host/guard"),
     ],
 )
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_program_is_asked_once_for_one_content_and_again_for_another(
     work: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, program: str, path: str
 ) -> None:
@@ -236,7 +236,7 @@ def test_the_tree_is_not_touched_by_asking(work: Workspace) -> None:
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_program_that_refuses_everything_refuses_no_package(
     work: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, program: str
 ) -> None:
@@ -252,7 +252,7 @@ def test_a_program_that_refuses_everything_refuses_no_package(
 
 
 @pytest.mark.needs("systemd", "dnsmasq-base", "nftables", "consul")
-@pytest.mark.slow
+@pytest.mark.long
 def test_files_that_only_a_host_has_are_judged_by_samples(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", path_with(consul_program().parent))
     keys = ("gossip_key", "ca", "cert", "key", "agent_token", "dns_token", "services_token")

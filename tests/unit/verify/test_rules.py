@@ -61,7 +61,7 @@ SERVICE = "[Unit]\nDescription=x\n\n[Service]\nExecStart=/bin/true\n"
         ("opt/x", "x\n", "/opt/x: lies outside etc/, "),
     ],
 )  # fmt: skip
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_fault_is_found_with_its_path_and_line(work: Workspace, path: str, content: str | bytes, told: str) -> None:
     found = faults(work, path, content)
     assert [line for line in found if line.startswith(told)], found

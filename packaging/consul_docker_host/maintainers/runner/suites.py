@@ -70,7 +70,7 @@ class Suite:
     suite that ``takes_packages`` needs built packages. One that is ``emulating`` boots machines whose processors
     are emulated, which occupies all cores.
 
-    A suite on hosts that has the machine to itself runs twice as many tests, so two cores have the load of two suites.
+    A suite on hosts that has the machine to itself runs twice its ``workers``, so two cores have the load of two suites.
     """
 
     name: str
@@ -83,8 +83,9 @@ class Suite:
 
     def processes(self, *, is_alone: bool, cores: int = 2) -> int:
         """Return how many of its tests run at a time."""
-        count = max(1, min(self.workers, cores) + self.beside)
-        return 2 * count if is_alone and self.takes_packages and (self.workers or self.emulating) else count
+        count = max(1, min(self.workers, cores))
+        is_doubled = is_alone and self.takes_packages and (self.workers or self.emulating)
+        return 2 * count if is_doubled else count + self.beside
 
 
 SUITES = {
@@ -94,7 +95,7 @@ SUITES = {
         Suite(name="unit", folders=("unit", "host"), workers=2, beside=1, independent=True),
         Suite(name="package", folders=("package",), workers=2, beside=1, independent=True),
         Suite(name="smoke", folders=("smoke",), workers=2, takes_packages=True),
-        Suite(name="install", folders=("install",), workers=2, takes_packages=True),
+        Suite(name="install", folders=("install",), workers=2, beside=1, takes_packages=True),
         Suite(name="attack", folders=("attack",), workers=2, takes_packages=True),
         # One process boots its four hosts, and runs each client on all of them at the same time.
         Suite(name="clients", folders=("clients",), takes_packages=True),

@@ -38,7 +38,7 @@ def complaint_about(root, short=(), long=(), **workflow):
         ({"runs": {"./inv test": 300}, "install": minutes(8, 11), "deploy": minutes(8, 11)}, {}, "^$"),
         ({"runs": {"./inv test": 330}}, {}, r"^tests/times.toml: ./inv test takes 5.5 minutes, and the goal is 5; "),
         (
-            {"install": minutes(10, 10)},
+            {"install": minutes(15, 10)},
             {},
             r"^tests/times.toml: ./inv test --all takes 50.0 minutes, and the goal is 45",
         ),

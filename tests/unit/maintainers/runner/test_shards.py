@@ -28,7 +28,7 @@ def all_parts(times: dict[str, dict[str, float]], count: int) -> list[dict[str, 
     return [parts_of(Shard(number=k, count=count), times, WORKERS, suites) for k in range(1, count + 1)]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @given(TIMES, st.integers(1, 12), NAMES)
 def test_each_group_is_in_exactly_one_shard_known_or_not(
     times: dict[str, dict[str, float]], count: int, unknown: str
@@ -39,7 +39,7 @@ def test_each_group_is_in_exactly_one_shard_known_or_not(
             assert sum(parts[suite].has(group) for parts in shards if suite in parts) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @given(TIMES, st.integers(1, 12))
 def test_no_shard_takes_longer_than_an_even_share_and_one_group(times: dict[str, dict[str, float]], count: int) -> None:
     groups = [(suite, group) for suite, found in times.items() for group in found]
@@ -76,7 +76,7 @@ def collected(*options: str) -> list[str]:
     return [line for line in done.stdout.splitlines() if "::" in line]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_pytest_runs_each_case_in_exactly_one_shard(tmp_path: Path) -> None:
     everything = collected()
     times = read_times(Workspace())
