@@ -13,10 +13,12 @@ create_settings_file() {
 
 # compile_program: translate our Python program once. Otherwise each command does so, which takes
 # half of its time. The files of two versions may have the same time and size, so hashes decide
-# whether the translation is current. Two processes need /dev/shm, which a chroot may lack.
+# whether the translation is current. Two processes need /dev/shm, and their bytes depend on which
+# one gets a module, so an image that must be reproducible gets one.
 compile_program() {
     [ -z "$root" ] || return 0
     for workers in 2 1; do
+        [ $workers = 1 ] || [ -d /run/systemd/system ] || continue
         ! timeout 60 python3 -I -m compileall -q -j $workers --invalidation-mode checked-hash \
             /usr/lib/consul-docker-host >/dev/null 2>&1 || return 0
     done
