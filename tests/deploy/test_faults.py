@@ -12,6 +12,8 @@ from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from tests.deploy.kit import NO_ANSWER, Fleet, fleet_of, of, ready_ssh_image, ssh_image, trouble
 
+pytestmark = pytest.mark.long
+
 NAMES = ("server", "client-good", "client-full", "client-dies")
 
 

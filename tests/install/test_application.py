@@ -234,6 +234,7 @@ def test_a_deploy_of_a_new_version_loses_no_request(hosts, workstation):
     assert workstation(DEPLOY + " --dry").stdout.count(" unchanged") == 2
 
 
+@pytest.mark.long
 def test_a_broken_version_stops_at_its_first_host_and_the_former_one_repairs_it(hosts, workstation):
     untouched = containers(hosts, "{{.Id}}")[1]
     workstation(BREAK)
@@ -250,6 +251,7 @@ def test_a_broken_version_stops_at_its_first_host_and_the_former_one_repairs_it(
     assert containers(hosts) == ["nginx:1.29"] * 2
 
 
+@pytest.mark.long
 def test_a_broken_client_is_repaired_before_the_server_with_the_last_instance(hosts, workstation):
     workstation(BREAK)
     assert workstation(f"{DEPLOY} --limit clients", check=False).returncode == 1
@@ -267,6 +269,7 @@ def test_a_program_that_stops_serving_without_a_drain_does_lose_requests(hosts):
     assert "by name" in {each["target"] for each in lost}
 
 
+@pytest.mark.long
 def test_a_host_never_starts_an_application_that_its_inventory_excludes(hosts, workstation):
     workstation(
         """mkdir news && echo 'services: {news: {image: "nginx:1.28"}}' >news/compose.yaml

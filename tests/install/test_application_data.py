@@ -166,6 +166,7 @@ def test_a_variable_of_compose_that_has_no_effect_is_reported(site):
     site.wait_for("warn", "serves, but ignores COMPOSE_FILE")
 
 
+@pytest.mark.long
 def test_only_images_from_before_the_previous_version_are_removed(site):
     for tag in ("web:1", "web:2", "web:3", "web:4", "web:preloaded"):
         compose_kit.load_image(site.host, tag, PROGRAM)
@@ -179,6 +180,7 @@ def test_only_images_from_before_the_previous_version_are_removed(site):
     assert images(site) == ["app:latest", "web:2", "web:3", "web:4", "web:preloaded"]
 
 
+@pytest.mark.long
 def test_a_renamed_application_names_the_data_that_it_has_left_and_the_remedies_move_it(site):
     (site.project / "shop").rename(site.project / "store")
     output = site.install("2.0.0", {}, ['store\nexclude = ["data"]'])
@@ -193,6 +195,7 @@ def test_a_renamed_application_names_the_data_that_it_has_left_and_the_remedies_
     site.wait_for("ok", name="store")
 
 
+@pytest.mark.long
 def test_a_renamed_volume_is_named_and_the_remedy_deletes_it(site):
     renamed = {"store/compose.yaml": SHOP.replace("kept:/", "new:/").replace("{kept:", "{new:")}
     assert "store has left data in the volume store_kept" in site.install(
@@ -203,6 +206,7 @@ def test_a_renamed_volume_is_named_and_the_remedy_deletes_it(site):
     assert lines_of(site.host, "data") == []
 
 
+@pytest.mark.long
 def test_an_anonymous_volume_of_a_renamed_service_is_named(site):
     compose_kit.load_image(site.host, "store", PROGRAM, "VOLUME /rows")
     site.install("3.0.0", {"store/compose.yaml": "services: {db: {image: store}}"}, ["store"])
@@ -216,6 +220,7 @@ def test_an_anonymous_volume_of_a_renamed_service_is_named(site):
     assert read(site, "/rows/table", "store-pg-1") == "rows"
 
 
+@pytest.mark.long
 def test_the_variables_of_the_package_reach_the_containers_and_the_host_overrides_them(site):
     compose = "services: {web: {image: 'web:${TAG}', env_file: .env, volumes: ['./.env:/env:ro']}}"
     site.host.put(f"{SECRETS}/store.env", "B=host\n", mode=0o600)
@@ -227,6 +232,7 @@ def test_the_variables_of_the_package_reach_the_containers_and_the_host_override
     assert site.host.run(f"cat {COPIES}/store/.env", user="nobody", check=False).returncode == 1
 
 
+@pytest.mark.long
 def test_applications_start_in_the_order_of_the_package(site):
     job = """services:
       job: {image: "web:preloaded", command: [sh, -c, "%s"], volumes: [/run/order:/order]}

@@ -162,6 +162,7 @@ def site(lab, upstream, installer, tmp_path_factory):
         yield site
 
 
+@pytest.mark.long
 def test_the_example_passes_cdh_test(site):
     site.shell(
         f"""docker save postgres:17 {REGISTRY}/shop:1 >images.tar
@@ -200,6 +201,7 @@ def test_a_new_version_with_a_migration_fails_no_request(site):
     assert site.containers("db-postgres-1", "{{.State.StartedAt}}") == database
 
 
+@pytest.mark.long
 def test_a_failing_migration_stops_at_one_host_and_keeps_trying(site):
     def attempts():
         return site.database.run("docker logs db-postgres-1").output.count("contains null values")
@@ -213,6 +215,7 @@ def test_a_failing_migration_stops_at_one_host_and_keeps_trying(site):
     assert site.sql("SELECT max(name) FROM migrations") == ["002-note.sql"]
 
 
+@pytest.mark.long
 def test_the_kept_package_rolls_back_and_fails_no_request(site):
     with site.requests("rollback") as failed:
         site.follow('"kept/1.1.0"')
@@ -221,6 +224,7 @@ def test_the_kept_package_rolls_back_and_fails_no_request(site):
     assert json.loads(site.shell("cdh deploy.status --inventory fleet.py --json").stdout)["ok"]
 
 
+@pytest.mark.long
 def test_a_changed_secret_reaches_both_hosts_and_fails_no_request(site):
     former, database = site.token(), site.containers("db-postgres-1", "{{.State.StartedAt}}")
     assert all(map(str.isdecimal, site.reports(former)))
@@ -233,6 +237,7 @@ def test_a_changed_secret_reaches_both_hosts_and_fails_no_request(site):
     assert site.containers("db-postgres-1", "{{.State.StartedAt}}") == database
 
 
+@pytest.mark.long
 def test_a_dump_fails_no_request(site):
     with site.requests("dump") as failed:
         site.follow("db() {")
@@ -240,6 +245,7 @@ def test_a_dump_fails_no_request(site):
     shutil.copy(site.project / "shop.dump", site.project / "early.dump")
 
 
+@pytest.mark.long
 def test_a_planned_restore_loses_no_write_and_requests_fail_only_meanwhile(site):
     identity = "SELECT oid FROM pg_database WHERE datname = 'shop'"
     former = site.sql(identity)
@@ -253,6 +259,7 @@ def test_a_planned_restore_loses_no_write_and_requests_fail_only_meanwhile(site)
     assert [each for each in failed if each["end"] < begin or each["at"] > end or " 503 " not in each["error"]] == []
 
 
+@pytest.mark.long
 def test_a_new_password_of_the_database_loses_no_write_and_the_shop_recovers(site):
     with site.requests("new password of the database") as failed:
         site.follow("ALTER ROLE")
@@ -261,6 +268,7 @@ def test_a_new_password_of_the_database_loses_no_write_and_the_shop_recovers(sit
     assert [each for each in failed if each["at"] > end] == []
 
 
+@pytest.mark.long
 def test_secrets_are_only_in_roots_files_on_the_hosts_that_need_them(site):
     for host, names in ((site.server, []), (site.web, ["shop"]), (site.database, ["db", "shop"])):
         found = host.run(f"stat --format '%n %U %a' {SECRETS}/*.env {DOCKER_CONFIG}", check=False).stdout.splitlines()
@@ -276,6 +284,7 @@ def test_secrets_are_only_in_roots_files_on_the_hosts_that_need_them(site):
     assert [secret for secret in site.secrets if any(secret in text for text in site.printed)] == []
 
 
+@pytest.mark.long
 def test_an_earlier_dump_does_lose_the_later_writes(site):
     shutil.copy(site.project / "early.dump", site.project / "shop.dump")
     site.follow("pg_restore")

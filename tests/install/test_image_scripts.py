@@ -25,7 +25,7 @@ from tests.support.containers.settled import ready_image
 from tests.support.packages import NAME
 from tests.unit.image.test_disk import REQUEST
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
 PRELOAD = f"/var/lib/{NAME}/preload"
 # A container has no port for the report, and has to stay up for it to be read.
 REPLACED = {">/dev/virtio-ports/proof": ">>/root/report", "systemctl poweroff": ":"}

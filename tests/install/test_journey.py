@@ -103,7 +103,7 @@ def by_wheel(tmp_path_factory, source, no_releases):
     user.types('chmod -R u+w "../an env"')
 
 
-@pytest.mark.parametrize("backend", ["nfpm", pytest.param("fpm", marks=pytest.mark.needs("fpm"))])
+@pytest.mark.parametrize("backend", ["nfpm", pytest.param("fpm", marks=[pytest.mark.needs("fpm"), pytest.mark.long])])
 def test_without_root_a_new_project_builds_the_checkouts_packages(by_wheel, source, backend):
     by_wheel.types(f"cdh init && cdh build --backend {backend}", before=UNPRIVILEGED)
     run([sys.executable, "tasks.py", "build", "--backend", backend, "--set", "consul.version=2.1"], cwd=source)

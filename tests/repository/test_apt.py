@@ -12,7 +12,12 @@ from tests.repository.client import Client, command_for_root
 from tests.repository.site import NEW_VERSION, OLD_VERSION, Site, copied_halfway
 from tests.support.packages import NAME
 
-pytestmark = [pytest.mark.family("deb"), pytest.mark.sequence]
+pytestmark = [
+    pytest.mark.family("deb"),
+    pytest.mark.sequence,
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.long_also_on("debian-12"),
+]
 KEYRING = f"{NAME}-archive-keyring"
 KEY_PATH = f"/usr/share/keyrings/{KEYRING}.asc"
 Changed = Callable[[str, Callable[[Path], None]], Path]

@@ -18,7 +18,12 @@ from tests.repository.site import NEW_VERSION, Site, site_key
 from tests.support.kept import kept_directory
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 
-pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.sequence, pytest.mark.long_also_on("rpm-12")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.sequence,
+    pytest.mark.long_also_on("rpm-12"),
+]
 
 
 @pytest.fixture(scope="session")

@@ -32,6 +32,7 @@ from tests.support.checkout import commit
 from tests.unit.kit import copy_checkout, fake_program, inv, walk
 
 pytestmark = [
+    pytest.mark.long,
     pytest.mark.only_on("debian-13"),
     pytest.mark.needs("gpg", "gpg-agent", "gpgconf"),
     pytest.mark.timeout(1200),

@@ -129,9 +129,9 @@ def run_attack_tests(*, keep: bool = False, long: bool = False, strict: bool = F
     _test_suite("attack", keep=keep, long=long, strict=strict, args=args)
 
 
-def run_client_tests(*, keep: bool = False, strict: bool = False, args: str = "") -> None:
+def run_client_tests(*, keep: bool = False, long: bool = False, strict: bool = False, args: str = "") -> None:
     """Compare real clients, such as Vault and Traefik, with the package and with plain Consul."""
-    _test_suite("clients", keep=keep, long=False, strict=strict, args=args)
+    _test_suite("clients", keep=keep, long=long, strict=strict, args=args)
 
 
 def run_repository_tests(*, keep: bool = False, long: bool = False, strict: bool = False, args: str = "") -> None:

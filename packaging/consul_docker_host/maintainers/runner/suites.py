@@ -300,7 +300,7 @@ def recorded(
     if is_explained or (code == NO_TESTS and may_be_empty):
         return cases
     if code == NO_TESTS:
-        reason = "no test was selected"
+        reason = "no test was selected" + ("" if choice.is_long else "; those that are marked long need --long")
     return (*cases, Case(suite=suite.name, name="pytest", outcome=Outcome.error, reason=reason, text=reason))
 
 
