@@ -47,7 +47,7 @@ SCHEMAS = {
 def lint(
     work: Workspace, *, without: Collection[str] = (), more: Mapping[str, Callable[[], str]] | None = None
 ) -> dict[str, str]:
-    """Run the linters and ``more``, except those in ``without``; return what each complains about, empty if nothing."""
+    """Run the linters and ``more``, except those in ``without``; return the complaint of each, empty if none."""
     scripts = [str(path.relative_to(work.root)) for path in shell_scripts(work)]
     linters: dict[str, Callable[[], str]] = {
         "shellcheck": lambda: complaint_of(ask_shellcheck(scripts, work)),
