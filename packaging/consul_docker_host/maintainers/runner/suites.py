@@ -70,7 +70,7 @@ class Suite:
     suite that ``takes_packages`` needs built packages. One that is ``emulating`` boots machines whose processors
     are emulated, which occupies all cores.
 
-    A suite on hosts that has the machine to itself runs twice its ``workers``, so two cores have the load of two suites.
+    A suite on hosts that has the machine to itself runs twice its ``workers``, which is the load of two suites.
     """
 
     name: str
