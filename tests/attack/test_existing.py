@@ -61,7 +61,7 @@ def wait_for_address(host: Host) -> None:
     host.wait_until(f"{ASK}/status/leader | grep -q :8300", seconds=90, what="the API answers at our address")
 
 
-def test_what_no_container_reached_stays_unreachable_until_the_administrator_decides(
+def test_an_api_that_containers_could_not_reach_stays_closed_until_it_is_opened(
     host: Host, installer: Installer
 ) -> None:
     start(host)
@@ -86,9 +86,7 @@ def test_what_no_container_reached_stays_unreachable_until_the_administrator_dec
     assert NEW in host.output(f"{NAME} consul keyring -list-primary")
 
 
-def test_what_containers_reached_goes_on_and_the_check_names_what_they_can_take(
-    host: Host, installer: Installer
-) -> None:
+def test_an_api_that_containers_could_reach_stays_open_and_check_warns(host: Host, installer: Installer) -> None:
     start(host, 'client_addr = "0.0.0.0"')
     assert KEY in host.output(f"{APP} curl -s -m 3 http://172.17.0.1:8500/v1/operator/keyring")
     installer.install(host)

@@ -101,7 +101,7 @@ def wait_for_the_next(world: World) -> float:
     return time.monotonic() - begin
 
 
-def test_a_check_follows_no_container_to_another_program(world: World) -> None:
+def test_an_http_check_is_not_redirected_to_another_program(world: World) -> None:
     (world.folder / "internal.py").write_text(INTERNAL)
     world.host.start("internal", "python3", str(world.folder / "internal.py"))
     try:
@@ -126,7 +126,7 @@ def test_a_check_follows_no_container_to_another_program(world: World) -> None:
         {"SERVICE_NAME": "Consul", "SERVICE_ID": "Consul"},
     ],
 )
-def test_no_image_speaks_for_the_servers_of_consul(world: World, labels: dict[str, str]) -> None:
+def test_an_image_cannot_register_as_consuls_servers(world: World, labels: dict[str, str]) -> None:
     """Its clients and other hosts find them as consul.service.consul."""
     servers = world.host.ask("catalog/service/consul")
     assert [server["ServiceID"] for server in servers] == ["consul"]

@@ -60,7 +60,7 @@ def without_guard(stranger: Host) -> Iterator[Host]:
     wait_for_consul(stranger)
 
 
-def test_a_local_users_program_answers_nobody_in_consuls_place(stranger: Host) -> None:
+def test_a_local_user_cannot_answer_at_consuls_ports(stranger: Host) -> None:
     stranger.run("curl -s -m 2 http://169.254.1.1:8500/marker", check=False)
     for server in (f"{ADDRESS} -p 8600", ADDRESS):
         assert "10.6.6.6" not in stranger.run(f"{DIG} db.service.consul @{server}", check=False).stdout

@@ -221,7 +221,7 @@ def test_root_on_a_client_controls_its_agent_and_not_the_cluster(cluster):
     assert (refused.returncode, client.file("/root/a.snap").exists) == (1, False)
 
 
-def test_a_second_agent_passes_an_own_list_of_blocked_endpoints_on_a_client(cluster):
+def test_roots_agent_bypasses_a_custom_block_list_on_a_client(cluster):
     client = cluster.client
     client.put("/etc/consul.d/list.json", '{"http_config": {"block_endpoints": ["/v1/operator"]}}')
     client.run("systemctl restart consul")
@@ -231,7 +231,7 @@ def test_a_second_agent_passes_an_own_list_of_blocked_endpoints_on_a_client(clus
     assert "(LAN)" in client.run(f"{NAME} consul keyring -list", environment=environment).stdout
 
 
-def test_root_on_a_client_lets_it_leave(cluster):
+def test_root_can_make_a_client_leave_the_cluster(cluster):
     cluster.client.run(f"{NAME} consul leave")
     cluster.server.wait_until("consul members | grep -E '^client +[0-9.:]+ +left'", 20)
 

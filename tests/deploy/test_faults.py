@@ -73,12 +73,14 @@ def test_deploy_continues_and_reports_failure(report: dict[str, Any], faulty: Fl
         ("client-gone", "unreachable", "check that the host is up"),
     ],
 )
-def test_each_host_is_named_with_what_fixes_it(report: dict[str, Any], name: str, state: str, remedy: str) -> None:
+def test_each_failed_host_is_reported_with_its_remedy(
+    report: dict[str, Any], name: str, state: str, remedy: str
+) -> None:
     assert one(report, name)["state"] == state, one(report, name)
     assert remedy in one(report, name)["remedy"], one(report, name)
 
 
-def test_a_rerun_goes_on_from_there(report: dict[str, Any], faulty: Fleet) -> None:
+def test_a_second_deploy_changes_only_the_host_that_had_failed(report: dict[str, Any], faulty: Fleet) -> None:
     server, good, full, _ = faulty.hosts
     full.run("umount /var/cache/consul-docker-host")
     faulty.write()

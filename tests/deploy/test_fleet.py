@@ -90,7 +90,7 @@ def test_a_setting_restarts_the_program_that_reads_it_and_no_other(fleet: Fleet)
     assert host.file(SETTINGS).text.startswith(OWN_LINE)
 
 
-def test_a_run_that_was_cut_short_before_apply_is_made_up_for(fleet: Fleet) -> None:
+def test_a_deploy_interrupted_before_apply_is_completed_by_the_next(fleet: Fleet) -> None:
     host = fleet.clients[0]
     fleet.write(client_deb={"cdh_upstreams": ["192.0.2.54"], "cdh_host_ip": host.address(), **NO_ANSWER})
     text = host.file(SETTINGS).text.replace("192.0.2.53", "192.0.2.54")
@@ -133,7 +133,7 @@ def earlier(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def test_another_version_is_put_exactly_whether_older_or_newer(fleet: Fleet, earlier: Path) -> None:
+def test_the_named_version_is_installed_whether_older_or_newer(fleet: Fleet, earlier: Path) -> None:
     for folder, version in ((earlier, "0.0.9"), (DIST, VERSION)):
         fleet.write({"cdh_packages": str(folder)})
         report = fleet.report("deploy")
@@ -143,7 +143,7 @@ def test_another_version_is_put_exactly_whether_older_or_newer(fleet: Fleet, ear
             assert of(report, host)["before"] != of(report, host)["after"]
 
 
-def test_what_is_wrong_with_the_inventory_is_reported_at_once_and_nothing_is_touched(fleet: Fleet) -> None:
+def test_all_inventory_mistakes_are_reported_and_no_host_is_changed(fleet: Fleet) -> None:
     fleet.write({"cdh_datacentre": "x"}, server={"cdh_acl": "some"}, client_deb={"cdh_gossip_key": "/nowhere"})
     result = fleet.inv("deploy")
     assert result.returncode != 0
@@ -156,7 +156,7 @@ def test_what_is_wrong_with_the_inventory_is_reported_at_once_and_nothing_is_tou
         assert line in result.output
 
 
-def test_steps_that_do_not_know_the_made_key_leave_it_on_the_hosts(fleet: Fleet) -> None:
+def test_plain_pyinfra_keeps_a_generated_gossip_key_on_the_hosts(fleet: Fleet) -> None:
     """Plain pyinfra does not know the file beside the inventory, nor does another operator's checkout."""
     fleet.write()
     pyinfra(fleet)

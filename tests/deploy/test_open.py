@@ -34,7 +34,7 @@ def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]
         yield running
 
 
-def test_a_cluster_without_a_key_gets_none_and_its_server_stays_what_it_is(fleet: Fleet) -> None:
+def test_an_unencrypted_cluster_gets_no_gossip_key_and_keeps_its_server(fleet: Fleet) -> None:
     fleet.write()
     planned = fleet.inv("deploy", "--dry")
     reason = "gossip is not encrypted; no key is made, because server runs Consul"
@@ -49,7 +49,7 @@ def test_a_cluster_without_a_key_gets_none_and_its_server_stays_what_it_is(fleet
     assert fleet.server.output(f"consul kv get -http-addr=http://{ADDRESS}:8500 before") == "kept"
 
 
-def test_a_key_from_the_inventory_does_not_divide_it(fleet: Fleet) -> None:
+def test_a_gossip_key_in_the_inventory_does_not_split_an_unencrypted_cluster(fleet: Fleet) -> None:
     path = fleet.folder / "gossip.key"
     path.write_text(fleet.server.output("consul keygen"))
     path.chmod(0o600)
@@ -61,7 +61,7 @@ def test_a_key_from_the_inventory_does_not_divide_it(fleet: Fleet) -> None:
     assert [pids(host) for host in fleet.hosts] == before
 
 
-def test_an_open_cluster_is_left_open_without_a_word_where_it_is_meant(fleet: Fleet) -> None:
+def test_a_cluster_that_is_meant_to_be_unencrypted_gets_no_warning(fleet: Fleet) -> None:
     fleet.write({"cdh_open_gossip": True})
     report = fleet.report("deploy")
     assert report["ok"], trouble(report)

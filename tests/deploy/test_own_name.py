@@ -11,7 +11,7 @@ pytestmark = pytest.mark.long
 OWN = '[package]\nname = "acme-host"\nversion = "1.0.0"\n'
 
 
-def test_it_replaces_ours_and_is_removed(lab, tmp_path):
+def test_a_renamed_package_replaces_the_default_one_and_is_removed(lab, tmp_path):
     images = [("server", ready_ssh_image(lab, "debian-13")), ("client-rpm", ready_ssh_image(lab, "rpm-12"))]
     with fleet_of(lab, tmp_path, *images) as fleet:
         fleet.write()

@@ -101,7 +101,7 @@ def test_a_package_of_the_same_version_from_elsewhere_is_replaced(fleet, key, tm
     assert changes(fleet, "deploy") == [[], []]
 
 
-def test_the_version_is_the_one_that_is_named_newer_or_older(fleet: Fleet, site: Site, key: Path) -> None:
+def test_the_named_version_is_installed_whether_newer_or_older(fleet: Fleet, site: Site, key: Path) -> None:
     serve(fleet, site.trees["new"])
     for version in (NEW_VERSION, OLD_VERSION):
         fleet.write(wanted(key, version))
@@ -111,7 +111,7 @@ def test_the_version_is_the_one_that_is_named_newer_or_older(fleet: Fleet, site:
         assert [each["changed"][0] for each in report["hosts"]] == ["Install the package"] * len(fleet.hosts)
 
 
-def test_testing_comes_on_top_of_stable_and_goes_again(fleet: Fleet, site: Site, key: Path) -> None:
+def test_the_testing_channel_is_added_beside_stable_and_removed_again(fleet: Fleet, site: Site, key: Path) -> None:
     serve(fleet, site.publish("rotated", "--channel=testing"))
     for channel, is_there in (("testing", True), ("stable", False)):
         fleet.write(wanted(key, NEW_VERSION, cdh_channel=channel))
@@ -134,7 +134,7 @@ def test_a_version_that_is_not_there_is_reported_and_the_host_stays_as_it_is(fle
     assert fleet.server.output(f"dpkg-query -W -f '${{Version}}' {NAME}") == NEW_VERSION
 
 
-def test_a_removal_forgets_the_repository(fleet: Fleet, key: Path) -> None:
+def test_a_removal_deletes_the_repositorys_source_files(fleet: Fleet, key: Path) -> None:
     fleet.write(wanted(key, NEW_VERSION, cdh_purge=True))
     report = fleet.report("deploy.remove")
     assert report["ok"], trouble(report)

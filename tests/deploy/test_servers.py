@@ -100,7 +100,7 @@ def stops_of_a_leader(fleet: Fleet) -> list[str]:
     return stopped
 
 
-def test_a_user_without_the_rights_of_root_is_told_at_once(fleet: Fleet) -> None:
+def test_a_user_without_root_access_is_refused_at_once(fleet: Fleet) -> None:
     fleet.write({"ssh_user": USER})
     report = fleet.report("deploy")
     for host in fleet.servers:
@@ -193,7 +193,7 @@ def test_a_deploy_whose_lock_was_taken_away_stops_before_the_next_wave(fleet: Fl
     assert "not tried" in result.stdout
 
 
-def test_a_server_that_is_away_is_seen_to_first_and_no_other_is_touched(fleet: Fleet) -> None:
+def test_a_stopped_server_is_repaired_before_any_other_is_changed(fleet: Fleet) -> None:
     away = next(host for host in fleet.servers if host != leader(fleet))
     others = [host for host in fleet.servers if host != away]
     fleet.write({**closed(fleet), "cdh_acl": "allow", "cdh_patience": 5, "cdh_node_name": ""}, **own(fleet))
@@ -252,7 +252,7 @@ def test_a_key_that_is_taken_from_the_inventory_divides_no_cluster(fleet: Fleet)
     assert [pids(host) for host in fleet.hosts] == before
 
 
-def test_tokens_close_a_cluster_that_denies_by_default(fleet: Fleet, secrets: dict[str, str]) -> None:
+def test_tokens_are_deployed_to_a_cluster_that_denies_by_default(fleet: Fleet, secrets: dict[str, str]) -> None:
     environment = {"CONSUL_HTTP_ADDR": f"{ADDRESS}:8500"}
     server = fleet.server
     made = server.run(f"{NAME} consul acl bootstrap -format=json", environment=environment).stdout
@@ -277,9 +277,7 @@ def test_tokens_close_a_cluster_that_denies_by_default(fleet: Fleet, secrets: di
     assert refused == "403"
 
 
-def test_without_the_right_to_lock_it_is_reported_and_an_operators_token_gives_it(
-    fleet: Fleet, secrets: dict[str, str]
-) -> None:
+def test_a_refused_lock_is_reported_and_an_operators_token_acquires_it(fleet: Fleet, secrets: dict[str, str]) -> None:
     fleet.hosts[-1].run(["rm", APPLIED])
     without = fleet.inv("deploy", check=True)
     assert "running without the lock that prevents concurrent deploys: " in without.stdout

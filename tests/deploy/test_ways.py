@@ -45,7 +45,7 @@ def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]
         yield running
 
 
-def test_a_host_behind_another_is_reached_as_ssh_reaches_it(fleet: Fleet) -> None:
+def test_a_host_behind_a_jump_host_is_reached(fleet: Fleet) -> None:
     """The operator's file names both; the jump host's key is known by the operator's own options."""
     client = fleet.clients[0]
     text = f"""
@@ -97,7 +97,7 @@ def test_an_interrupted_deploy_returns_its_lock(fleet: Fleet, number: signal.Sig
     assert fleet.server.run(f"consul kv get {KEY}", check=False).returncode != 0, output
 
 
-def test_a_deploy_that_was_killed_does_not_keep_its_owner_out(fleet: Fleet) -> None:
+def test_the_lock_of_a_killed_deploy_does_not_block_its_owner(fleet: Fleet) -> None:
     fleet.write(client=marked("killed"))
     argv = [sys.executable, "-m", "invoke", "deploy", f"--inventory={fleet.folder / 'fleet.py'}"]
     with subprocess.Popen(

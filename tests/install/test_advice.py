@@ -56,7 +56,7 @@ def test_the_remedy_of_check_works(host, upstream, name):
     follow(host, upstream, CHECKS[name])
 
 
-def test_the_remedy_of_services_for_the_containers_own_address(host):
+def test_the_remedy_of_services_registers_the_containers_own_address(host):
     host.run(f"{NAME} set REGISTRATOR_OPTIONS=-ip-from-container; {RUN} -e SERVICE_NAME=web -p 80 app")
     host.run([NAME, "set", f"REGISTRATOR_OPTIONS={command_in(host.output([NAME, 'services']), r'; use (.+)')}"])
     address = host.output("docker inspect --format {{.NetworkSettings.IPAddress}} web")
@@ -64,7 +64,7 @@ def test_the_remedy_of_services_for_the_containers_own_address(host):
     host.run(f"docker rm --force web; {NAME} unset REGISTRATOR_OPTIONS")
 
 
-def test_the_remedy_of_services_for_anothers_network(host):
+def test_the_remedy_of_services_registers_a_container_in_anothers_network(host):
     other = "docker run --detach --stop-timeout 0 --name other"
     inner = f"{RUN} --network container:other -e SERVICE_NAME=web app"
     host.run(f"{other} app sleep 600 && {inner}")

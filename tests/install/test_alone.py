@@ -78,7 +78,7 @@ def test_the_check_says_what_is_missing(host: Host) -> None:
 
 
 @pytest.mark.parametrize("command", ["init", "services", "services --all", "status", "plan", "docker-bind on"])
-def test_no_command_speaks_as_if_consul_were_there(host: Host, command: str) -> None:
+def test_no_command_reports_consul_as_present(host: Host, command: str) -> None:
     output = host.run(f"{NAME} {command}", check=False).output
     assert "Consul is not installed" in output
     assert not any(words in output for words in ("Consul blocks", "Consul does not answer")), output
@@ -98,7 +98,7 @@ def test_the_program_runs_no_code_of_other_python_packages(host: Host) -> None:
     host.run("python3 -c '' && test -e /run/stranger")
 
 
-def test_consuls_program_alone_is_said_to_lack_its_unit(host: Host) -> None:
+def test_check_reports_a_consul_binary_without_its_unit(host: Host) -> None:
     put_file(host.container, "/var/tmp/consul.deb", consul_package())
     host.run("dpkg --extract /var/tmp/consul.deb /root/consul && mv /root/consul/usr/bin/consul /usr/local/bin/")
     outputs = [host.run([NAME, command], check=False).output for command in ("plan", "init")]

@@ -83,7 +83,7 @@ def test_a_deleted_address_comes_back(rebooted):
     wait_for_name(rebooted, CONSUL, rebooted.address())
 
 
-def test_flushed_rules_come_back(rebooted):
+def test_flushed_guard_rules_are_restored(rebooted):
     rebooted.run("nft flush ruleset")
     rebooted.wait_until(f"nft list ruleset | grep -qF {ADDRESS}", 5, what="the guard is back")
     assert_address_guard_and_dns_work(rebooted)

@@ -112,7 +112,7 @@ def is_installed(host: Host) -> bool:
     return host.run("dpkg-query --show consul-docker-host", check=False).returncode == 0
 
 
-def test_the_files_in_inline_make_the_host(lab: Lab, image: str, upstream: Upstream) -> None:
+def test_the_inline_snippet_sets_up_a_working_host(lab: Lab, image: str, upstream: Upstream) -> None:
     user_data = archive(snippet("inline.yaml"), settings(SERVER_SETTINGS))
     with first_boot(lab, image, upstream, user_data, "inline") as host:
         assert_ready(host)
@@ -120,7 +120,7 @@ def test_the_files_in_inline_make_the_host(lab: Lab, image: str, upstream: Upstr
         assert host.file(SETTINGS).text == SERVER_SETTINGS, "the user's own is kept"
 
 
-def test_the_deb_of_a_web_server_makes_the_host(lab: Lab, image: str, upstream: Upstream) -> None:
+def test_the_package_snippet_installs_the_deb_from_a_web_server(lab: Lab, image: str, upstream: Upstream) -> None:
     """The user's settings are there before the package, whose own version of them gives way."""
     user_data = archive(snippet("package.yaml"), settings(SERVER_SETTINGS))
     with first_boot(lab, image, upstream, user_data, "fetched") as host:
@@ -141,7 +141,7 @@ def test_a_deb_with_another_digest_is_not_installed(lab: Lab, image: str, upstre
         assert re.fullmatch(rf".*{SITE}.*\.deb has SHA-256 [0-9a-f]{{64}}, not 0{{64}}; nothing is installed", line)
 
 
-def test_the_package_of_a_repository_makes_the_host(lab: Lab, image: str, upstream: Upstream) -> None:
+def test_the_repository_snippet_sets_up_a_working_host(lab: Lab, image: str, upstream: Upstream) -> None:
     """The settings are there before the package, and are its conffile's name: nobody is asked."""
     wanted = {"package_update": True, "packages": [NAME]}
     with first_boot(lab, image, upstream, archive(wanted, settings(SERVER_SETTINGS)), "package") as host:

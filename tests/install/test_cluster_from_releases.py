@@ -80,7 +80,7 @@ def stored(site):
     }
 
 
-def test_no_request_fails_and_the_cluster_keeps_all_that_it_had(site, installer):
+def test_an_upgrade_from_a_release_loses_no_request_and_no_data(site, installer):
     def upgrade(site):
         for host in (*site.servers, site.client, site.consumer):
             print(f"{time.monotonic():.0f} s: upgrade of {host.name}")

@@ -66,7 +66,7 @@ def by_the_unit(host):
     return samples(host.file(METRICS).text)
 
 
-def test_the_timer_writes_what_roots_check_finds(hosts):
+def test_the_metrics_file_has_the_results_of_check(hosts):
     one = hosts[0]
     wait_until_green(*hosts)
     one.run(f"mkdir -p {METRICS.rpartition('/')[0]}; {block_with(PAGE, 'METRICS_FILE=')}")
@@ -93,7 +93,7 @@ def test_an_ordinary_user_is_only_referred_to_root(hosts):
         assert {line["remedy"] for line in lines.values()} <= {"", f"sudo {NAME} check"}, lines
 
 
-def test_a_certificate_that_its_timer_has_not_renewed(hosts):
+def test_check_reports_a_certificate_that_was_not_renewed(hosts):
     two = hosts[1]
     two.run(
         f"systemctl stop {NAME}-upkeep.timer {NAME}-upkeep.service; cd $(mktemp -d)"
@@ -137,7 +137,7 @@ def test_the_guide_leads_to_the_web_ui(hosts):
     assert (client.output(status), client.output(f"{status} -H @/root/header")) == ("403", "200")
 
 
-def test_a_replaced_binary(hosts):
+def test_check_reports_a_replaced_consul_binary(hosts):
     client = hosts[3]
     client.run('program=$(readlink -f "$(command -v consul)"); cp -p $program $program.new; mv $program.new $program')
     # Root has no CAP_SYS_PTRACE in these containers, so only Consul's own user can see which file the agent runs.
@@ -147,7 +147,7 @@ def test_a_replaced_binary(hosts):
     assert line["text"].endswith("although its program was replaced")
 
 
-def test_a_failed_backup(hosts):
+def test_check_reports_a_failed_backup(hosts):
     two = hosts[1]
     two.run([NAME, "set", "BACKUP_COMMAND=exit 7"], seconds=SECONDS)
     two.run(f"systemctl start {NAME}-backup.service", check=False)
@@ -215,7 +215,7 @@ def test_a_server_that_is_gone_is_removed(hosts):
     assert voters(one) == {"one", "two"}
 
 
-def test_a_changed_address(hosts):
+def test_check_reports_a_changed_address(hosts):
     client = hosts[3]
     old = client.address()
     route = client.output("ip -4 route show default")

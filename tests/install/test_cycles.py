@@ -34,7 +34,7 @@ def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, i
 
 
 @pytest.mark.timeout(1800)
-def test_no_cycle_leaves_anything(host: Host, installer: Installer) -> None:
+def test_repeated_installs_and_purges_leave_no_file_or_process(host: Host, installer: Installer) -> None:
     before = host.tree()
     deb = Deb(host)
     for number in range(CYCLES):

@@ -200,7 +200,7 @@ def assert_works(host: Host, commands: tuple[str, ...], when: str) -> None:
     "existing",
     [pytest.param(existing, id=name.replace(" ", "-")) for name, existing in HOSTS.items()],
 )
-def test_what_worked_works_after_each_step(
+def test_existing_services_work_after_install_reboot_and_purge(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, existing: Existing
 ) -> None:
     with lab.host(neighbours, name="existing", resolv_conf=existing.resolv_conf) as host:

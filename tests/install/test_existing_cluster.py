@@ -181,7 +181,9 @@ def assert_nothing_lost(cluster: Cluster) -> None:
         assert held.get("Session") == cluster.hosts[name].output("cat /var/tmp/session"), f"{name} lost its lock"
 
 
-def test_every_host_gains_the_address_in_turn(cluster: Cluster, gap: float, installer: Installer) -> None:
+def test_the_install_restarts_one_agent_at_a_time_with_the_address(
+    cluster: Cluster, gap: float, installer: Installer
+) -> None:
     with cluster.watched() as watch:
         for host in cluster.hosts.values():
             assert "consul is restarted" in installer.install(host).output
@@ -192,7 +194,9 @@ def test_every_host_gains_the_address_in_turn(cluster: Cluster, gap: float, inst
     assert_nothing_lost(cluster)
 
 
-def test_another_build_of_the_same_restarts_no_consul(cluster: Cluster, gap: float, installer: Installer) -> None:
+def test_an_upgrade_with_the_same_settings_restarts_no_agent(
+    cluster: Cluster, gap: float, installer: Installer
+) -> None:
     process = "systemctl show --property=MainPID --value consul.service"
     before = [host.output(process) for host in cluster.hosts.values()]
     with cluster.watched() as watch:
@@ -203,7 +207,7 @@ def test_another_build_of_the_same_restarts_no_consul(cluster: Cluster, gap: flo
     assert_nothing_lost(cluster)
 
 
-def test_the_removal_gives_every_host_back_in_turn(cluster: Cluster, gap: float, installer: Installer) -> None:
+def test_the_removal_restores_one_agent_at_a_time(cluster: Cluster, gap: float, installer: Installer) -> None:
     with cluster.watched() as watch:
         for host in cluster.hosts.values():
             output = installer.purge(host).output

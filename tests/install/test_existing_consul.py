@@ -232,7 +232,9 @@ def host(
         yield host
 
 
-def test_a_server_stays_what_it_is_and_gains_the_address(host: Host, layout: Layout, installer: Installer) -> None:
+def test_an_existing_server_keeps_its_identity_and_listens_at_the_address(
+    host: Host, layout: Layout, installer: Installer
+) -> None:
     done: Result = installer.install(host)
     assert "consul" in done.output, "the install reports what it does with a Consul that it finds"
     assert_is_what_it_was(host, layout, at=layout.api)

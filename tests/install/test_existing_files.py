@@ -70,12 +70,12 @@ def link(host: Host, name: str, state: str) -> dict[str, str]:
         assert time.monotonic() < end, links
 
 
-def test_what_the_files_say_goes_on_beside_the_package(host: Host) -> None:
+def test_hosts_environment_and_resolv_conf_keep_their_effect(host: Host) -> None:
     assert_answers(host, WORKS | OURS, "after the install")
     assert ENVIRONMENT in host.file("/etc/environment").text
 
 
-def test_a_container_does_not_get_itself_for_the_hosts_name(host: Host) -> None:
+def test_a_container_does_not_resolve_the_hosts_name_to_loopback(host: Host) -> None:
     assert host.output(f"{DIG} existing.prod.lan @{ADDRESS}") == ""
 
 
@@ -85,7 +85,7 @@ def test_the_proxy_does_not_get_the_requests_for_consul(host: Host) -> None:
 
 
 @pytest.mark.parametrize("server", ["127.0.0.53", ADDRESS])
-def test_a_server_that_leads_back_is_refused_and_the_names_go_on(host: Host, server: str) -> None:
+def test_an_upstream_that_loops_is_refused_and_names_still_resolve(host: Host, server: str) -> None:
     host.put(SETTINGS, f"{SERVER_SETTINGS}UPSTREAMS={server}\n")
     refused = host.run([NAME, "apply"], check=False)
     host.put(SETTINGS, SERVER_SETTINGS)

@@ -88,7 +88,7 @@ def test_an_agent_at_every_address_is_not_restarted(host: Host, installer: Insta
     assert host.output(PROCESS) == process
 
 
-def test_an_agent_that_keeps_its_data_in_memory_keeps_them(host: Host, installer: Installer) -> None:
+def test_an_agent_with_data_in_memory_is_not_restarted(host: Host, installer: Installer) -> None:
     """Many tutorials and images run Consul like this, and programs rely on its keys."""
     host.put("/etc/systemd/system/consul.service", DEVELOPMENT)
     host.run("systemctl daemon-reload; systemctl enable --now consul")
@@ -109,7 +109,7 @@ def test_an_agent_that_keeps_its_data_in_memory_keeps_them(host: Host, installer
 
 
 @pytest.mark.needs_consul("server_rejoin_age_max")
-def test_a_server_that_slept_for_days_is_not_taken_out_of_its_cluster(host: Host, installer: Installer) -> None:
+def test_a_server_with_an_old_timestamp_is_not_taken_out_of_its_cluster(host: Host, installer: Installer) -> None:
     """It would refuse to start until it has noted the time again, which it does every hour."""
     process = start_consul(host)
     noted = "/opt/consul/server_metadata.json"

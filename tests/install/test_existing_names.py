@@ -247,7 +247,7 @@ def assert_answers(host: Host, answers: dict[str, str], when: str) -> None:
     "existing",
     [pytest.param(existing, id=name.replace(" ", "-"), marks=existing.marks) for name, existing in HOSTS.items()],
 )
-def test_what_answered_before_answers_after(
+def test_names_that_resolved_before_the_install_still_resolve(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer, existing: Existing
 ) -> None:
     with existing_host(lab, neighbours, "existing", upstream, existing) as host:
@@ -301,7 +301,7 @@ WantedBy=multi-user.target
 """
 
 
-def test_a_stopped_dnsmasq_leaves_a_host_the_servers_that_it_asked_in_turn(
+def test_a_host_falls_back_to_its_former_name_servers_if_dnsmasq_stops(
     lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Ours is the only one while dnsmasq runs, because any of them may be asked."""
@@ -405,7 +405,7 @@ LESS = {
 }
 
 
-def test_a_host_that_asks_the_site_is_not_led_to_a_dnsmasq_that_answers_less(
+def test_resolv_conf_is_not_pointed_at_a_dnsmasq_that_resolves_fewer_names(
     lab: Lab, ready: str, upstream: Upstream, installer: Installer
 ) -> None:
     """The site's outside name has an address that dnsmasq counts as private."""
@@ -447,7 +447,7 @@ ip route add 203.0.113.0/24 via 10.44.0.2
 FROM = f"ip netns exec lan dig +short +time=1 +tries=1 -b {{}} {OUTSIDE_NAME} @10.44.0.1 | grep -qx {OUTSIDE_ADDRESS}"
 
 
-def test_a_dnsmasq_at_every_address_beside_another_server_answers_no_stranger(
+def test_dnsmasq_on_all_addresses_does_not_answer_other_machines(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Alone it answers only the networks of its host, and the others would use it to flood somebody else."""
@@ -470,7 +470,7 @@ def test_a_dnsmasq_at_every_address_beside_another_server_answers_no_stranger(
                 host.run(OUTSIDERS)
 
 
-def test_a_bind_at_each_address_goes_on_and_the_remedy_gives_us_ours(
+def test_bind9_keeps_answering_and_the_remedy_frees_the_address(
     lab: Lab, neighbours: str, upstream: Upstream, installer: Installer
 ) -> None:
     """Unless it is told otherwise, it takes every address of its host, also one that appears later."""

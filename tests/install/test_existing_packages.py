@@ -85,7 +85,7 @@ def assert_works(host: Host) -> None:
     host.wait_until("consul members -http-addr=127.0.0.1:8500 | grep -q '^existing .* alive '", 60)
 
 
-def test_no_second_consul_or_docker_comes_along(host: Host, installer: Installer) -> None:
+def test_the_install_pulls_in_no_second_consul_or_docker(host: Host, installer: Installer) -> None:
     """Their files would replace those that no package owns, and dpkg asks nobody."""
     program = host.output(f"sha256sum {BINARY} {UNIT}")
     first = host.output(FIRST_ADDRESS)
@@ -99,9 +99,7 @@ def test_no_second_consul_or_docker_comes_along(host: Host, installer: Installer
     assert host.output(FIRST_ADDRESS) == first, "scripts take the first address for the host's own"
 
 
-def test_the_dnsmasq_that_came_along_leaves_the_address_to_its_owner_after_the_purge(
-    host: Host, installer: Installer
-) -> None:
+def test_dnsmasq_releases_the_address_to_its_owner_after_a_purge(host: Host, installer: Installer) -> None:
     installer.purge(host)
     assert host.failed_units() == ""
     assert not host.service("dnsmasq").is_enabled, "at a boot it might be the first at 127.0.0.1"

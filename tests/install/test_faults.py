@@ -162,7 +162,7 @@ def test_check_is_quick_on_a_healthy_host(server: Host) -> None:
     assert is_within(int(clock) / 1e9, 5)
 
 
-def test_a_dnsmasq_that_lost_the_addresses_of_its_host_is_told_of_them(server: Host) -> None:
+def test_dnsmasq_is_given_the_hosts_addresses_again_after_losing_them(server: Host) -> None:
     container_ends = "ip link add other type veth peer name another && ip link delete other"
     undo = f"ip address delete 192.0.2.77/32 dev lo; mv /etc/dnsmasq.conf.was /etc/dnsmasq.conf; rm {DNSMASQ_FILE}"
     with mended(server, f"{undo}; {NAME} apply"):
@@ -304,7 +304,7 @@ def test_a_sandboxed_unit_renders_what_the_start_of_consul_did(server):
     assert server.output(files) == before
 
 
-def test_a_consul_that_is_gone_is_missed_and_taken_up_again(server: Host) -> None:
+def test_an_uninstalled_consul_is_reported_and_starts_once_reinstalled(server: Host) -> None:
     with mended(server, "mv /usr/bin/consul.away /usr/bin/consul"):
         server.run("mv /usr/bin/consul /usr/bin/consul.away")
         assert wait_for_line(server, "consul", "would fail to restart").state == "warn"
@@ -316,7 +316,7 @@ def test_a_consul_that_is_gone_is_missed_and_taken_up_again(server: Host) -> Non
 
 
 @pytest.mark.long
-def test_the_walk_ends_in_time_when_all_hang(server: Host) -> None:
+def test_check_ends_in_time_when_all_services_hang(server: Host) -> None:
     with mended(server, "systemctl kill --signal=CONT consul dnsmasq"):
         server.run("systemctl kill --signal=STOP consul dnsmasq")
         # A check that times out looks a second time.
@@ -328,7 +328,7 @@ def test_the_walk_ends_in_time_when_all_hang(server: Host) -> None:
             assert is_within(time.monotonic() - begin, bound)
 
 
-def test_an_ordinary_user_sees_what_it_can(server: Host) -> None:
+def test_check_works_for_an_unprivileged_user(server: Host) -> None:
     user = "setpriv --reuid=65534 --regid=65534 --clear-groups"
     result = server.run(f"{user} {NAME} check --json", check=False)
     lines = {item["name"]: item for item in json.loads(result.stdout)["links"]}

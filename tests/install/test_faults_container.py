@@ -84,7 +84,7 @@ def lines(host: Host) -> dict[str, dict[str, str]]:
     return {item["name"]: item for item in report["links"]}
 
 
-def test_the_image_of_registrator_is_missed_until_it_is_there(server: Host) -> None:
+def test_check_reports_a_missing_registrator_image_until_it_is_loaded(server: Host) -> None:
     line = lines(server)["registrator"]
     assert (line["state"], line["text"]) == ("broken", f"{NAME}-registrator.service is stopped")
     server.run(line["remedy"])
@@ -97,7 +97,7 @@ def test_the_image_of_registrator_is_missed_until_it_is_there(server: Host) -> N
     server.wait_until(lambda: lines(server)["registrator"]["state"] == "ok", 10)
 
 
-def test_the_name_is_asked_inside_the_container(server: Host) -> None:
+def test_check_resolves_a_name_inside_the_container(server: Host) -> None:
     line = lines(server)["container"]
     assert (line["state"], line["text"]) == ("ok", "tested from inside: app")
 
@@ -132,7 +132,7 @@ def test_a_bridge_that_the_guard_refuses_is_named_with_the_setting_that_lets_it_
         server.run(f"ip route del default dev docker0 metric 9999; {NAME} apply")
 
 
-def test_a_docker_command_that_is_gone_is_missed(server: Host) -> None:
+def test_check_reports_a_missing_docker_command(server: Host) -> None:
     server.run("mv /usr/local/bin/docker /usr/local/bin/docker.away")
     try:
         line = lines(server)["docker"]

@@ -127,7 +127,7 @@ def lines(host: Host) -> dict[str, dict[str, str]]:
     return {item["name"]: item for item in report["links"]}
 
 
-def test_a_bridge_that_nobody_names_is_blocked_and_named_with_the_setting(host: Host) -> None:
+def test_an_unlisted_bridge_is_blocked_and_check_names_the_setting(host: Host) -> None:
     found = lines(host)
     assert host.run(ASK, check=False).returncode != 0
     assert (found["guard"]["state"], found["guard"]["text"].split()[0]) == ("warn", "appnet")
@@ -136,7 +136,7 @@ def test_a_bridge_that_nobody_names_is_blocked_and_named_with_the_setting(host: 
         assert found[name]["remedy"] == f"{NAME} set BRIDGES='appnet'"
 
 
-def test_a_bridge_that_dockers_file_names_is_let_in(host: Host) -> None:
+def test_the_bridge_in_daemon_json_is_allowed(host: Host) -> None:
     host.put("/etc/docker/daemon.json", '{"bridge": "appnet"}\n')
     host.run([NAME, "apply"])
     host.run(ASK)

@@ -65,7 +65,7 @@ def code(host: Host, asker: str, method: str, path: str, data: str = "") -> int:
 
 
 @pytest.mark.parametrize("limit", LIMITS.values(), ids=LIMITS.keys())
-def test_no_unit_is_more_exposed_than_its_figure(server: Host, limit: Limit) -> None:
+def test_no_unit_exceeds_its_recorded_exposure_score(server: Host, limit: Limit) -> None:
     """The units of HashiCorp and of the distribution with our drop-ins, judged by the distribution's systemd."""
     # Its --threshold would say the same, and Debian 11 has none.
     output = server.output(["systemd-analyze", "security", "--no-pager", limit.name])
@@ -74,7 +74,7 @@ def test_no_unit_is_more_exposed_than_its_figure(server: Host, limit: Limit) -> 
     assert float(level[1]) <= limit.at_most, output
 
 
-def test_systemd_has_nothing_to_say_of_the_units(server: Host) -> None:
+def test_systemd_reports_no_warning_about_the_units(server: Host) -> None:
     judged = server.run(["systemd-analyze", "verify", "--man=no", *LIMITS, f"{NAME}.target"], check=False)
     assert [line for line in judged.output.splitlines() if NAME in line or "sandbox" in line] == []
 
@@ -87,7 +87,7 @@ def test_consul_runs_without_any_privilege(server: Host) -> None:
     assert found["Uid"].split()[0] == server.output("id --user consul")
 
 
-def test_dnsmasq_goes_on_as_its_user_with_one_capability(server: Host) -> None:
+def test_dnsmasq_runs_as_its_user_with_one_capability(server: Host) -> None:
     found = status(server, "dnsmasq.service")
     assert found["Uid"].split()[0] == server.output("id --user dnsmasq")
     # Where no DHCP is asked of it, as by Enterprise Linux, it keeps not even that one.
@@ -172,7 +172,7 @@ def wait_for_restart(server: Host) -> None:
     wait_for_consul(server)
 
 
-def test_a_container_only_reads_where_the_host_alone_writes(server: Host, write_protected: str) -> None:
+def test_a_container_cannot_write_where_only_the_host_may(server: Host, write_protected: str) -> None:
     assert code(server, write_protected, "GET", "status/leader") == 200
     for path in ("kv/story", "agent/service/register"):
         assert code(server, write_protected, "PUT", path, '{"Name": "story"}') == 403

@@ -53,11 +53,11 @@ def test_outside_names_resolve(server: Host, asked: str) -> None:
     assert server.output(f"{DIG} {upstream.NAME} {asked}") == upstream.ADDRESS
 
 
-def test_outside_addresses_have_their_names(server: Host) -> None:
+def test_reverse_lookups_of_outside_addresses_resolve(server: Host) -> None:
     assert server.output(f"{DIG} -x {upstream.ADDRESS}") == f"{upstream.NAME}."
 
 
-def test_unknown_names_of_consul_are_unknown_not_broken(server: Host) -> None:
+def test_an_unknown_consul_name_gets_nxdomain(server: Host) -> None:
     answer = server.output("dig +time=2 +tries=2 nobody.service.consul")
     assert "status: NXDOMAIN" in answer
 
@@ -67,7 +67,7 @@ def test_an_answer_may_be_kept_for_two_seconds_at_most(server: Host) -> None:
     assert 0 <= int(answer.split()[1]) <= 2, answer
 
 
-def test_consul_needs_no_flags(server: Host) -> None:
+def test_the_consul_command_finds_the_api_without_flags(server: Host) -> None:
     for shell in ("", f"CONSUL_HTTP_ADDR={ADDRESS}:8500 "):
         assert f"{server.address()}:8301" in server.output(f"{shell}consul members")
 
@@ -116,7 +116,7 @@ def test_a_lost_address_comes_back(server: Host) -> None:
     wait_for_consul(server)
 
 
-def test_a_command_does_not_translate_its_program_again(server: Host) -> None:
+def test_commands_use_the_precompiled_bytecode(server: Host) -> None:
     modules = server.output("cd /usr/lib/consul-docker-host/host_program && find . -name '*.py' | wc -l")
     assert server.output("find /usr/lib/consul-docker-host/host_program -name '*.pyc' | wc -l") == modules
 

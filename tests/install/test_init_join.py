@@ -210,7 +210,7 @@ def test_no_token_of_a_client_reads_the_secrets_of_servers(site):
     assert "PRIVATE KEY" not in answers
 
 
-def test_repeating_changes_and_restarts_nothing(site):
+def test_a_repeated_init_or_join_changes_and_restarts_nothing(site):
     first, client = site.first, site.client
     before = [(secrets(host), processes(host)) for host in (first, client)]
     init(first)

@@ -38,7 +38,7 @@ def host(lab: Lab, base: str, upstream: Upstream, distribution: Distribution) ->
         yield host
 
 
-def test_a_file_that_is_copied_in_does_not_bring_docker_s_own_with_it(host: Host) -> None:
+def test_copying_a_file_in_does_not_remount_dockers_resolv_conf(host: Host) -> None:
     """A script that reads resolv.conf in that moment would take the engine's file for the administrator's."""
     for number in range(5):
         host.put(f"/var/tmp/{number}", "x\n")

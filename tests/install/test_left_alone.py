@@ -63,7 +63,7 @@ def assert_member(host: Host, address: str) -> None:
     host.wait_until(MEMBER.format(address=address), 30, what="Consul is a member of its cluster")
 
 
-def test_consul_goes_on_and_our_address_works(host: Host) -> None:
+def test_consul_keeps_running_and_the_address_works(host: Host) -> None:
     assert_member(host, ADDRESS)
     name = f"{DIG} consul.service.consul @{ADDRESS} | grep -qFx {host.address()}"
     host.wait_until(name, 30, what="dnsmasq answers for Consul")
@@ -127,7 +127,7 @@ SERVICE = """{{"ID": "{host}:shop:80", "Name": "shop", "Tags": ["mine"], "Port":
 LEASES = "dhcp-range=10.9.9.10,10.9.9.99\n"
 
 
-def test_another_registrator_and_a_standby_of_dhcp_stay_what_they_are(
+def test_another_registrator_and_a_standby_dhcp_server_are_not_changed(
     lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer
 ) -> None:
     """Registrator's IDs are those of ours, and by default it registers a container only once."""

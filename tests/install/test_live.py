@@ -85,7 +85,9 @@ def test_an_upgrade_waits_for_a_slow_restart(host: Host, installer: Installer) -
     assert float(line.removeprefix(f"{NAME}: DNS was unavailable for ").removesuffix(" s")) >= 6
 
 
-def test_a_removal_takes_registrators_services_and_names_who_still_asks(host: Host, installer: Installer) -> None:
+def test_a_removal_deregisters_services_and_names_containers_that_use_the_address(
+    host: Host, installer: Installer
+) -> None:
     wait_for_consul(host)
     for service in (
         f"{host.output('uname -n')}:web:80",
@@ -104,7 +106,7 @@ def test_a_removal_takes_registrators_services_and_names_who_still_asks(host: Ho
     assert sorted(json.loads(host.file("/run/services").text)) == ["other:web:80", "own"]
 
 
-def test_a_removal_waits_for_nobody(host: Host, installer: Installer) -> None:
+def test_a_removal_ends_without_waiting(host: Host, installer: Installer) -> None:
     """A client takes 5 s to leave its cluster; it does so by itself."""
     host.run(f"systemctl disable --now consul.service; sed -i 's/^ROLE=.*/ROLE=client/; /^BOOT/d' /etc/default/{NAME}")
     host.run("rm -rf /opt/consul/*")

@@ -59,7 +59,7 @@ def test_a_stop_keeps_its_services_and_forget_removes_them(server: Host) -> None
     assert ":web:80" not in server.output(SERVICES)
 
 
-def test_apply_restarts_it_for_new_settings(server: Host) -> None:
+def test_apply_restarts_the_registrar_for_new_settings(server: Host) -> None:
     server.run(f"systemctl start {UNIT}")
     server.wait_until(f"{SERVICES} | grep -q ':web:80'", 10, what="the container is registered")
     server.run(f"echo REGISTRATOR_OPTIONS='-tags new' >>/etc/default/{NAME}; {NAME} apply")
@@ -71,7 +71,7 @@ def registrator(server: Host) -> dict[str, str]:
     return links(server).get("registrator", {})
 
 
-def test_a_closed_cluster_lets_it_in_by_the_shipped_policy(server: Host) -> None:
+def test_the_shipped_policy_admits_the_registrar_under_acls(server: Host) -> None:
     server.run(f"sed -i /TOKEN_FILE/d /etc/default/{NAME}; echo ACL=deny >>/etc/default/{NAME}; {NAME} apply")
     server.wait_until("curl -s http://127.0.0.1:8500/v1/acl/policies | grep -q 'lacks permission'", 30)
     commands = block_with(ROOT / "docs" / "operate" / "cluster.md", "acl bootstrap")
@@ -112,7 +112,9 @@ def test_a_new_token_needs_no_restart(server: Host) -> None:
     ],
     ids=["TLS", "socket"],
 )
-def test_it_finds_an_agent_that_listens_elsewhere(server: Host, settings: dict[str, object], question: str) -> None:
+def test_the_registrar_finds_an_agent_at_another_address(
+    server: Host, settings: dict[str, object], question: str
+) -> None:
     """Its administrator serves the API with TLS alone, to those with a certificate, or at a Unix socket."""
     server.run("""
         mkdir -p /etc/consul.d/pki && cd /etc/consul.d/pki && [ ! -e ca.pem ] || exit 0

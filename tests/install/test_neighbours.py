@@ -57,7 +57,7 @@ def said(host: Host, before: tree.Tree, installer: Installer) -> Result:
     return installer.install(host)
 
 
-def test_what_was_made_by_hand_stays_and_each_difference_is_reported(host: Host, said: Result) -> None:
+def test_hand_written_files_are_kept_and_each_difference_is_reported(host: Host, said: Result) -> None:
     path = "/etc/dnsmasq.d/consul.conf"
     assert f"keeping your {path}; the packaged version is {path}.dpkg-dist" in said.output
     assert host.file(f"{path}.dpkg-dist").exists
@@ -66,7 +66,7 @@ def test_what_was_made_by_hand_stays_and_each_difference_is_reported(host: Host,
     assert "< server=/corp.example/192.0.2.53" in said.output
 
 
-def test_the_host_works_on_what_was_made_by_hand(host: Host, said: Result, installer: Installer) -> None:
+def test_the_host_works_with_the_hand_written_files(host: Host, said: Result, installer: Installer) -> None:
     installer.become_server(host)
     wait_for_consul(host)
     assert host.output(f"{DIG} {upstream.NAME}") == upstream.ADDRESS
@@ -84,15 +84,15 @@ def test_a_reinstall_asks_and_says_nothing_more(host: Host, said: Result, instal
     assert host.file("/etc/dnsmasq.d/consul.conf").text == DNSMASQ
 
 
-def test_a_purge_gives_it_all_back(host: Host, before: tree.Tree, said: Result, installer: Installer) -> None:
+def test_a_purge_restores_the_hand_written_files(
+    host: Host, before: tree.Tree, said: Result, installer: Installer
+) -> None:
     installer.purge(host)
     assert tree.compare(before, host.tree()) == tree.Difference(left=(), changed=(), missing=())
     assert f" {ADDRESS}/32 " in host.output("ip -4 -o address show dev dummy0"), f"{NAME} did not make the link"
 
 
-def test_an_install_that_fails_half_way_gives_it_back_as_well(
-    host: Host, before: tree.Tree, installer: Installer
-) -> None:
+def test_a_failed_install_restores_the_hand_written_files(host: Host, before: tree.Tree, installer: Installer) -> None:
     # No file can be put there: dpkg gives the step up after preinst.
     host.run(
         "mkdir -p /usr/lib/consul-docker-host && mount -t tmpfs -o size=4k,nr_inodes=2 none /usr/lib/consul-docker-host"

@@ -152,7 +152,7 @@ def info(host: Today) -> dict[str, Any]:
     return found
 
 
-def test_the_engine_is_that_release_with_that_firewall(host: Today) -> None:
+def test_the_engine_has_the_tested_version_and_firewall_backend(host: Today) -> None:
     found = info(host)
     assert (found["ServerVersion"], found["FirewallBackend"]["Driver"]) == (VERSION, host.firewall)
 
@@ -164,7 +164,7 @@ def test_the_guard_lets_containers_in_and_no_neighbour(host: Today) -> None:
     assert [host.finds_consul(f"asks-{network}") for network in NETWORKS] == [True, True]
 
 
-def test_a_flush_of_all_rules_ends_neither(host: Today) -> None:
+def test_the_guard_still_admits_containers_and_blocks_neighbours_after_a_flush(host: Today) -> None:
     assert not host.lacks_rules()
     run.run(host.inside("nft", "flush", "ruleset"))
     assert host.lacks_rules()

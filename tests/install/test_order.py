@@ -108,7 +108,7 @@ def test_nothing_is_started_where_that_is_forbidden(denied: Host, installer: Ins
     assert not denied.service("consul.service").is_active
 
 
-def test_it_is_right_at_the_next_boot(denied: Host, installer: Installer) -> None:
+def test_the_next_boot_starts_what_the_install_could_not(denied: Host, installer: Installer) -> None:
     path = f"/etc/default/{NAME}"
     denied.put(path, denied.file(path).text + "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
     # What the next boot does: systemd reads its units anew and starts what is wanted.
@@ -118,7 +118,7 @@ def test_it_is_right_at_the_next_boot(denied: Host, installer: Installer) -> Non
     assert denied.failed_units() == ""
 
 
-def test_a_consul_that_goes_leaves_the_rest_at_work(denied: Host) -> None:
+def test_removing_consul_leaves_dns_and_the_address_working(denied: Host) -> None:
     denied.run("rm /usr/sbin/policy-rc.d")
     Deb(denied).apt("purge", "consul")
     assert denied.service("dnsmasq.service").is_active
@@ -126,7 +126,7 @@ def test_a_consul_that_goes_leaves_the_rest_at_work(denied: Host) -> None:
     assert "there is no consul command" in denied.run([NAME, "check"], check=False).stdout
 
 
-def test_the_package_goes_with_dnsmasq_which_it_needs(denied: Host) -> None:
+def test_removing_dnsmasq_removes_the_package(denied: Host) -> None:
     Deb(denied).apt("remove", "dnsmasq")
     assert not Deb(denied).status().startswith("ii")
     # dnsmasq's own unit may fail: its program goes while it starts again without us.

@@ -148,7 +148,7 @@ def test_a_client_is_not_restarted_for_servers_that_were_off(pairs, seconds):
 
 
 @pytest.mark.parametrize("seconds", [35, 20, 100, 180])
-def test_a_client_is_right_after_a_cut_of_its_network(pairs, seconds):
+def test_a_client_resolves_again_after_a_network_outage(pairs, seconds):
     def outage(pair):
         end_bypass(pair.client)
         tag = f"cut{seconds}"

@@ -148,7 +148,7 @@ def project(tmp_path, monkeypatch, engine):
 
 
 @pytest.mark.parametrize("run", RUNS)
-def test_each_mistake_fails_the_test_with_its_cause_in_the_last_lines(project, distribution, run, capfd):
+def test_cdh_test_fails_for_each_mistake_and_ends_with_its_cause(project, distribution, run, capfd):
     mistakes = {name: each for name, each in MISTAKES.items() if each.run == run}
     write(project, *(each.files for each in mistakes.values()))
     with pytest.raises(BuildError) as refusal:

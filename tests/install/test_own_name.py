@@ -71,7 +71,7 @@ def assert_works(host, node, *, may_serve_all=False):
     assert host.failed_units() == ""
 
 
-def test_it_replaces_ours(server, node, own, distribution):
+def test_a_renamed_package_replaces_the_default_one(server, node, own, distribution):
     said = own[0].install(server).output
     assert ("takes over the address" in said) is (distribution.family is Family.DEB)
     assert installed(server, distribution.family) == OWN
@@ -95,7 +95,7 @@ def test_an_upgrade_keeps_the_host_s_version_of_the_overlay_s_files(server, node
     assert_works(server, node)
 
 
-def test_ours_replaces_it_again(server, node, installer, distribution):
+def test_the_default_package_replaces_the_renamed_one(server, node, installer, distribution):
     installer.bring(server)
     if distribution.family is Family.DEB:
         installer.install(server)
@@ -107,7 +107,7 @@ def test_ours_replaces_it_again(server, node, installer, distribution):
     assert_works(server, node)
 
 
-def test_it_replaces_ours_without_apt_or_dnf_and_is_removed(server, node, own, distribution):
+def test_a_renamed_package_replaces_the_default_one_without_apt_or_dnf(server, node, own, distribution):
     is_deb = distribution.family is Family.DEB
     Deb(server).dpkg("--install", own[1].target) if is_deb else Rpm(server).run("--upgrade", own[1].target)
     assert_works(server, node)
@@ -117,7 +117,7 @@ def test_it_replaces_ours_without_apt_or_dnf_and_is_removed(server, node, own, d
 
 
 @pytest.mark.parametrize("commit", RELEASES)
-def test_it_replaces_a_release_that_knows_of_no_successor(lab, ready, upstream, own, distribution, commit):
+def test_a_renamed_package_replaces_each_release(lab, ready, upstream, own, distribution, commit):
     with lab.host(ready, name=f"{distribution.name}-{commit}", resolv_conf=upstream.resolv_conf) as host:
         install_release(host, commit, distribution.family)
         own[0].become_server(host)

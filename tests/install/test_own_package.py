@@ -272,7 +272,7 @@ def test_a_secured_package_passes_and_contacts_none_of_its_addresses(project, di
     ("level", "case"),
     [("dns", "read-key-with-token-unreachable"), ("full", "take-snapshot-allowed"), ("read", "write-key-refused")],
 )
-def test_the_other_levels_pass(project, distribution, level, case):
+def test_cdh_test_passes_at_the_other_access_levels(project, distribution, level, case):
     (project / "cdh.toml").write_text(LEVELS[level])
     cdh_test(distribution)
     assert outcomes(project, distribution)[f"test_container_access[{case}]"] == "passed"

@@ -158,7 +158,7 @@ def test_a_container_is_published_where_others_reach_it(world: World, options: s
     assert [found[name].startswith(text) for name, text in expected.items()] == [True] * len(expected), found
 
 
-def test_what_does_not_answer_is_left_out_until_it_does(world: World) -> None:
+def test_a_port_that_does_not_answer_is_registered_only_once_it_does(world: World) -> None:
     world.host.docker(f"run --detach --name one --publish 80 {IMAGE}")
     world.wait_until_equal()
     for change, names in (("pause one", set()), ("unpause one", {"one:80"}), ("rename one other", {"other:80"})):
@@ -169,7 +169,7 @@ def test_what_does_not_answer_is_left_out_until_it_does(world: World) -> None:
 
 
 @pytest.mark.parametrize("world", ["docker"], indirect=True)  # Podman reports a stop when the container has ended
-def test_a_container_that_is_asked_to_stop_gets_no_new_visitors(world: World) -> None:
+def test_a_stopping_container_is_taken_out_of_dns(world: World) -> None:
     """Its program takes some seconds to end."""
     world.host.docker(
         f"run --detach --name one --publish 80 {IMAGE} sh -c 'trap \"sleep 5; exit\" TERM; sleep 99 & wait'"
@@ -194,7 +194,7 @@ def test_health_follows_the_containers_own_check(world: World) -> None:
     world.host.wait_until(lambda: status() == "passing", "it is well", 10)
 
 
-def test_a_burst_of_starts_and_ends_leaves_neither_gap_nor_ghost(world: World) -> None:
+def test_a_burst_of_starts_and_stops_leaves_no_missing_or_stale_service(world: World) -> None:
     client = world.host.client
     start = f"{client} run --detach --publish 80 --name burst-@ {IMAGE} >/dev/null"
     run = (
@@ -206,7 +206,7 @@ def test_a_burst_of_starts_and_ends_leaves_neither_gap_nor_ghost(world: World) -
 
 
 @pytest.mark.parametrize("name", ["registrar", "consul", ENGINE])
-def test_what_is_killed_finds_the_truth_again(world: World, name: str) -> None:
+def test_the_catalog_is_correct_again_after_a_kill(world: World, name: str) -> None:
     """A Consul in memory has lost everything, and an engine has ended what it ran."""
     for container in ("stays", "goes"):
         world.host.docker(f"run --detach --restart always --publish 80 --name {container} {IMAGE}")
@@ -324,7 +324,7 @@ def test_a_template_reads_the_real_container(world: World) -> None:
     assert service["Tags"] == ["h-box7", ident[:12], "7080"]
 
 
-def test_the_command_names_what_is_left_out_and_why(world: World) -> None:
+def test_services_lists_unregistered_containers_with_the_reason(world: World) -> None:
     world.host.docker(f"run --detach --name one --publish 127.0.0.1::80 --publish 81 {IMAGE}")
     world.host.wait_until(lambda: "one:81" in world.services(), "it is published", SOON)
     argv, variables = world.command("services")

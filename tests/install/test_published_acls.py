@@ -193,7 +193,7 @@ def test_services_that_acls_keep_out_of_the_catalogue_are_named(cluster: Cluster
     assert "systemctl restart consul-docker-host-registrator.service" in finding["remedy"]
 
 
-def test_the_registrar_brings_them_back_with_their_health(cluster: Cluster) -> None:
+def test_the_registrar_restores_the_services_with_their_health(cluster: Cluster) -> None:
     cluster.restart_registrar()
     cluster.network.wait_until(lambda: cluster.resolves("web") and cluster.resolves("plain"), "they are in DNS", 5)
     cluster.network.wait_until(lambda: cluster.api("catalog/service/sick"), "the last one is in the catalogue", 5)

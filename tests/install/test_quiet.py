@@ -43,7 +43,7 @@ def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, i
         yield host
 
 
-def test_an_install_asks_only_who_knows_consuls_names(
+def test_an_install_prompts_for_nothing_and_only_queries_consuls_names(
     host: Host, upstream: Upstream, installer: Installer, distribution: Distribution
 ) -> None:
     host.run(f"bash -c 'echo x >/dev/udp/{upstream.address}/9'")

@@ -129,7 +129,7 @@ def start(running: Running, one: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_container_becomes_its_services(running: Running, kind: str) -> None:
+def test_each_kind_of_container_gets_the_services_of_registrator(running: Running, kind: str) -> None:
     one, expected = KINDS[kind]
     if running.engine == NATIVE and kind in LEFT_OUT:
         expected = []
@@ -152,7 +152,9 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         metafunc.parametrize(("engine", "further"), kinds)
 
 
-def test_a_further_kind_becomes_its_services(registrator: Path, tmp_path: Path, engine: str, further: str) -> None:
+def test_each_further_kind_of_container_gets_its_services(
+    registrator: Path, tmp_path: Path, engine: str, further: str
+) -> None:
     options, one, expected = FURTHER[further]
     world = World()
     # Both programs remove it when they have registered what runs.
@@ -181,11 +183,11 @@ def test_an_engine_that_accepts_few_connections_at_once_loses_no_container(runni
     running.wait_until(lambda: len(told(running.world)) == CROWD, 12)
 
 
-def test_what_others_registered_stays(running: Running) -> None:
+def test_services_of_other_programs_stay_registered(running: Running) -> None:
     assert sorted(running.world.services) == sorted([f"{HOSTNAME}:own", "other:ghost:80"])
 
 
-def test_a_lost_event_is_made_good_at_the_next_comparison(running: Running) -> None:
+def test_a_missed_docker_event_is_repaired_at_the_next_resync(running: Running) -> None:
     """The package's own program compares every ten seconds."""
     one = container()
     running.world.containers[one["Id"]] = one
@@ -197,7 +199,7 @@ def test_a_lost_event_is_made_good_at_the_next_comparison(running: Running) -> N
 
 
 @pytest.mark.parametrize("running", ["image"], indirect=True)
-def test_it_ends_when_docker_does(running: Running) -> None:
+def test_the_registrar_ends_when_docker_does(running: Running) -> None:
     running.world.events.put(None)
     # The real one asks again a few times before it gives up, with growing pauses.
     for _ in range(20):
@@ -205,7 +207,7 @@ def test_it_ends_when_docker_does(running: Running) -> None:
     assert running.process.wait(timeout=30) == 1
 
 
-def test_one_takes_over_from_the_other_without_a_moment_in_between(registrator: Path, tmp_path: Path) -> None:
+def test_switching_the_registrars_engine_leaves_no_gap(registrator: Path, tmp_path: Path) -> None:
     world, one = World(), container()
     world.containers[one["Id"]] = one
     with running_world(world, tmp_path) as (socket, consul), (tmp_path / "log").open("wb") as log:

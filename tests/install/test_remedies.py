@@ -139,7 +139,7 @@ def follow(host: Host, line: Mapping[str, str], values: Mapping[str, str]) -> No
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_what_check_prints_leads_to_the_fix(cluster: Cluster, client: Host, upstream: Upstream, name: str) -> None:
+def test_the_remedy_of_check_repairs_a_client(cluster: Cluster, client: Host, upstream: Upstream, name: str) -> None:
     fault, server = FAULTS[name], cluster.server
     nobody = f"{server.address().rpartition('.')[0]}.250"
     client.run(fault.damage.replace("SERVER", server.name).replace("NOBODY", nobody), check=False)

@@ -43,7 +43,7 @@ def test_an_install_keeps_foreign_lines_of_the_environment(host: Host, before: t
     assert host.run(f"{DIG} consul.service.consul").stdout.strip() == host.address()
 
 
-def test_our_step_in_a_stop_of_consul_succeeds(host: Host) -> None:
+def test_the_packages_stop_command_in_consuls_unit_succeeds(host: Host) -> None:
     """A removal may take the drop-in that ignores its exit code while it runs, and would leave a failed unit."""
     assert host.run([f"/usr/lib/{NAME}/before-stop", "agent"], check=False).returncode == 0
 
@@ -104,7 +104,7 @@ def test_a_purge_leaves_nothing_running(host: Host) -> None:
     assert host.output(f"{DIG} {upstream.NAME}") == upstream.ADDRESS
 
 
-def test_consul_starts_without_us(host: Host) -> None:
+def test_consul_starts_without_the_package(host: Host) -> None:
     host.run("systemctl stop consul.service")
     assert f"/run/{NAME}" not in host.output("ps -eo args=")
     assert host.output("systemctl show --property=DropInPaths --value consul.service") == ""

@@ -204,7 +204,7 @@ def test_a_client_is_not_killed_before_a_server_can_sign_its_certificate(hosts, 
     client.wait_until(f"! test -e /run/{NAME}/consul-restart", 30)
 
 
-def test_apply_refuses_to_cost_the_quorum_and_is_the_way_out_without_one(servers):
+def test_apply_refuses_to_break_the_quorum_and_restarts_where_it_is_lost(servers):
     one, two, three = servers
     before = process(one)
     three.run("systemctl stop consul")

@@ -47,7 +47,9 @@ def test_the_file_has_no_digest_that_fips_refuses(host: Host, installer: Install
     assert algorithms == "8 8", "8 is SHA-256 (RFC 4880)"
 
 
-def test_an_install_prints_only_what_is_next_and_settles(host: Host, before: tree.Tree, installer: Installer) -> None:
+def test_an_install_prints_only_the_next_step_and_starts_the_units(
+    host: Host, before: tree.Tree, installer: Installer
+) -> None:
     result = Rpm(host).run("--upgrade", installer.target)
     assert result.output.strip().splitlines() == [NO_DOCKER, BLOCKS, NEXT]
     host.wait_until(lambda: is_settled(host), 30)
@@ -93,7 +95,7 @@ def test_an_erasure_leaves_nothing_running(host: Host) -> None:
 
 @pytest.mark.long
 @pytest.mark.timeout(900)
-def test_install_and_erasure_repeat(host: Host, before: tree.Tree, installer: Installer) -> None:
+def test_repeated_installs_and_erasures_leave_nothing(host: Host, before: tree.Tree, installer: Installer) -> None:
     for number in range(CYCLES):
         if number % 2:
             Rpm(host).run("--upgrade", installer.target)
@@ -109,7 +111,9 @@ def test_install_and_erasure_repeat(host: Host, before: tree.Tree, installer: In
 
 
 @pytest.mark.parametrize("backend", [pytest.param("fpm", marks=[pytest.mark.long, pytest.mark.needs("fpm")]), "nfpm"])
-def test_each_backend_s_rpm_does_the_same(host: Host, before: tree.Tree, backend: str, tmp_path: Path) -> None:
+def test_the_rpm_of_each_backend_installs_and_erases_cleanly(
+    host: Host, before: tree.Tree, backend: str, tmp_path: Path
+) -> None:
     built = build_variant(tmp_path, "rpm", backend=backend, settings=f'[package]\nrevision = "1.{backend}"')
     package = Installer(package=built, family=Family.RPM)
     package.install(host)

@@ -75,7 +75,7 @@ def test_a_killed_erasure_leaves_nothing_when_repeated(host: Host, before: tree.
     Rpm(host).run("--erase", NAME)
 
 
-def test_a_first_installation_cut_short_is_one_still(host: Host, installer: Installer) -> None:
+def test_a_repeated_first_installation_is_not_treated_as_an_upgrade(host: Host, installer: Installer) -> None:
     """The package is in rpm's books by then, and the repetition is called an upgrade."""
     host.put(FAKE, POWER_FAILURE, mode=0o755)
     host.run(f"mount --bind {FAKE} /usr/bin/systemctl")

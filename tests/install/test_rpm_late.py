@@ -58,7 +58,7 @@ def is_consul_ours(host: Host) -> bool:
     return host.run(f"{running} && {api}", check=False).returncode == 0
 
 
-def test_another_root_gets_the_package_in_silence(host: Host, installer: Installer) -> None:
+def test_an_install_into_another_root_prints_nothing(host: Host, installer: Installer) -> None:
     host.run(f"set -e\n{MAKE_ROOT}")
     before = host.tree()
     try:
@@ -80,19 +80,19 @@ def test_another_root_gets_the_package_in_silence(host: Host, installer: Install
     assert_nothing_runs(host, programs=STARTED)
 
 
-def test_without_consul_all_else_is_at_work(host: Host, installer: Installer) -> None:
+def test_without_consul_the_other_units_run(host: Host, installer: Installer) -> None:
     Rpm(host).run("--upgrade", installer.target)
     host.wait_until(lambda: is_settled(host), 30)
     assert host.output(f"{DIG} {OUTSIDE}") == OUTSIDE_ADDRESS
 
 
-def test_consul_that_comes_later_is_taken_up(host: Host) -> None:
+def test_a_consul_that_is_installed_later_is_started(host: Host) -> None:
     Rpm(host).run("--install", host.output(f"ls {CONSUL_REPOSITORY}/consul-*.rpm"))
     host.wait_until(lambda: is_consul_ours(host), 40)
     assert host.failed_units() == ""
 
 
-def test_dnsmasq_that_goes_is_named_and_taken_up_again(host: Host) -> None:
+def test_an_uninstalled_dnsmasq_is_reported_and_starts_once_reinstalled(host: Host) -> None:
     Rpm(host).run("--erase", "--nodeps", "dnsmasq")
     host.wait_until("! pgrep dnsmasq", 20)
     output = host.run([NAME, "check"], check=False)
@@ -105,7 +105,7 @@ def test_dnsmasq_that_goes_is_named_and_taken_up_again(host: Host) -> None:
     assert host.output(f"{DIG} {OUTSIDE} @{ADDRESS}") == OUTSIDE_ADDRESS
 
 
-def test_the_removal_of_dnsmasq_takes_us_along(host: Host) -> None:
+def test_removing_dnsmasq_removes_the_package(host: Host) -> None:
     Rpm(host).dnf("--setopt=clean_requirements_on_remove=False", "remove", "dnsmasq")
     assert Rpm(host).versions() == []
     assert_nothing_runs(host, programs=STARTED)
@@ -132,7 +132,7 @@ def baked(engine: docker.DockerClient, repository: str, installer: Installer) ->
         yield tag
 
 
-def test_an_image_with_the_package_boots_right(lab: Lab, baked: str, upstream: Upstream) -> None:
+def test_an_image_with_the_package_boots_healthy(lab: Lab, baked: str, upstream: Upstream) -> None:
     with lab.host(baked, name="rpm-image", resolv_conf=upstream.resolv_conf) as booted:
         booted.wait_until(lambda: is_settled(booted) and is_consul_ours(booted), 40)
         assert booted.failed_units() == ""

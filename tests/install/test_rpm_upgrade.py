@@ -96,7 +96,9 @@ def processes(host: Host) -> list[str]:
     return [Rpm(host).main_process(f"{unit}.service") for unit in ("consul", "dnsmasq")]
 
 
-def test_what_an_earlier_version_had_more_is_taken_back(host: Host, before: tree.Tree, installer: Installer) -> None:
+def test_an_upgrade_removes_the_files_and_units_that_it_no_longer_has(
+    host: Host, before: tree.Tree, installer: Installer
+) -> None:
     """A service of the old version's stays in Consul until Consul is told after the old files have gone."""
     Rpm(host).run("--upgrade", EVEN_EARLIER)
     host.put(CONFIG, host.file(CONFIG).text + "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
@@ -111,7 +113,9 @@ def test_what_an_earlier_version_had_more_is_taken_back(host: Host, before: tree
 
 
 @pytest.mark.parametrize("manager", ["rpm", "dnf"])
-def test_down_and_up_again_nothing_restarts(host: Host, installer: Installer, version: str, manager: str) -> None:
+def test_a_downgrade_and_an_upgrade_restart_nothing(
+    host: Host, installer: Installer, version: str, manager: str
+) -> None:
     assert "0" not in processes(host)
     running = processes(host)
     if manager == "rpm":
@@ -144,7 +148,7 @@ def down_and_up(host: Host, installer: Installer) -> None:
     Rpm(host).run("--upgrade", installer.target)
 
 
-def test_disabled_stays_disabled(host: Host, installer: Installer) -> None:
+def test_a_disabled_target_stays_disabled(host: Host, installer: Installer) -> None:
     host.run(["systemctl", "disable", "--now", TARGET])
     down_and_up(host, installer)
     assert not host.service(TARGET).is_enabled
@@ -152,7 +156,7 @@ def test_disabled_stays_disabled(host: Host, installer: Installer) -> None:
     host.run(["systemctl", "enable", "--now", TARGET])
 
 
-def test_masked_stays_masked(host: Host, installer: Installer) -> None:
+def test_a_masked_target_stays_masked(host: Host, installer: Installer) -> None:
     host.run(["systemctl", "disable", "--now", TARGET])
     host.run(["systemctl", "mask", TARGET])
     down_and_up(host, installer)

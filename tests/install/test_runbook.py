@@ -139,7 +139,7 @@ def test_a_server_leaves_for_good(hosts):
     assert new.output(f"systemctl show --property=ActiveState --value {NAME}-join.service") == "inactive"
 
 
-def test_a_survivor_recovers(hosts):
+def test_the_last_server_recovers_the_cluster(hosts):
     first, second, *_, client = hosts
     second.run(DIE)
     first.wait_until(lambda: not has_leader(first), 60)

@@ -87,7 +87,7 @@ def test_consul_never_starts_without_the_key_that_it_is_to_have(cluster: Cluster
     server.run("systemctl stop consul; systemctl reset-failed consul")
 
 
-def test_a_cluster_that_denies_by_default_begins(cluster: Cluster) -> None:
+def test_a_cluster_that_denies_by_default_starts(cluster: Cluster) -> None:
     server = cluster.server
     certificates(cluster)
     key = gossip_key(cluster)
@@ -256,7 +256,7 @@ def test_a_new_gossip_key_is_taken_after_a_restart(cluster: Cluster) -> None:
         ("chmod 0644 key.pem", f"KEY_FILE: users other than root and Consul can read {FOLDER}/key.pem"),
     ],
 )
-def test_what_is_wrong_is_reported_and_consul_runs_on(cluster: Cluster, change: str, said: str) -> None:
+def test_a_wrong_secret_is_reported_and_consul_keeps_running(cluster: Cluster, change: str, said: str) -> None:
     client, before = cluster.client, pid(cluster.client)
     client.run(f"cp -a {FOLDER} /root/kept && cd {FOLDER} && {change}")
     done = client.run([NAME, "apply"], check=False)

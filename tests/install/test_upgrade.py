@@ -68,7 +68,7 @@ def test_a_downgrade_works_as_well(host: Host, old: Path) -> None:
     assert host.failed_units() == ""
 
 
-def test_an_edited_conffile_survives_an_upgrade_and_ours_is_offered(host: Host, installer: Installer) -> None:
+def test_an_edited_conffile_survives_an_upgrade_beside_the_packaged_one(host: Host, installer: Installer) -> None:
     """Both sides changed it: dpkg would ask, and fail because nobody answers."""
     host.put(EDITED, host.file(EDITED).text + "server=/corp.example/192.0.2.53\n")
     assert f"keeping your {EDITED}" in Deb(host).apt("install", installer.target).output

@@ -50,7 +50,7 @@ def test_the_page_s_own_command_installs_the_package(client: Client, site: Site)
     client.host.wait_until(f"systemctl --quiet is-active {NAME}.target", 30)
 
 
-def test_the_keyring_package_takes_the_copied_files_over_without_a_question(client: Client, site: Site) -> None:
+def test_the_keyring_package_replaces_the_copied_files_without_a_prompt(client: Client, site: Site) -> None:
     client.apt("install", KEYRING)
     owner = client.host.output(["dpkg-query", "--search", KEY_PATH, f"/etc/apt/sources.list.d/{NAME}.sources"])
     assert owner.count(KEYRING + ":") == 2
@@ -117,7 +117,7 @@ def test_an_expired_key_is_refused_even_where_it_is_trusted(client: Client, site
         client.host.put(KEY_PATH, own)
 
 
-def test_an_index_past_its_day_is_refused(client: Client, site: Site, changed: Changed) -> None:
+def test_an_expired_index_is_refused(client: Client, site: Site, changed: Changed) -> None:
     def age(tree: Path) -> None:
         text = release(tree).read_text()
         old = re.sub(r"^Date: .*$", "Date: Sat, 06 Jun 2020 00:00:00 UTC\nValid-Until: Sat, 13 Jun 2020 00:00:00 UTC",
@@ -144,9 +144,7 @@ def test_a_tampered_package_is_refused(client: Client, site: Site, changed: Chan
     assert client.host.run(["dpkg", "--audit"]).output == ""
 
 
-def test_a_client_in_the_middle_of_an_update_still_gets_what_it_was_promised(
-    client: Client, site: Site, tmp_path: Path
-) -> None:
+def test_a_client_with_the_former_index_can_still_install(client: Client, site: Site, tmp_path: Path) -> None:
     """The old signed file beside the new indices: each that it names is still there by its hash."""
     client.serve(copied_halfway(site, tmp_path))
     client.host.run("rm -rf /var/lib/apt/lists/*")

@@ -126,9 +126,7 @@ def test_an_unsigned_package_is_refused(client: Client, site: Site, changed: Cha
     assert_refused(client, changed("new", strip), "is not signed")
 
 
-def test_a_client_in_the_middle_of_an_update_still_gets_what_it_was_promised(
-    client: Client, site: Site, tmp_path: Path
-) -> None:
+def test_a_client_with_the_former_index_can_still_install(client: Client, site: Site, tmp_path: Path) -> None:
     """The old signed file beside the new lists: each that it names is still there by its checksum."""
     client.serve(copied_halfway(site, tmp_path))
     client.host.run("rm -rf /var/cache/dnf/consul-docker-host*")
@@ -161,7 +159,7 @@ def test_the_change_of_keys_comes_with_the_keyring_package(client: Client, site:
     assert client.host.file(KEY_PATH).text == site.keys.public("old", "new")
 
 
-def test_who_comes_during_the_change_gets_both_keys(client: Client, site: Site) -> None:
+def test_a_new_client_gets_both_keys_during_a_key_change(client: Client, site: Site) -> None:
     forget(client)
     client.dnf("remove", NAME, KEYRING)
     client.host.run(f"rm -f {KEY_PATH}* /etc/yum.repos.d/{NAME}.repo*")

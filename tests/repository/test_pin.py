@@ -100,7 +100,7 @@ def test_the_administrator_s_exclusions_stay(host, key):
 
 
 @pytest.mark.family("rpm")
-def test_with_both_keys_taken_the_pin_says_what_to_do(host):
+def test_the_pin_prints_a_remedy_if_both_exclusion_keys_are_in_use(host):
     host.client.host.run("printf '%s\\n' exclude=a excludepkgs=b >>/etc/dnf/dnf.conf")
     refused = pin(host, "2.0", check=False)
     assert refused.returncode == 1
