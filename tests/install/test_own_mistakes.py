@@ -10,7 +10,7 @@ import pytest
 from consul_docker_host.commands.acceptance import run_acceptance
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
-from consul_docker_host.core.run import find_program
+from consul_docker_host.core.programs import find_validator
 from consul_docker_host.settings.sources import Given, project_file
 from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from consul_docker_host.verify import parsers
@@ -133,10 +133,10 @@ CAUSE_LINES, CLOSING_LINES = 14, 4
 
 @pytest.fixture
 def project(tmp_path, monkeypatch, engine):
-    def find(name, first=()):
-        return None if name == "dnsmasq" else find_program(name)
+    def find(name):
+        return None if name == "dnsmasq" else find_validator(name)
 
-    monkeypatch.setattr(parsers, "find_program", find)
+    monkeypatch.setattr(parsers, "find_validator", find)
     monkeypatch.setattr(parsers, "was_accepted", lambda _: False)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv(VARIABLE, VERSION)
