@@ -211,7 +211,7 @@ def assert_is_what_it_was(host: Host, layout: Layout, *, at: str) -> None:
 
 
 def layouts() -> list[Any]:
-    """Return the layouts as parameters; those outside the short form need --long."""
+    """Return the layouts as parameters."""
     return [pytest.param(layout, id=name) for name, layout in LAYOUTS.items()]
 
 

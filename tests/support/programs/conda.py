@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import shutil
 import tempfile
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -55,15 +56,22 @@ class Program:
 
     def _install(self, package: str, target: Path) -> None:
         """Install the package in a temporary environment and keep its program."""
-        need("micromamba")
-        with tempfile.TemporaryDirectory(prefix=f"{self.name}-") as folder:
-            create = ("micromamba", "create", "--yes", "--no-deps", f"--root-prefix={folder}", f"--prefix={folder}/env")
-            run.run(
-                [*create, "--override-channels", "--channel=conda-forge", package],
-                env=run.network_environment(),
-                hint=f"check that the channel is reachable: micromamba search --channel conda-forge {self.name}",
-            )
-            shutil.copyfile(Path(folder, "env", "bin", self.name), target)
+        with environment_with(self.name, "--no-deps", package) as prefix:
+            shutil.copyfile(prefix / "bin" / self.name, target)
+
+
+@contextmanager
+def environment_with(name, *arguments):
+    """Give the directory of a temporary environment, which micromamba has made with these arguments."""
+    need("micromamba")
+    with tempfile.TemporaryDirectory(prefix=f"{name}-") as folder:
+        create = ("micromamba", "create", "--yes", f"--root-prefix={folder}", f"--prefix={folder}/env")
+        run.run(
+            [*create, "--override-channels", "--channel=conda-forge", *arguments],
+            env=run.network_environment(),
+            hint=f"check that the channel is reachable: micromamba search --channel conda-forge {name}",
+        )
+        yield Path(folder, "env")
 
 
 COMPOSE = Program(

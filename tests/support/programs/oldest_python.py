@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import tempfile
-from pathlib import Path
-
 from consul_docker_host.core import run
 from consul_docker_host.core.workspace import built_once, cache_folder
 from consul_docker_host.testbed.consul_binary import architecture
 from consul_docker_host.testbed.images import put_file
-from tests.support.needs import need
+from tests.support.programs.conda import environment_with
 
 NAME, VERSION = "python", "3.9.23"
 
@@ -19,14 +16,8 @@ def cached_name():
 
 
 def fetch(target):
-    need("micromamba")
-    with tempfile.TemporaryDirectory(prefix=f"{NAME}-") as folder:
-        create = ("micromamba", "create", "--yes", f"--root-prefix={folder}", f"--prefix={folder}/env")
-        wanted = ("--override-channels", "--channel=conda-forge", f"{NAME}=={VERSION}")
-        run.run([*create, *wanted], env=run.network_environment(), timeout=600)
-        run.run(
-            ["tar", "--create", f"--file={target}", "--exclude=site-packages", "bin", "lib"], cwd=Path(folder, "env")
-        )
+    with environment_with(NAME, f"{NAME}=={VERSION}") as prefix:
+        run.run(["tar", "--create", f"--file={target}", "--exclude=site-packages", "bin", "lib"], cwd=prefix)
 
 
 def install(host):

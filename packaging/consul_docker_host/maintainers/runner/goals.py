@@ -12,7 +12,7 @@ import yaml
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.maintainers.runner import budget
 from consul_docker_host.maintainers.runner.choices import DEFAULT
-from consul_docker_host.maintainers.runner.shards import HOUR, seconds_of, shard_seconds
+from consul_docker_host.maintainers.runner.shards import HOUR, file_of, seconds_of, shard_seconds
 from consul_docker_host.maintainers.runner.suites import EVERYTHING, SUITES, workers_of_suites
 from consul_docker_host.maintainers.runner.times import PLAIN, RUNS, Times, read_times
 
@@ -100,7 +100,7 @@ def on_one_distribution(groups: Mapping[str, float]) -> dict[str, float]:
     """Return the seconds of each file, on the distribution where it takes longest."""
     files: dict[str, float] = {}
     for group, seconds in groups.items():
-        file = group.rpartition(" ")[2]
+        file = file_of(group)
         files[file] = max(files.get(file, 0.0), seconds)
     return files
 

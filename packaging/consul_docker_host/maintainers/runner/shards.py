@@ -74,6 +74,11 @@ def group_of(nodeid: str) -> str:
     return f"{match.group(1)} {file}" if match else file
 
 
+def file_of(group: str) -> str:
+    """Return the file of a group, without its distribution."""
+    return group.rpartition(" ")[2]
+
+
 @functools.cache
 def distribution_names() -> str:
     """Return a pattern that matches every distribution's name."""

@@ -31,7 +31,7 @@ from consul_docker_host.maintainers.runner.results import (
     step_result,
 )
 from consul_docker_host.maintainers.runner.scratch import in_memory
-from consul_docker_host.maintainers.runner.shards import NEXT, Part, flavour_times, next_parts, parts_of
+from consul_docker_host.maintainers.runner.shards import NEXT, Part, file_of, flavour_times, next_parts, parts_of
 from consul_docker_host.maintainers.runner.summary import conclude
 from consul_docker_host.maintainers.runner.times import (
     passed_groups,
@@ -335,7 +335,8 @@ def run_suites(
     wanted = [name for name in names if parts is None or name in parts]
     together = min(choice.at_once, max(1, len(set(wanted) & set(SUITES))))
     choice = replace(choice, at_once=together)
-    begin, results, commit = time.monotonic(), {}, clean_commit(work.root)
+    begin, results = time.monotonic(), {}
+    commit = clean_commit(work.root) if choice.is_long else ""
     if choice.junit:
         for name in wanted:
             report_file(choice.junit, name).unlink(missing_ok=True)
@@ -410,7 +411,7 @@ def shard_parts(work: Workspace, names: Sequence[str], choice: Choice) -> dict[s
     if choice.shard != NEXT:
         return parts_of(choice.shard, times, workers_of_suites(), names)
     for name in set(names) & set(SUITES):
-        known = {group.rpartition(" ")[2] for group in times.setdefault(name, {})}
+        known = {file_of(group) for group in times.setdefault(name, {})}
         files = (path for folder in SUITES[name].folders for path in (work.root / "tests" / folder).rglob("test_*.py"))
         times[name] |= dict.fromkeys({str(path.relative_to(work.root)) for path in files} - known, 0.0)
     passed = passed_groups(work)

@@ -17,6 +17,7 @@ from consul_docker_host.core.checkout import clean_commit
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace, write_text
 from consul_docker_host.maintainers.runner.results import SuiteResult
+from consul_docker_host.maintainers.runner.shards import file_of
 
 Times = dict[str, dict[str, float]]
 HEAD = """\
@@ -156,5 +157,5 @@ def rewrite_times(work: Workspace, suites: tuple[str, ...]) -> tuple[str, ...]:
 
 def _existing(work: Workspace, groups: Mapping[str, Any]) -> dict[str, Any]:
     """Return the groups without those whose file is gone."""
-    files = {group: group.rpartition(" ")[2] for group in groups}
+    files = {group: file_of(group) for group in groups}
     return {group: groups[group] for group, file in files.items() if "/" not in file or (work.root / file).exists()}
