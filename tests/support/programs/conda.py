@@ -56,18 +56,18 @@ class Program:
 
     def _install(self, package: str, target: Path) -> None:
         """Install the package in a temporary environment and keep its program."""
-        with environment_with(self.name, "--no-deps", package) as prefix:
+        with environment_with(self.name, package, "--no-deps") as prefix:
             shutil.copyfile(prefix / "bin" / self.name, target)
 
 
 @contextmanager
-def environment_with(name, *arguments):
-    """Give the directory of a temporary environment, which micromamba has made with these arguments."""
+def environment_with(name, package, *options):
+    """Give the directory of a temporary environment, in which micromamba has installed a package."""
     need("micromamba")
     with tempfile.TemporaryDirectory(prefix=f"{name}-") as folder:
-        create = ("micromamba", "create", "--yes", f"--root-prefix={folder}", f"--prefix={folder}/env")
+        create = ("micromamba", "create", "--yes", *options, f"--root-prefix={folder}", f"--prefix={folder}/env")
         run.run(
-            [*create, "--override-channels", "--channel=conda-forge", *arguments],
+            [*create, "--override-channels", "--channel=conda-forge", package],
             env=run.network_environment(),
             hint=f"check that the channel is reachable: micromamba search --channel conda-forge {name}",
         )
