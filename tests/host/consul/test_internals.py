@@ -170,13 +170,17 @@ def test_maintenance_is_known_by_the_ids_of_its_checks(server):
 
 
 @pytest.mark.slow
-def test_an_agent_takes_the_name_of_a_member_that_has_left(server, join):
-    with join("departed") as client:
-        client.api.call("PUT", "agent/leave")
-    # While it is still leaving, its name is not free.
-    wait_for(lambda: member(server, "departed")["Status"] == 3, "it has not left")
-    with join("departed", **{disposable.SETTING: disposable.TEMPORARY_TIMEOUT}):
-        wait_for(lambda: disposable.is_marked(member(server, "departed")), "the name is not taken")
+def test_an_agent_takes_the_name_of_a_member_that_has_left(rendered, tmp_path):
+    # Gossip announces a leave only four times. In the shared cluster, all four may go to other tests' killed agents.
+    with agent(new_host(rendered, tmp_path / "server"), "server", server=True, bootstrap=True) as server:
+        joining = {"retry_join": [server.gossip]}
+        with agent(new_host(rendered, tmp_path / "old"), "departed", **joining) as client:
+            client.api.call("PUT", "agent/leave")
+        # While it is still leaving, its name is not free.
+        wait_for(lambda: member(server, "departed")["Status"] == 3, "it has not left")
+        joining[disposable.SETTING] = disposable.TEMPORARY_TIMEOUT
+        with agent(new_host(rendered, tmp_path / "new"), "departed", **joining):
+            wait_for(lambda: disposable.is_marked(member(server, "departed")), "the name is not taken")
 
 
 def test_a_reload_switches_the_dns_cache_off(server, join):
