@@ -19,11 +19,10 @@ from consul_docker_host.core.workspace import ROOT, Workspace
 from tests.deploy.kit import CDH
 from tests.support.containers import application
 from tests.support.figures import OWN, compare, in_turn, tell
-from tests.support.inventory import new_key
+from tests.support.inventory import new_key, write_ssh_config
 from tests.support.packages import NAME
 
 GOAL, BY_HAND = 2.5, "by hand over ssh"
-SSH_CONFIG = "User root\nIdentityFile {0}/key\nUserKnownHostsFile {0}/known_hosts\nStrictHostKeyChecking accept-new\n"
 PROJECT = '[package]\nversion = "1.{0}.0"\n\n[[applications]]\nname = "shop"\ndirectory = "shop"\n'
 COMPOSE = """services:
   web:
@@ -88,10 +87,8 @@ class Site:
 def site(lab, upstream, installer, tmp_path):
     """Give a cluster on which both projects serve."""
     image, key = application.ready_with_ssh(lab, installer), new_key(tmp_path)
-    (tmp_path / "ssh_config").write_text(SSH_CONFIG.format(tmp_path))
-    for name in ("shop", "group_data"):
-        (tmp_path / name).mkdir()
-    (tmp_path / "group_data/all.py").write_text(f"ssh_config_file = '{tmp_path}/ssh_config'\n")
+    write_ssh_config(tmp_path)
+    (tmp_path / "shop").mkdir()
     with ExitStack() as stack:
         server, *clients = hosts = [
             stack.enter_context(lab.host(image, name=name, resolv_conf=upstream.resolv_conf))

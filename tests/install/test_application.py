@@ -24,7 +24,7 @@ from tests.support import members
 from tests.support.containers import application
 from tests.support.containers.application import GUIDE, Consumer, reboot
 from tests.support.documented import is_shown, replaced, steps
-from tests.support.inventory import new_key
+from tests.support.inventory import new_key, write_ssh_config
 from tests.support.machines.hosts import image_tar
 from tests.support.packages import NAME
 
@@ -42,7 +42,6 @@ cdh() {{ "$PYTHON" {CDH[0]} '{CDH[1]}' "$@"; }}
 scp() {{ command scp -F ssh_config "$@"; }}
 docker() {{ [ "$1" = pull ] || ssh -F ssh_config "$ENGINE" docker "$@"; }}
 """
-SSH_CONFIG = "User root\nIdentityFile {0}/key\nUserKnownHostsFile {0}/known_hosts\nStrictHostKeyChecking accept-new\n"
 DEPLOY = "cdh deploy --inventory fleet.py"
 # The package keeps its version, so only its content differs.
 BREAK = """echo '    command: [/bin/sh, -c, "echo no database; exit 3"]' >>shop/compose.yaml; cdh build"""
@@ -170,10 +169,7 @@ def workstation(hosts, changes, tmp_path_factory):
         host.run("sed -i s/nginx:1.28/nginx:1.29/ /root/shop/compose.yaml")
         for version in ("1.29", "1.30"):
             load_server(host, version, "slow")
-    (directory / "ssh_config").write_text(SSH_CONFIG.format(directory))
-    (directory / "group_data").mkdir()
-    data = f"ssh_config_file = '{directory}/ssh_config'\ncdh_patience = {round(scaled(30))}\n"
-    (directory / "group_data/all.py").write_text(data)
+    write_ssh_config(directory, cdh_patience=round(scaled(30)))
     environment = {"PYTHON": sys.executable, "PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode}
     environment |= {"ENGINE": hosts["host-1"].address(), VARIABLE: VERSION}
 

@@ -29,7 +29,7 @@ from tests.support.containers import database
 from tests.support.containers.application import Consumer, ready_with_ssh
 from tests.support.containers.database import REGISTRY
 from tests.support.documented import block_with, is_shown, replaced, steps
-from tests.support.inventory import new_key
+from tests.support.inventory import new_key, write_ssh_config
 from tests.support.packages import NAME
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
@@ -43,7 +43,6 @@ docker() {{
     if [ "$1" = build ]; then tar -C "$4" -c . | ssh "$ENGINE" docker "${{@:1:3}}" -; else ssh "$ENGINE" docker "$@"; fi
 }}
 """
-SSH_CONFIG = "User root\nIdentityFile {0}/key\nUserKnownHostsFile {0}/known_hosts\nStrictHostKeyChecking accept-new\n"
 DEPLOY = "cdh deploy --inventory fleet.py"
 DOCKER_CONFIG = "/root/.docker/config.json"
 ROOTS_OWN = {"detachKeys": "ctrl-x,x", "auths": {"other.example.com": {"auth": "b3RoZXI6b3RoZXI="}}}
@@ -152,9 +151,7 @@ def site(lab, upstream, installer, tmp_path_factory):
         database.load(registry, "python:3.13-slim", hosts["engine"])
         addresses = {f"10.0.0.{number}": host.address() for number, host in enumerate(hosts.values(), 1)}
         (project / "fleet.py").write_text(replaced((project / "fleet.py").read_text(), addresses))
-        (project / "ssh_config").write_text(SSH_CONFIG.format(project))
-        (project / "group_data").mkdir()
-        (project / "group_data/all.py").write_text(f"ssh_config_file = '{project}/ssh_config'\n")
+        write_ssh_config(project)
         site = Site(**hosts, project=project, password=password, addresses=addresses)
         site.shell("for host in 10.0.0.1 10.0.0.2 10.0.0.3; do ssh $host true; done")
         site.follow("mkdir -m 700 secrets", stdin=f"{password}\n")

@@ -17,6 +17,22 @@ def new_key(folder: Path) -> str:
     return (folder / "key.pub").read_text()
 
 
+def write_ssh_config(directory: Path, **data: Any) -> None:
+    """Let ssh and pyinfra log in as root with the directory's key, and give all hosts this further data."""
+    config = directory / "ssh_config"
+    config.write_text(
+        f"User root\nIdentityFile {directory}/key\n"
+        f"UserKnownHostsFile {directory}/known_hosts\nStrictHostKeyChecking accept-new\n"
+    )
+    write_group_data(directory, {"ssh_config_file": str(config), **data})
+
+
+def write_group_data(directory: Path, data: Mapping[str, Any]) -> None:
+    """Write the data of all hosts."""
+    (directory / "group_data").mkdir(exist_ok=True)
+    (directory / "group_data" / "all.py").write_text("".join(f"{key} = {value!r}\n" for key, value in data.items()))
+
+
 def write_inventory(folder: Path, *, servers: Hosts, clients: Hosts, shared: Mapping[str, Any], packages: Path) -> Path:
     """Write the hosts with their own data, and the data of all; return the inventory's path."""
     base = {
@@ -28,8 +44,7 @@ def write_inventory(folder: Path, *, servers: Hosts, clients: Hosts, shared: Map
         **shared,
     }
     role = {"cdh_role": "server", "cdh_bootstrap_expect": len(servers)}
-    (folder / "group_data").mkdir(exist_ok=True)
-    (folder / "group_data" / "all.py").write_text("".join(f"{key} = {value!r}\n" for key, value in base.items()))
+    write_group_data(folder, base)
     inventory = folder / "fleet.py"
     inventory.write_text(
         f"servers = ({[(name, dict(data)) for name, data in servers.items()]!r}, {role!r})\n"
