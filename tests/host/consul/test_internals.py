@@ -1,6 +1,7 @@
 """Real agents have the undocumented fields, files and behaviours of docs/concepts/consul-internals.md."""
 
 import contextlib
+import io
 import json
 import os
 import signal
@@ -15,7 +16,7 @@ import pytest
 from consul_docker_host.testbed.speed import scaled
 from host_program import restarts
 from host_program.cli import config as config_command
-from host_program.cluster import acl, retirement
+from host_program.cluster import acl, retirement, snapshot
 from host_program.consul import access, disposable, mixed, quorum, running
 from host_program.consul.admin import maintenance
 from host_program.consul.admin_agent import free_port
@@ -181,6 +182,22 @@ def test_an_agent_takes_the_name_of_a_member_that_has_left(rendered, tmp_path):
         joining[disposable.SETTING] = disposable.TEMPORARY_TIMEOUT
         with agent(new_host(rendered, tmp_path / "new"), "departed", **joining):
             wait_for(lambda: disposable.is_marked(member(server, "departed")), "the name is not taken")
+
+
+@pytest.mark.slow
+def test_the_leader_gives_a_snapshot_right_after_a_server_was_removed(rendered, tmp_path):
+    # Nothing else writes to Raft's log, and the second server never gets a vote.
+    quiet = {"server": True, "disable_coordinates": True, "autopilot": {"server_stabilization_time": "1h"}}
+    with (
+        agent(new_host(rendered, tmp_path / "leader"), "leader", bootstrap=True, **quiet) as leader,
+        agent(new_host(rendered, tmp_path / "second"), "second", retry_join=[leader.gossip], **quiet),
+    ):
+        wait_for(lambda: len(leader.api.items("catalog/service/consul")) == 2, "not in the catalog")
+        leader.api.call("DELETE", f"operator/raft/peer?id={member(leader, 'second')['Tags']['id']}")
+        file = io.BytesIO()
+        snapshot.download(leader.api, file, is_stale=False)
+    file.seek(0)
+    snapshot.verify(file)
 
 
 def test_a_reload_switches_the_dns_cache_off(server, join):

@@ -75,14 +75,13 @@ def download(agent: Client, file: IO[bytes], *, is_stale: bool) -> None:
 
 
 def _catch_up(agent: Client) -> bool:
-    """Return whether the agent is a follower that has applied every change acknowledged before this call."""
-    if agent.read("agent/self").text("Stats", "raft", "state") != "Follower":
-        return False
-    # The transaction leaves no key, and its answer has its place in the log.
+    """Write to Raft's log, and return whether the agent is a follower that has applied the log up to there."""
+    # The transaction leaves no key, and its answer has its place in the log. The leader needs it too: Raft takes no
+    # snapshot while the log's last entry is a change of servers.
     key = f"{PROGRAM}/backup"
     steps = [{"KV": {"Verb": "set", "Key": key, "Value": "MQ=="}}, {"KV": {"Verb": "delete", "Key": key}}]
     status, body = agent.request("PUT", "txn", json.dumps(steps).encode())
-    if status != http.OK:
+    if status != http.OK or agent.read("agent/self").text("Stats", "raft", "state") != "Follower":
         return False
     index = json.loads(body)["Results"][0]["KV"]["ModifyIndex"]
 
