@@ -32,9 +32,8 @@ def host(lab, base):
     ],
 )
 def test_code_and_streams_equal_those_of_docker_exec(host, command):
-    argv, environment = ["sh", "-c", command], {"GIVEN": "a 'b' $c"}
-    expected = execute(host.container, argv, environment=environment)
-    assert run_in(host.container, argv, seconds=60, environment=environment) == expected
+    argv = ["sh", "-c", command]
+    assert run_in(host.container, argv, seconds=60) == execute(host.container, argv)
 
 
 def test_a_program_in_the_background_does_not_write_into_a_later_answer(host):

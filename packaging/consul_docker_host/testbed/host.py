@@ -43,11 +43,12 @@ class Host(Machine):
         __tracebackhide__ = True
         argv = ["sh", "-c", command] if isinstance(command, str) else list(command)
         bounded = ["timeout", "--kill-after=5", f"{scaled(seconds):g}", *argv]
-        if user:
+        # The open shell could pass an environment only as arguments, which would show a token to every user.
+        if user or environment:
             code, out, error = execute(self.container, bounded, user=user, environment=environment)
         else:
             limit = scaled(seconds) + EXIT_SECONDS
-            code, out, error = run_in(self.container, bounded, seconds=limit, environment=environment)
+            code, out, error = run_in(self.container, bounded, seconds=limit)
         result = Result(
             argv=tuple(argv),
             returncode=code,

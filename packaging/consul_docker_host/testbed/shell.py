@@ -12,7 +12,7 @@ import select
 import shlex
 import threading
 import uuid
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from docker.models.containers import Container
@@ -84,14 +84,11 @@ class Shell:
         return data
 
 
-def run_in(
-    container: Container, argv: Sequence[str], *, seconds: float, environment: Mapping[str, str] | None = None
-) -> tuple[int, bytes, bytes]:
+def run_in(container: Container, argv: Sequence[str], *, seconds: float) -> tuple[int, bytes, bytes]:
     """Run a program as root, and return its exit code and its two streams; it must end itself within ``seconds``."""
-    before = ["env", *(f"{name}={value}" for name, value in environment.items())] if environment else []
     shell = _idle_shell(container) or Shell(container)
     try:
-        result = shell.run([*before, *argv], seconds)
+        result = shell.run(argv, seconds)
     except TimeoutError:
         raise BuildError(f"{container.name}: no answer within {seconds:g} s to {shlex.join(argv)}") from None
     except BaseException:
