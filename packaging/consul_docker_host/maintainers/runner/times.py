@@ -46,18 +46,13 @@ def results_folder(work: Workspace) -> Path:
 
 def read_times(work: Workspace, *, is_long: bool = False) -> Times:
     """Return the seconds of each group by its suite; a group without a long time counts with its short one."""
-    long = _long_times(work) if is_long else {}
-    return {suite: groups | long.get(suite, {}) for suite, groups in _read(times_file(work)).items()}
-
-
-def _long_times(work: Workspace) -> Times:
-    path = times_file(work, is_long=True)
-    return _read(path) if path.exists() else {}
+    long = _long_entries(work) if is_long else {}
+    return {suite: _times(table | long.get(suite, {})) for suite, table in _entries(times_file(work)).items()}
 
 
 def _long_entries(work: Workspace) -> dict[str, dict[str, Any]]:
     path = times_file(work, is_long=True)
-    return tomllib.loads(path.read_text(encoding="utf-8")) if path.exists() else {}
+    return _entries(path) if path.exists() else {}
 
 
 def passed_groups(work: Workspace) -> set[str]:
@@ -73,14 +68,21 @@ def _seconds(entry: Any) -> float:
     return float(entry["seconds"] if isinstance(entry, dict) else entry)
 
 
-def _read(path: Path) -> Times:
+def _times(table: Mapping[str, Any]) -> dict[str, float]:
+    return {group: _seconds(entry) for group, entry in table.items()}
+
+
+def _entries(path: Path) -> dict[str, dict[str, Any]]:
+    """Return the entries of each suite as they are written; BuildError unless each has its seconds."""
     try:
         tables = tomllib.loads(path.read_text(encoding="utf-8"))
-        return {suite: {group: _seconds(entry) for group, entry in table.items()} for suite, table in tables.items()}
+        for table in tables.values():
+            _times(table)
     except (OSError, AttributeError, KeyError, TypeError, ValueError) as error:
         raise BuildError(
             f"{path}: {error}", hint="./inv test.times writes it, after a run of ./inv test --all"
         ) from error
+    return tables
 
 
 def times_text(times: Mapping[str, Mapping[str, Any]], head: str = HEAD) -> str:
