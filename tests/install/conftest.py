@@ -22,14 +22,15 @@ from tests.support.containers.upstream import Upstream, running_upstream
 from tests.support.fixtures import engine, lab
 from tests.support.packages import Installer, built_package, wait_for_consul
 from tests.support.programs.registrator import standin_program
-from tests.support.schedule import pytest_xdist_make_scheduler
+from tests.support.schedule import pytest_runtest_protocol, pytest_xdist_make_scheduler
 from tests.support.selection import leave_out_by_marks, parametrize_distribution
 from tests.support.variants import earlier_version
 
 if TYPE_CHECKING:
     import docker
 
-__all__ = ["engine", "lab", "pytest_xdist_make_scheduler"]  # pytest finds fixtures and hooks here
+# pytest finds fixtures and hooks here.
+__all__ = ["engine", "lab", "pytest_runtest_protocol", "pytest_xdist_make_scheduler"]
 
 HERE = Path(__file__).resolve().parent
 

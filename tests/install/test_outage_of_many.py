@@ -2,7 +2,7 @@
 
 The clients have no systemd (light_clients.py). They run the package's own search for a leader, and restart their agents
 without validating and rendering, so that the restarts come no later than on whole hosts.
-The agents fill two cores; on such a machine, run this file alone.
+The agents fill two cores, so tests/support/schedule.py runs no other test beside this one.
 """
 
 from __future__ import annotations

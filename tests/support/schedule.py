@@ -6,14 +6,20 @@ test would go to any worker. This is the only place for the remedy.
 
 from __future__ import annotations
 
+import fcntl
 import functools
+from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 from xdist.scheduler import LoadScopeScheduling  # type: ignore[import-untyped]
 
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.maintainers.runner.shards import group_of
+from consul_docker_host.maintainers.runner.shards import file_of, group_of
 from consul_docker_host.maintainers.runner.times import read_times, times_file
+
+# These files fill two cores by themselves. They come last, and wait until no other worker runs a test.
+ALONE = frozenset({"tests/install/test_outage_of_many.py"})
 
 
 class DistributionScheduling(LoadScopeScheduling):  # type: ignore[misc]
@@ -39,8 +45,19 @@ def recorded_seconds(*, is_long: bool) -> dict[str, float]:
 
 
 def seconds_of(group: str, tests: int, times: dict[str, float]) -> float:
-    """Return how long a group takes: as recorded, else a second for each of its tests."""
-    return times.get(group, float(tests))
+    """Return how long a group takes: as recorded, else a second for each of its tests; 0 for one that comes last."""
+    return 0.0 if file_of(group) in ALONE else times.get(group, float(tests))
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Keep other workers' tests away from those in ALONE; the wait does not count against a test's timeout."""
+    if not hasattr(item.config, "workerinput"):
+        return (yield)
+    # xdist gives each worker a directory in that of the run.
+    with (Path(item.config.option.basetemp).parent / "alone.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX if item.nodeid.partition("::")[0] in ALONE else fcntl.LOCK_SH)
+        return (yield)
 
 
 @pytest.hookimpl(optionalhook=True)
