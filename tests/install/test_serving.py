@@ -205,7 +205,8 @@ def test_look_ups_wait_for_a_restart_on_their_own_host(hosts, consumer, name, re
     hosts[name].run(restart)
     wait_for(own, services)
     time.sleep(3)
-    assert [each for each in own.since(begin) if each["answers"] != [each["target"]]] == []
+    wrong = [each for each in own.since(begin) if each["answers"] != [each["target"]]]
+    assert wrong == [], "\n".join(f"after {each['at'] - begin:.1f} s: {each}" for each in wrong)
 
 
 def test_a_client_that_shuts_down_leaves_its_cluster(hosts):
