@@ -14,7 +14,14 @@ import pytest
 
 from tests.support.containers.publishing import SETTINGS
 from tests.support.machines.guest import Guest
-from tests.support.machines.hosts import Uplink, ask_check, ifupdown, wait_for_leader, wait_for_registrator
+from tests.support.machines.hosts import (
+    Uplink,
+    ask_check,
+    ifupdown,
+    wait_for_leader,
+    wait_for_registrator,
+    wait_for_resolver,
+)
 from tests.support.programs.docker_release import PROGRAMS, VERSION, docker_folder
 from tests.vm.conftest import Lab
 
@@ -40,6 +47,7 @@ def host(lab: Lab) -> Iterator[Guest]:
     guest = lab.guest(replace(plan, files={**plan.files, **programs}))
     assert guest.wait_for_boot() == "running", guest.report()
     wait_for_leader(guest)
+    wait_for_resolver(guest)
     yield guest
     guest.cut_power()
 

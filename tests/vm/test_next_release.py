@@ -20,6 +20,7 @@ from tests.support.machines.hosts import (
     start_web,
     wait_for_leader,
     wait_for_registrator,
+    wait_for_resolver,
 )
 from tests.support.packages import ADDRESS, NAME
 from tests.vm.conftest import Lab
@@ -36,6 +37,7 @@ def host(lab: Lab) -> Iterator[Guest]:
     guest = lab.guest(plan)
     assert guest.wait_for_boot() == "running", guest.report()
     wait_for_leader(guest)
+    wait_for_resolver(guest)
     yield guest
     guest.cut_power()
 

@@ -18,6 +18,7 @@ from tests.support.machines.hosts import (
     load_tiny_image,
     wait_for_leader,
     wait_for_registrator,
+    wait_for_resolver,
 )
 from tests.support.machines.selinux import LOG, enforcing
 from tests.support.packages import ADDRESS, NAME
@@ -40,7 +41,7 @@ def settle(guests: Sequence[Guest]) -> None:
         assert guest.wait_for_boot(seconds=BOOT_SECONDS) == "running", guest.report()
         wait_for_leader(guest)
         wait_for_registrator(guest)
-        guest.wait_until(f"grep -qF {ADDRESS} /etc/resolv.conf", 120, what="the resolver uses dnsmasq")
+        wait_for_resolver(guest)
 
 
 @pytest.fixture(scope="module")

@@ -159,6 +159,11 @@ def wait_for_registrator(guest: Guest, seconds: float = SETTLED_SECONDS) -> None
     guest.wait_until(asked, seconds, what="Registrator")
 
 
+def wait_for_resolver(guest: Guest) -> None:
+    """Wait for our line in a plain resolv.conf: a first boot on one processor may end before it is added."""
+    guest.wait_until(f"grep -qF {ADDRESS} /etc/resolv.conf", 120, what="the resolver uses dnsmasq")
+
+
 def ask_check(guest: Guest) -> list[dict[str, str]]:
     """Return the links of the guest's check, which waits longer for programs than on a machine that is not emulated."""
     output = guest.run(f"CONSUL_DOCKER_HOST_PATIENCE=10 {NAME} check --json", check=False, seconds=180)
