@@ -229,7 +229,9 @@ def test_a_signature_reaches_the_server_and_no_command_line(plan, site, host, ca
     assert "hidden" not in failed.output + (host.folder / "commands").read_text()
 
 
-@pytest.mark.parametrize(("scheme", "shell"), [("s3", "sh"), ("s3", "bash"), ("gs", "sh")])
+@pytest.mark.parametrize(
+    ("scheme", "shell"), [("s3", "sh"), pytest.param("s3", "bash", marks=pytest.mark.slow), ("gs", "sh")]
+)
 def test_a_private_bucket_is_read_with_the_instance_s_role(plan, site, host, scheme, shell):
     host.has("apt-get")
     cloud = ["unshare", "--map-root-user", "--net", sys.executable, "-B", bucket.__file__, str(site.folder.parent)]

@@ -33,9 +33,13 @@ def name_of(path: Path) -> str:
     return str(path.relative_to(ROOT))
 
 
-def imported(path: Path) -> Iterator[str]:
+def nodes_of(path: Path) -> list[ast.AST]:
+    return list(ast.walk(ast.parse(path.read_text(encoding="utf-8"))))
+
+
+def imported(nodes: list[ast.AST]) -> Iterator[str]:
     """Yield what a module imports, also within functions."""
-    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+    for node in nodes:
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module:
@@ -70,8 +74,9 @@ def test_upper_layers_take_the_settings_only_to_make_plans(graph):
 @pytest.mark.parametrize("path", SOURCES, ids=name_of)
 def test_one_module_alone_starts_programs(path: Path) -> None:
     doors = {"subprocess", "pty", "os.system", "os.popen", "os.spawnl", "os.posix_spawn", "asyncio.subprocess"}
-    used = set(imported(path))
-    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+    nodes = nodes_of(path)
+    used = set(imported(nodes))
+    for node in nodes:
         if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id in {"os", "asyncio"}:
             used.add(f"{node.value.id}.{node.attr}")
         if isinstance(node, ast.keyword) and node.arg == "shell":
@@ -101,11 +106,11 @@ SHELL_IN_PYTHON = {
 
 @pytest.mark.parametrize("path", SOURCES, ids=name_of)
 def test_no_shell_lives_in_the_strings_of_python(path: Path) -> None:
-    tree = ast.parse(path.read_text(encoding="utf-8"))
+    nodes = nodes_of(path)
     described = (ast.Module, ast.ClassDef, ast.FunctionDef)
-    documented = [node.body[0] for node in ast.walk(tree) if isinstance(node, described) and node.body]
+    documented = [node.body[0] for node in nodes if isinstance(node, described) and node.body]
     docstrings = {id(first.value) for first in documented if isinstance(first, ast.Expr)}
-    texts = [node for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str)]
+    texts = [node for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)]
     found = [node.lineno for node in texts if id(node) not in docstrings and SHELL.search(str(node.value))]
     assert bool(found) is (name_of(path) in SHELL_IN_PYTHON), (
         f"lines {found}: a script is a file, which shellcheck sees"

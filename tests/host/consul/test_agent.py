@@ -11,6 +11,8 @@ import pytest
 from tests.host.conftest import SCRIPTS, FakeHost, needs_root, render
 from tests.host.inplace import calls_of, run_in_place
 
+pytestmark = pytest.mark.slow
+
 UNIT = "consul-docker-host-agent.service"
 IMAGE = "hashicorp/consul:1.22.7"
 NAME = "consul-docker-host-agent"
@@ -167,7 +169,6 @@ def test_an_agent_of_another_package_is_not_fought(host: FakeHost) -> None:
     assert not calls.exists()
 
 
-@pytest.mark.slow
 @needs_root
 def test_an_apply_restarts_the_container_and_no_other_agent(host: FakeHost) -> None:
     record = host.fake("systemctl", "case $1 in is-active) echo active ;; esac")

@@ -18,6 +18,8 @@ from host_program.settings import load_host
 from tests.host.conftest import SCRIPTS, FakeHost
 from tests.support.programs.registrator import World, running_world
 
+pytestmark = pytest.mark.slow
+
 OLD, NEW = 3600.0, 1.0
 
 

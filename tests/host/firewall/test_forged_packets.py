@@ -18,6 +18,8 @@ from tests.host.conftest import FakeHost, needs_root
 from tests.host.firewall.common import BRIDGE, GUARD, sysctl
 from tests.host.wires import Network, ip
 
+pytestmark = pytest.mark.slow
+
 
 def send(netns: str, *frames: bytes, device: str) -> None:
     """Send whole Ethernet frames, as a container with its default capability NET_RAW does."""

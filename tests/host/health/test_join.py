@@ -117,6 +117,7 @@ def test_the_cause_is_known_from_consul_s_own_log(logs: dict[str, Path], cause: 
         assert error.target == "nowhere.invalid"
 
 
+@pytest.mark.slow
 def test_an_agent_that_has_joined_has_no_reason(logs: dict[str, Path]) -> None:
     assert join.parse(logs["taken"].read_text()) is None
     assert join.parse(logs["open"].read_text()) is None

@@ -23,6 +23,8 @@ from consul_docker_host.repository.signing import signer
 from consul_docker_host.settings.load import project_settings
 from tests.unit.kit import inv, snapshot
 
+pytestmark = pytest.mark.slow
+
 VERSION = "1.22.7"
 ARCHIVE = f"consul_{VERSION}_linux_amd64.zip"
 SUMS = f"consul_{VERSION}_SHA256SUMS"
@@ -210,7 +212,6 @@ def test_an_archive_without_consul_is_reported(work: Workspace, release: Path, a
         build(work, release, archive_key)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "told"),
     [

@@ -9,6 +9,8 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 from gevent import monkey
 monkey.patch_all()

@@ -13,7 +13,7 @@ from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository import signing
 from tests.unit.kit import ARCHIVE_KEY
 
-pytestmark = pytest.mark.needs("gpg", "gpg-agent", "gpgconf")
+pytestmark = [pytest.mark.slow, pytest.mark.needs("gpg", "gpg-agent", "gpgconf")]
 
 PUBLIC = "-----BEGIN PGP PUBLIC KEY BLOCK-----"
 
@@ -273,7 +273,6 @@ def test_a_subkey_signs_where_the_primary_only_certifies_or_is_offline(
     assert is_signed(armour, signed, tmp_path / "client")
 
 
-@pytest.mark.slow
 def test_a_passphrase_may_come_from_a_file(tmp_path: Path) -> None:
     armour = certifying_key(tmp_path / "home", "ed25519", passphrase="open sesame")  # noqa: S106 - no secret
     (tmp_path / "passphrase").write_text("open sesame\n")

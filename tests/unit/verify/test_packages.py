@@ -16,6 +16,8 @@ from consul_docker_host.settings.load import project_settings
 from consul_docker_host.verify import packages
 from tests.unit.kit import fake_program, path_with
 
+pytestmark = pytest.mark.slow
+
 BUILDERS = {name: choose_backend(name).backend.build for name in ("nfpm",)}
 
 

@@ -45,7 +45,7 @@ def test_newer(broken): pass
 SEQUENCE = "import pytest\npytestmark = pytest.mark.sequence\ndef test_step(): pass\n"
 
 
-@pytest.fixture(scope="module", params=[(), ("-n", "2")], ids=["alone", "xdist"])
+@pytest.fixture(scope="module", params=[(), pytest.param(("-n", "2"), marks=pytest.mark.slow)], ids=["alone", "xdist"])
 def cases(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Case]:
     """Return the tests of a real run of pytest with the project's plugin, in one process and with workers."""
     folder = tmp_path_factory.mktemp("run")
