@@ -110,6 +110,11 @@ def test_without_the_site_it_is_built_from_source_unless_strict(choose, builds, 
     assert f"runs Consul 1.14.11, which can be built from source, not {wanted}" in capsys.readouterr().err
 
 
+def test_an_image_whose_tag_is_a_date_names_no_version_of_consul():
+    table = {"run": "container", "image": "registry.example/consul:20261231.1.0", "version": "2.1"}
+    assert consul.wanted_by(table) == consul.Wanted(version="2.1", key="consul.version")
+
+
 def test_without_a_version_a_strict_run_still_needs_no_site(choose, capsys):
     assert str(choose(strict=True)) == "Consul 1.14.11, not 1.22.7 of consul.image"
     assert "runs Consul 1.14.11, which can be built from source, not 1.22.7" in capsys.readouterr().err

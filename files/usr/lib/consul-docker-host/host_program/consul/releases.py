@@ -86,12 +86,12 @@ def upgrade_for(name: str) -> str:
     return f"upgrade to Consul {shown(DIFFERENCES[name].since)} or later, which has {name}"
 
 
-def is_usable(series: Series) -> bool:
+def is_usable(series: Series | None) -> bool:
     """Return whether a series is supported, or is a later one of the newest major version.
 
     Hosts that install the newest Consul must keep joining on the day on which HashiCorp releases a series.
     """
-    return series in SERIES or (series > NEWEST and series[0] == NEWEST[0])
+    return series is not None and (series in SERIES or (series > NEWEST and series[0] == NEWEST[0]))
 
 
 SUPPORTED = f"{shown(OLDEST)} to {shown(NEWEST)}"
