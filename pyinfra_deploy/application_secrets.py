@@ -14,7 +14,7 @@ from typing import Any
 from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 
-from pyinfra_deploy import operations
+from pyinfra_deploy import host_code, operations
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import (
     APPLICATION_SECRETS,
@@ -27,7 +27,6 @@ from pyinfra_deploy.data import (
 )
 from pyinfra_deploy.facts import HostSettings, OtherLogins, OtherSecrets, UnsetVariables
 from pyinfra_deploy.index import applications_index
-from pyinfra_deploy.sources import host_module
 
 WRITE, LOG_IN = "Write the secrets of applications", "Write the logins of registries"
 ENV_FILE = "/etc/consul-docker-host/applications/{}.env"
@@ -46,7 +45,7 @@ def own_settings() -> str:
 
 def runs(name: str, data: Mapping[str, Any], settings: str) -> bool:
     """Return whether a host may run an application: by the inventory, its own ``settings``, or else the project."""
-    lines = map(host_module("settings.parser").parse_line, settings.splitlines())
+    lines = map(host_code.parser.parse_line, settings.splitlines())
     own = {line.key: line.value for line in lines}.get(SETTINGS[APPLICATIONS])
     names = applications_of({**data, APPLICATIONS: data[APPLICATIONS] or own})
     return names is None or name in names
@@ -63,7 +62,7 @@ def not_supplied(data: Mapping[str, Any], settings: str = "") -> Iterator[tuple[
     """Yield each application that needs more variables than the inventory has, with its local file and their names."""
     for each in applications_index(data) or ():
         source = files_of(data).get(ENV_FILE.format(each.name), "")
-        entries = host_module("applications.env_file").entries(secret_text(Path(source)) if source else "")
+        entries = host_code.env_file.entries(secret_text(Path(source)) if source else "")
         if (names := sorted(set(each.variables) - {entry.name for entry in entries})) and runs(
             each.name, data, settings
         ):

@@ -20,7 +20,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import script
+from pyinfra_deploy import host_code, script
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.content import content_digest
 from pyinfra_deploy.data import (
@@ -50,7 +50,7 @@ from pyinfra_deploy.facts import (
     PlacedFiles,
 )
 from pyinfra_deploy.repository import KEY_FILES, NAME, source_files
-from pyinfra_deploy.sources import command, host_module
+from pyinfra_deploy.sources import command
 from pyinfra_deploy.versions import is_within, newest_within, version_key
 
 CACHE = f"/var/cache/{NAME}"
@@ -359,7 +359,7 @@ def with_block(text: str, lines: Iterable[str]) -> str:
 
 def without_passwords(text: str) -> str:
     """Return lines of the settings without the passwords and keys with which a host asks its cloud for servers."""
-    return str(host_module("agent_config").without_secrets("retry_join", text))
+    return str(host_code.redact.without_secrets("retry_join", text))
 
 
 def changed_lines(former: str, text: str) -> list[str]:

@@ -11,10 +11,10 @@ import pytest
 from consul_docker_host.maintainers.runner.results import NEEDS_CONSUL, needs_in, needs_reason
 from consul_docker_host.testbed import NeedsRootError, tools
 from consul_docker_host.testbed.consul_binary import VERSION
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 from tests.support.tested_consul import pin_program
 
-releases = host_module("consul.releases")
+releases = host_code.releases
 is_present = functools.cache(tools.is_present)
 
 

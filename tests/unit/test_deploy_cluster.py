@@ -3,18 +3,17 @@
 import pytest
 
 from consul_docker_host.core.run import run
-from pyinfra_deploy import script
+from pyinfra_deploy import host_code, script
 from pyinfra_deploy.cluster import DIRECTORY, Entry, HostMember, Member, fault
 from pyinfra_deploy.data import DECIDED, DEFAULTS
 from pyinfra_deploy.operations import with_block
-from pyinfra_deploy.sources import host_module
 
 CLIENT = Member(cluster="ours", role="client", datacenter="dc1")
 OURS = Entry(servers=("a",), cluster="ours")
 
 
 def test_the_deploy_knows_the_host_s_membership(tmp_path):
-    membership, directory = host_module("settings.membership"), tmp_path / "cluster"
+    membership, directory = host_code.membership, tmp_path / "cluster"
     server = membership.Member("server", "eu")
     assert (membership.DIRECTORY, {*membership.values(server)}) == (
         DIRECTORY,

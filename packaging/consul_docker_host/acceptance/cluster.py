@@ -6,7 +6,7 @@ from consul_docker_host.acceptance import provision
 from consul_docker_host.acceptance.host import TOKEN_HEADER, WORK, InstalledHost, members, on_each
 from consul_docker_host.acceptance.provision import eventually
 from consul_docker_host.core.workspace import PROJECT
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 # `init` and `join` wait longer for a host that does not work, and `check` then has the cause.
 COMMAND_SECONDS = 30.0
@@ -24,7 +24,7 @@ def form(server: InstalledHost) -> None:
             _join_by_address(server, client)
             provision.await_server_name(client)
         return
-    membership = host_module("settings.membership")
+    membership = host_code.membership
     provision.start_name_server(server)
     on_each(server, provision.use_daemon_dns)
     # The client joins while `init` still checks the server.
@@ -44,7 +44,7 @@ def form(server: InstalledHost) -> None:
 
 def use_management_token(server: InstalledHost) -> None:
     """Let `api` on each host use the present management token of a cluster of `init`."""
-    membership = host_module("settings.membership")
+    membership = host_code.membership
     token = server.file(membership.path(membership.MANAGEMENT_TOKEN)).text.strip()
     on_each(server, lambda host: host.put(TOKEN_HEADER, f"X-Consul-Token: {token}\n", mode=0o600))
 

@@ -20,7 +20,7 @@ from consul_docker_host.core.report import stage, warn
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import file_digest
 from consul_docker_host.testbed import consul_binary as binaries
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 DEB = b"!<arch>\n"
 FORMS = "the program consul, HashiCorp's zip or Consul's deb"
@@ -64,7 +64,7 @@ class Wanted:
 
 def wanted_by(table: Mapping[str, Any]) -> Wanted:
     """Return the Consul that hosts run with this table [consul] of the settings."""
-    releases, tag = host_module("consul.releases"), download.TAG.search(table["image"])
+    releases, tag = host_code.releases, download.TAG.search(table["image"])
     # A company's own image may have a version of its own.
     of_image = tag[1] if tag and releases.is_usable(releases.series_of(tag[1])) else ""
     if table["run"] == "container" and of_image:
@@ -96,7 +96,7 @@ def choose(table: Mapping[str, Any], *, file: str, is_strict: bool, folder: Path
 
 def limits_of(settings: Mapping[str, Any], version: str, *, is_init: bool = False) -> ConsulLimits:
     """Return what a Consul of this version cannot do with these settings."""
-    releases, table = host_module("consul.releases"), settings["consul"]
+    releases, table = host_code.releases, settings["consul"]
     key = releases.SERVICES_TOKEN
     # In a cluster of `init`, the default token registers them if the level lets it write.
     is_closed = is_init and table["access"] in {"read", "dns"}
@@ -155,7 +155,7 @@ def _of_file(path: Path, folder: Path) -> Consul:
 
 
 def _supported_version(program: Path) -> str:
-    machine, releases = binaries.architecture(), host_module("consul.releases")
+    machine, releases = binaries.architecture(), host_code.releases
     if not is_program(program):
         raise BuildError("has no program for Linux", hint=f"give {FORMS}, for linux_{machine}")
     if (found := architecture_of(program)) != machine:

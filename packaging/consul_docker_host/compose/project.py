@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from consul_docker_host.compose.document import Reader, Value
 from consul_docker_host.compose.shapes import nearest, without_resets
 from consul_docker_host.core.errors import BuildError
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 # A later file replaces these lists, and adds to all others.
 REPLACED = frozenset({"command", "entrypoint", "test"})
@@ -47,7 +47,7 @@ class Project:
 
     def load(self) -> Project:
         """Read the files that Compose finds by itself, and return the project."""
-        compose_files = host_module("applications.compose_files")
+        compose_files = host_code.compose_files
         if names := compose_files.choose(self.files):
             self.top = self._combined(names, "", ())
         else:
@@ -57,7 +57,7 @@ class Project:
 
     def is_excluded(self, path: str) -> bool:
         """Return whether `exclude` leaves out this path of the directory."""
-        return bool(self.exclude and host_module("applications.data_files").is_excluded(path, self.exclude))
+        return bool(self.exclude and host_code.data_files.is_excluded(path, self.exclude))
 
     def path_of(self, value: Value, *, is_needed: bool = True) -> str:
         """Return the path in the directory that a value names; empty if it is a host's path, or a mistake."""

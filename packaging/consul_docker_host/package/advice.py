@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from consul_docker_host.package.standalone import newer_tokens
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 NO_VERSION = (
     "consul.version is not set: installers take the newest Consul, images and tests that of consul.image;"
@@ -34,7 +34,7 @@ def advice(settings: Settings, *, has_standalone: bool) -> Iterator[str]:
 
 def lost_tokens(settings: Settings) -> Iterator[str]:
     """Yield a line for each token of a standalone host that the Consul of the settings cannot use."""
-    series = host_module("consul.releases").series_of(settings.consul.version)
+    series = host_code.releases.series_of(settings.consul.version)
     for since, loss in newer_tokens(settings).values():
         if series and series < since:
             yield f"consul.version is {settings.consul.version}, and {loss}"

@@ -10,7 +10,7 @@ from pathlib import PurePosixPath
 from consul_docker_host.compose.mounts import Mount
 from consul_docker_host.compose.project import Project
 from consul_docker_host.compose.variables import UNKNOWN
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 EFFECT = "a host that has no such database yet gets this copy, and a host that has one keeps its own"
 
@@ -40,7 +40,7 @@ def database_warnings(project: Project, mounts: Sequence[Mount]) -> Iterator[str
 
 def _databases(project: Project) -> dict[str, str]:
     """Return what each database is, by its path; one within another is a part of that."""
-    rules = host_module("applications.data_files")
+    rules = host_code.data_files
     entries: dict[PurePosixPath, set[str]] = {}
     kinds: dict[PurePosixPath, str] = {}
     for name, content in project.files.items():
@@ -63,5 +63,5 @@ def _patterns(path: str, kind: str, files: Mapping[str, bytes]) -> list[str]:
     # SQLite's journals come and go, so the next build may find one.
     if kind.startswith("SQLite"):
         return [pattern, f"{pattern}-*"]
-    endings = host_module("applications.data_files").COMPANIONS
+    endings = host_code.data_files.COMPANIONS
     return [pattern, *(pattern + ending for ending in endings if path + ending in files)]

@@ -20,7 +20,7 @@ from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
 from consul_docker_host.settings.model import Application
 from consul_docker_host.settings.sources import Source
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 EXAMPLES = frozenset({"example", "sample", "template", "dist"})
 # A variable with the name of a secret and a value of its own, or one with a password in a URL.
@@ -134,7 +134,7 @@ def _decoded(content: bytes) -> str:
 
 
 def _variables(text: str) -> Iterator[_Variable]:
-    for entry in host_module("applications.env_file").entries(text):
+    for entry in host_code.env_file.entries(text):
         name, value = entry.name, entry.value
         if is_secret(name, value.replace("$" if entry.is_literal else "$$", "_")):
             yield _Variable(entry.line, name, value, "secret")

@@ -25,7 +25,7 @@ from consul_docker_host.package.overlay_files import list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
 from consul_docker_host.settings.model import Application, Settings
 from consul_docker_host.settings.sources import Source
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 SHARED_PORT = "use another port; if no host runs both applications, leave one out of docker.applications"
 OWN_COPY = (
@@ -76,7 +76,7 @@ def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
             if patterns := "".join(f"{pattern}\n" for pattern in application.exclude):
                 # By this list a host keeps the files that an earlier package has shipped.
                 files.append(Rendered(path=f"{APPLICATIONS}{name}.exclude", content=patterns.encode()))
-            if variables := host_module("applications.env_file").as_text(application.variables):
+            if variables := host_code.env_file.as_text(application.variables):
                 files.append(Rendered(path=f"{APPLICATIONS}{name}.variables", content=variables.encode()))
             project = _project(application, own, work)
             projects.append((application, project))

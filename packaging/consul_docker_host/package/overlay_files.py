@@ -15,7 +15,7 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import content_key, file_digest
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 # What git, editors and Python leave beside the user's files.
 IGNORED = (
@@ -84,7 +84,7 @@ def _within_limits(files: Iterable[Found], shown: str) -> Iterator[Found]:
 
 
 def _is_excluded(name: str, exclude: Sequence[str]) -> bool:
-    return bool(exclude and host_module("applications.data_files").is_excluded(name, exclude))
+    return bool(exclude and host_code.data_files.is_excluded(name, exclude))
 
 
 def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]) -> Iterator[Found]:

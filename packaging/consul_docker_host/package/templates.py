@@ -21,7 +21,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import cache_folder
 from consul_docker_host.settings.host_keys import read_host_keys, read_kinds
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 USE_KEYS = "templates may use the keys of the settings, such as {{ consul.datacenter }}"
 
@@ -73,8 +73,8 @@ def template_environment(files: Path) -> jinja2.Environment:
 def template_variables(settings: Settings) -> dict[str, Any]:
     """Return the names that templates may use: the settings' tables, and values that are derived from them."""
     tables = {name: getattr(settings, name) for name in type(settings).model_fields}
-    table = host_module("cli.commands")
-    host = {"commands": table.COMMANDS, "options": table.OPTIONS, "checks": host_module("health.items").NAMES}
+    table = host_code.commands
+    host = {"commands": table.COMMANDS, "options": table.OPTIONS, "checks": host_code.items.NAMES}
     derived = {"reverse_domains": settings.dns.reverse_domains, "settings": settings}
     return tables | derived | {"host_keys": read_host_keys(), "kinds": read_kinds(), "host": host}
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from consul_docker_host.settings.model import Fault, Settings
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
 ARMOUR = "-----BEGIN PGP PUBLIC KEY BLOCK-----"
 
@@ -37,9 +37,9 @@ def missing_files(settings: Settings, root: Path) -> Iterator[Fault]:
 
 def _excluded_compose_file(key: str, patterns: tuple[str, ...], directory: Path) -> Iterator[Fault]:
     for index, pattern in enumerate(patterns):
-        names = host_module("applications.compose_files").MAIN
+        names = host_code.compose_files.MAIN
         main = next((name for name in names if os.access(directory / name, os.F_OK)), "")
-        if main and host_module("applications.data_files").is_excluded(main, [pattern]):
+        if main and host_code.data_files.is_excluded(main, [pattern]):
             reason = f"{pattern!r} names the Compose file {main}, which hosts need; write a narrower pattern"
             yield Fault(f"{key}.{index}", reason)
 

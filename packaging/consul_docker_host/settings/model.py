@@ -31,7 +31,7 @@ from consul_docker_host.settings import values as v
 from consul_docker_host.settings.host_fields import defaults, with_host_fields
 from consul_docker_host.settings.spelling import as_text, as_type
 from consul_docker_host.settings.translations import NEVER, decided_keys
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 from pyinfra_deploy.versions import is_within
 
 # Validation context: the caller checks the rules between keys itself, once it knows which values are wrong.
@@ -219,10 +219,10 @@ class Consul(Table):
         tag = re.fullmatch(r"(.*):v?([0-9]+(?:\.[0-9]+)+)[^:/]*", self.image.partition("@")[0])
         if self.run != "container" or not self.version or not tag or is_within(tag[2], self.version):
             return
-        releases = host_module("consul.releases")
+        releases = host_code.releases
         series = releases.series_of(tag[2])
         # A company's own image may have a version of its own.
-        if tag[1].endswith("hashicorp/consul") or (series and releases.is_usable(series)):
+        if tag[1].endswith("hashicorp/consul") or releases.is_usable(series):
             release = self.version if self.version.count(".") > 1 else f"{self.version}.PATCH"
             remedy = f'set image = "{tag[1]}:{release}@sha256:DIGEST", or version = "{tag[2]}"'
             reason = f'has Consul {tag[2]}, but version is "{self.version}"; {remedy}'

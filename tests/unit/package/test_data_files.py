@@ -2,9 +2,9 @@
 
 import pytest
 
-from pyinfra_deploy.sources import host_module
+from pyinfra_deploy import host_code
 
-data_files = host_module("applications.data_files")
+data_files = host_code.data_files
 
 
 @pytest.mark.parametrize(

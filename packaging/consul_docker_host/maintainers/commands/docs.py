@@ -6,6 +6,7 @@ from __future__ import annotations
 import inspect
 import json
 import re
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -50,24 +51,24 @@ def generated_pages(work: Workspace) -> Mapping[Path, str]:
     from consul_docker_host.maintainers.docs.pictures import draw_pictures
     from consul_docker_host.maintainers.docs.settings_page import host_keys_page, settings_page
     from consul_docker_host.settings.load import project_settings
+    from pyinfra_deploy import host_code
     from pyinfra_deploy.data import KEYS, name_in_inventory
-    from pyinfra_deploy.sources import host_module
 
     settings, folder = project_settings(work), work.root / "docs" / "reference"
     names = {str(key["name"]): name_in_inventory(str(key["name"])) for key in KEYS}
     schemas = sorted((work.root / "tests" / "host").glob("*.schema.json"))
     schema = work.root / "tests" / "host" / "check.schema.json"
-    readme, performance = work.root / "README.md", work.root / "docs" / "concepts" / "performance.md"
-    items = host_module("health.items").NAMES
+    limits, performance = folder / "limits.md", work.root / "docs" / "concepts" / "performance.md"
+    items, checks = host_code.items.NAMES, host_code.checks.CHECKS.items()
     return {
         **draw_pictures(work, settings),
         schema: with_items(schema.read_text(encoding="utf-8"), items),
-        readme: with_platforms(readme.read_text(encoding="utf-8")),
+        limits: with_platforms(limits.read_text(encoding="utf-8")),
         performance: with_results(performance.read_text(encoding="utf-8"), read_benchmarks(work)),
         folder / "settings.md": settings_page(work),
         folder / "host-keys.md": host_keys_page(settings, names),
-        folder / "check.md": check_page({name: host_module(f"health.checks.{name}").__doc__ or "" for name in items}),
-        folder / "commands.md": host_commands_page(host_module("cli.commands").COMMANDS, schemas),
+        folder / "check.md": check_page({name: sys.modules[check.__module__].__doc__ or "" for name, check in checks}),
+        folder / "commands.md": host_commands_page(host_code.commands.COMMANDS, schemas),
         folder / "tasks.md": tasks_page(tasks_of_cdh()),
     }
 
