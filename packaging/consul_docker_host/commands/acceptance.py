@@ -39,7 +39,7 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
     strict: bool = False,
     drills: bool = False,
 ) -> None:
-    """Build your package, then install, use and remove it in a container, and run your own tests there.
+    """Build your package, then install, use and remove it on two hosts in containers, and run your own tests there.
 
     A server and a client run the Consul of consul.version, and the last line names the one that they ran.
     """

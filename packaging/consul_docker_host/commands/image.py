@@ -239,7 +239,7 @@ def make_ami(
 
 
 def make_ignition(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
-    """Write an Ignition configuration for your own build of Fedora CoreOS or Flatcar into dist/ignition/."""
+    """Experimental: write an Ignition file for your own build of Fedora CoreOS or Flatcar into dist/ignition/."""
     from consul_docker_host.snippets import clouds
     from consul_docker_host.snippets.ignition import ignition, requirements
 

@@ -81,7 +81,7 @@ HELP = {
     "architecture": "amd64 or arm64 (default: this machine's)",
     "image.architecture": "amd64 or arm64 (default: this machine's); any other than this machine's is emulated",
     "base": "existing cloud image (raw or qcow2) to install into, instead of a new system",
-    "format": "qcow2 (default), raw, vhd (Azure), gce (Google Cloud) or tar (only the root file system)",
+    "format": "qcow2 (default), raw or tar (only the root file system); experimental: vhd (Azure), gce (Google Cloud)",
     "with_": "consul=FILE: Consul's deb or binary; several separated by commas",
     "image.with_": "consul=FILE: Consul's deb or binary; consul: HashiCorp's release (default with the boot test)",
     "files": "directory whose files are copied into the image, at the same paths; may be repeated",

@@ -114,7 +114,7 @@ def platform_rows(distributions: Sequence[Distribution]) -> list[tuple[str, str]
     """Return the rows of the table of platforms: systems, and what ran on them."""
     shown = [each for each in distributions if each.title and not each.has_ended]
     rows = {
-        "`./inv test --all` and `--long`, with Consul 1.14.11": [each for each in shown if each.has_passed],
+        "`./inv test --all` and `--long`, most scenarios on one system": [each for each in shown if each.has_passed],
         "written (workflow `20-distributions.yml`), but not run yet": [each for each in shown if not each.has_passed],
         "not supported: past its end of life": [each for each in distributions if each.title and each.has_ended],
     }

@@ -1,3 +1,4 @@
+# Experimental: this template passes `packer validate`, but no image has been built with it.
 # One build for all clouds; `packer build -only=qemu.debian ...` selects one of them.
 build {
   sources = [

@@ -74,6 +74,11 @@ def test_the_platforms_are_named_by_what_ran_on_them() -> None:
     assert [state.endswith("not run yet") for _, state in found] == [False, True]
 
 
+def test_the_manual_has_the_table_of_platforms():
+    page = (ROOT / "docs/reference/limits.md").read_text(encoding="utf-8")
+    assert [row for row in platform_rows(read_distributions()) if f"| {' | '.join(row)} |" not in page] == []
+
+
 def test_a_release_that_has_ended_is_listed_as_unsupported():
     rows = [row for row in platform_rows(read_distributions()) if "11" in row[0]]
     assert rows == [("Debian 11", "not supported: past its end of life")]

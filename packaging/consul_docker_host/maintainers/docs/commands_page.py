@@ -68,6 +68,10 @@ class HostCommand(Protocol):
         """One line for the list."""
 
     @property
+    def synopsis(self) -> str:
+        """What follows its name in its usage."""
+
+    @property
     def words(self) -> Sequence[HostOption]:
         """The options and actions."""
 
@@ -89,7 +93,8 @@ def host_commands_page(commands: Mapping[str, HostCommand], schemas: Sequence[Pa
     """Return the page of the commands on a host, with what they print as JSON."""
     parts = [INTRODUCTION]
     for name, command in commands.items():
-        parts += [f"## {name}", f"{help_text(command.summary)}."]
+        usage = f"consul-docker-host {name} {command.synopsis}".strip()
+        parts += [f"## {name}", f"{help_text(command.summary)}.", block(usage)]
         if command.words:
             parts.append(_options((f"{word.name} {word.value}".strip(), word.meaning) for word in command.words))
         if command.details:

@@ -41,6 +41,13 @@ def test_every_command_of_a_host_is_there(tmp_path: Path) -> None:
     assert "### plan --json" in text
 
 
+def test_each_command_of_a_host_has_a_usage_line() -> None:
+    lines = host_commands_page(COMMANDS, []).splitlines()
+    usages = [line for line in lines if line.startswith("consul-docker-host ")]
+    assert [usage.split()[1] for usage in usages] == list(COMMANDS)
+    assert {"consul-docker-host init", "consul-docker-host restore FILE [--yes]"} <= set(usages)
+
+
 def test_an_option_of_several_tasks_is_explained_once() -> None:
     shared = ("-s, --settings", "a file")
     text = tasks_page(

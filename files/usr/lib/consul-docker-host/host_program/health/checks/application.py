@@ -1,4 +1,4 @@
-"""Check the item "application": each Compose project of the package that this host runs serves."""
+"""Check the item "application": the containers of each application on this host run, are healthy and listen."""
 
 from __future__ import annotations
 
