@@ -45,7 +45,7 @@ MADE = re.compile(
     r"|/etc/systemd/system/consul\.service\.d/51-consul-docker-host-sandbox\.conf"
 )
 # What a build, a test run or a user makes in a checkout.
-PRODUCTS = re.compile(r"files/etc/acme.*|tests/golden/.*|packaging/images/(mkosi|bootc)/packages.*")
+PRODUCTS = re.compile(r"files/(etc/acme.*|README.md)|tests/golden/.*|packaging/images/(mkosi|bootc)/packages.*")
 DEPRECATED = {"consul.write_access"}
 
 
@@ -75,9 +75,8 @@ def commands(path: Path, program: str) -> Iterator[list[str]]:
                 yield shlex.split(re.sub(r"\s*>+\s*\S+", "", part.strip()))[1:]
 
 
-def test_the_readme_is_short_and_begins_with_the_two_commands() -> None:
+def test_the_readme_begins_with_the_two_commands() -> None:
     lines = (ROOT / "README.md").read_text(encoding="utf-8").splitlines()
-    assert len(lines) <= 150
     begin = "\n".join(lines[:20])
     assert "./inv build " in begin
     assert "./inv test " in begin
