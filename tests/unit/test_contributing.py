@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import tomllib
 from itertools import chain
 from typing import Any
 
@@ -25,6 +26,7 @@ PLACES = (
     "tests/",
     f"{HOST}/",
     f"{HOST}/host_program/",
+    "packaging/consul_docker_host/",
     "packaging/consul_docker_host/settings/",
     ".github/workflows/",
 )
@@ -46,8 +48,15 @@ def test_every_file_that_is_named_exists(name: str) -> None:
     text = text_of(name)
     named = {*re.findall(r"`([\w.-]*(?:/[\w.-]+)*(?:/|\.[a-z0-9]+))`", text), *re.findall(r"\]\(([^):]+)\)", text)}
     missing = {path for path in named if not any((ROOT / place / path).exists() for place in PLACES)}
-    assert {path for path in missing if not MADE.match(path)} <= {KEY_FILE, ".venv"}
+    assert {path for path in missing if not MADE.match(path)} <= {KEY_FILE, ".venv", "cdh.toml", "install.sh"}
     assert named or name.startswith(".github")
+
+
+def test_the_table_of_the_builder_has_its_layers_from_the_lowest_up() -> None:
+    contracts = tomllib.loads(text_of("pyproject.toml"))["tool"]["importlinter"]["contracts"]
+    (layers,) = [each["layers"] for each in contracts if each.get("containers") == ["consul_docker_host"]]
+    listed = re.findall(r"\| `(\w+)/` \|$", text_of("CONTRIBUTING.md"), re.MULTILINE)
+    assert [*listed, "maintainers", "compat"] == layers[::-1]
 
 
 def test_the_page_of_the_host_program_names_its_files_and_layers() -> None:
