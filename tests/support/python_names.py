@@ -1,8 +1,8 @@
 """Record the public Python names of a release, and find those that the code on Python's path does not honour.
 
-A public name has no leading underscore, and is defined in its module or listed in that module's ``__all__``. The records
-up to 0.4.0 have every module, and later ones only those of PUBLIC. To record a release, run this in the root of its
-source. It leaves out what the records in tests/released/ already have:
+A public name has no leading underscore, and is defined in its module or listed in that module's ``__all__``. The
+records up to 0.4.0 have every module, and later ones only those of PUBLIC. To record a release, run this in the root of
+its source. It leaves out what the records in tests/released/ already have:
 
     PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python PATH/python_names.py >python-VERSION.txt
 
