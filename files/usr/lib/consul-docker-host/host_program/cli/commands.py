@@ -230,7 +230,7 @@ no instance.""",
         parses=True,
         usage="[OPTIONS] [CONTAINER...]",
         details="""
-It returns when the catalogue shows it and DRAIN_SECONDS have passed. It asks
+It returns when the catalog shows it and DRAIN_SECONDS have passed. It asks
 before it removes the last healthy instance of a service. A server also hands
 over its leadership, and says whether the quorum survives its reboot.
 A host stays drained until undrain, a container until undrain or its end.""",
