@@ -201,7 +201,7 @@ def test_clusters_of_two_sizes(request, lab, settled, upstream):
         ("", *(f"{each.clients} clients" for each in results)),
         [
             (f"all have joined, {JOINS_AT_ONCE} at a time", *(f"{each.joining:.0f} s" for each in results)),
-            (f"the catalogue has {SERVICES:,} new services", *(f"{each.registering:.0f} s" for each in results)),
+            (f"the catalog has {SERVICES:,} new services", *(f"{each.registering:.0f} s" for each in results)),
             ("an idle client's CPU", *(f"{each.client_cpu:.1f} %" for each in results)),
             ("its memory", *(f"{each.client_memory:.0f} MiB" for each in results)),
         ],

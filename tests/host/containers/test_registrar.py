@@ -11,8 +11,9 @@ from urllib.parse import unquote
 
 import pytest
 
+from host_program.consul import account, api, discovery
 from host_program.consul.api import Answer
-from host_program.containers.registrar import UnansweredError, catalogue, engine, main, metrics, stopping
+from host_program.containers.registrar import UnansweredError, catalogue, engine, forget, main, metrics, stopping
 from host_program.containers.registrar.contract import Publisher, describe, split_tags
 from host_program.containers.registrar.engine import Event, Listed, is_stop
 from host_program.containers.registrar.main import Hints, Registrar, left_out, parse_options, read_options
@@ -304,6 +305,31 @@ def look(host: FakeHost) -> Registrar:
     registrar.look({}, is_everything=True)
     registrar.correct()
     return registrar
+
+
+@pytest.fixture
+def searches(monkeypatch):
+    """Give the list of the searches for the agent's address and users, and the list of the requests that it gets."""
+    searched, sent = [], []
+    monkeypatch.setattr(discovery, "usual", lambda _: searched.append("address") or ("127.0.0.1", 8500))
+    monkeypatch.setattr(account, "trusted", lambda _: searched.append("users") or frozenset({0}))
+    monkeypatch.setattr(api, "exchange", lambda _, request, *__, **___: sent.append(request) or b"HTTP/1.0 200 OK")
+    return searched, sent
+
+
+def test_a_burst_searches_once_for_the_agent_and_its_users(host, monkeypatch, searches):
+    Engine(monkeypatch, *(f"web-{number}" for number in range(50)))
+    monkeypatch.setattr(catalogue, "ask", lambda *_, **__: Answer(200, {}))
+    monkeypatch.setattr(catalogue, "read_token", lambda *_: "token")
+    look(host)
+    searched, sent = searches
+    assert (searched, len(sent)) == (["address", "users"], 50)
+
+
+def test_a_withdrawal_searches_once_for_the_agents_users(host, searches):
+    forget.deregister(load_host(str(host.root)), ["a", "b", "c"], "token", ("127.0.0.1", 8500))
+    searched, sent = searches
+    assert (searched, len(sent)) == (["users"], 3)
 
 
 def test_a_container_that_is_not_described_keeps_its_services(

@@ -6,7 +6,7 @@ import json
 from typing import Any, cast
 from urllib.parse import quote
 
-from host_program.consul import api
+from host_program.consul import account, api
 from host_program.consul.api import ask, fetch, read_token
 from host_program.containers.registrar import RefusedError, UnansweredError, synced
 from host_program.containers.registrar.contract import CHECKS, CLOSED, CONTAINER, Service, fold
@@ -64,6 +64,10 @@ class Catalogue:
         # which one that is. These services were registered with the present one.
         self._current: set[str] = set()
         self._place: Address | None = None
+        # Where the changes of one comparison go, and who may receive the token there. Finding both for each request
+        # would take longer than the request.
+        self._endpoint: Address | None = None
+        self._trusted: frozenset[int] = frozenset()
 
     def read(self) -> None:
         """Read what the agent has; raise UnansweredError if it does not answer or refuses our token."""
@@ -151,6 +155,9 @@ class Catalogue:
         ]
         renewals = wanted.keys() - self._current - refused.keys() - set(changes)
         reaped = set(self._reaped)
+        if changes or renewals:
+            self._endpoint = self._place or api.expected(self.host)
+            self._trusted = account.trusted(self.host) if self._token else frozenset()
         for_each(change, [*changes, *renewals], at_once=AT_ONCE, seconds=BURST_SECONDS)
         if SILENT in refused.values():
             raise UnansweredError(SILENT)
@@ -263,7 +270,14 @@ class Catalogue:
     def _put(self, path: str, value: Any) -> str:
         content = b"" if value is None else json.dumps(value).encode()
         status, body = fetch(
-            self.host, path, method="PUT", token=self._token, content=content, seconds=SECONDS, at=self._place
+            self.host,
+            path,
+            method="PUT",
+            token=self._token,
+            content=content,
+            seconds=SECONDS,
+            at=self._endpoint,
+            trusted=self._trusted,
         )
         # A service that is not there needs no removal.
         if status == NOT_FOUND and value is None:

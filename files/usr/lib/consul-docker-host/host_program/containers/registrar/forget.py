@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import quote
 
 from host_program import state
-from host_program.consul import api
+from host_program.consul import account, api
 from host_program.consul.api import ask, read_token
 from host_program.containers.registrar.contract import CONTAINER
 from host_program.settings import Host
@@ -79,9 +79,15 @@ def host_name(idents: Iterable[str]) -> str:
 
 def deregister(host: Host, names: list[str], token: str, place: Address | None) -> None:
     """Remove the services from the agent; return when all requests are answered or have timed out."""
+    put_each(host, [f"agent/service/deregister/{quote(name, safe='')}" for name in names], token, place, SECONDS)
+
+
+def put_each(host: Host, paths: list[str], token: str, place: Address | None, seconds: float) -> None:
+    """Send many requests without content to the agent; return when all are answered, or after so many seconds."""
+    trusted = account.trusted(host) if token and paths else frozenset[int]()
     for_each(
-        lambda name: ask(host, f"agent/service/deregister/{quote(name, safe='')}", method="PUT", token=token, at=place),
-        names,
+        lambda path: ask(host, path, method="PUT", token=token, at=place, trusted=trusted),
+        paths,
         at_once=AT_ONCE,
-        seconds=SECONDS,
+        seconds=seconds,
     )

@@ -12,7 +12,6 @@ from host_program.settings import Host
 from host_program.system import docker, systemd
 from host_program.system.files import read_text
 from host_program.system.output import say, warn
-from host_program.system.threads import for_each
 
 
 def withdraw(host: Host, arguments: list[str]) -> int:
@@ -54,12 +53,9 @@ def suspend_checks(host: Host, arguments: list[str]) -> int:
         return 0
     token, place = forget.token_of(host), api.find(host)
     checks = api.ask(host, "agent/checks", token=token, at=place)
-
-    def remove(ident: str) -> None:
-        api.ask(host, f"agent/check/deregister/{quote(ident, safe='')}", method="PUT", token=token, at=place)
-
     own = (f"service:{name}" for name in forget.registered(host, token, place, is_marked=True))
     polled = (ident for ident in own if checks.text(ident, "Type") in {"http", "tcp", "grpc"})
     passing = [ident for ident in polled if checks.text(ident, "Status") != "critical"]
-    for_each(remove, passing, at_once=forget.AT_ONCE, seconds=api.SECONDS)
+    paths = [f"agent/check/deregister/{quote(ident, safe='')}" for ident in passing]
+    forget.put_each(host, paths, token, place, api.SECONDS)
     return 0
