@@ -90,14 +90,17 @@ def own_accessors(host: Host) -> list[str]:
     return [accessor for secret in secrets if (accessor := _describe(host, secret.strip()).text("AccessorID"))]
 
 
-def retire_others(host: Host, former: Collection[str] = ()) -> None:
-    """Retire the tokens that this package has made, and those with the ``former`` accessors, except this server's."""
+def retire_others(host: Host, former: Collection[str] = (), *, kept: Collection[str] = ()) -> None:
+    """Retire the tokens that this package has made, and those with the ``former`` accessors, except this server's.
+
+    Tokens with one of the ``kept`` descriptions stay.
+    """
     own = {secret.strip() for secret in _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN)).values()}
     ours = {*MANAGEMENT, *(f"{PROGRAM}: {name}" for name in membership.POLICIES)}
     for token in manage.call(host, "GET", "acl/tokens"):
         is_ours = token["Description"] in ours or token["AccessorID"] in former
         is_management = any(link["Name"] == "global-management" for link in token.get("Policies") or ())
-        if token["SecretID"] in own or token["Description"] == RETIRED:
+        if token["SecretID"] in own or token["Description"] in {RETIRED, *kept}:
             continue
         if not is_ours:
             # It may be an administrator's, or a former one of ours that a newer Consul describes in other words.

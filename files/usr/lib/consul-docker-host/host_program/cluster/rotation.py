@@ -92,9 +92,13 @@ def finish(host: Host, *, is_forced: bool) -> None:
             f" {PROGRAM} consul force-leave -prune NODE; to shut them out until they get a token, add --force"
         )
     gossip.keep_only(host, rotation.files[membership.GOSSIP_KEY].strip())
-    acl.retire_others(host, rotation.former)
+    acl.retire_others(host, rotation.former, kept=invitations.DESCRIPTIONS)
     rotation_record.remove(host)
     say("The old gossip key and tokens are retired.")
+    # They were issued during the rotation, and have all rights.
+    for each in invitations.valid(host):
+        if each.role == "server":
+            say(f"A join token for servers is still valid. To revoke it: {PROGRAM} token --revoke {each.id}")
     if without := _waiting(host, rotation._replace(absent=[])):
         say(*_how_to_give(without))
 
