@@ -8,7 +8,7 @@ from pyinfra_deploy.data import DEPLOY_KEYS, KEYS, SECRETS, name_in_inventory
 
 INTRODUCTION = (
     "Set these keys in an inventory's host or group data. Paths are relative to the working directory. "
-    "A host setting that you leave out keeps the package's value."
+    "A host setting that you leave out has the value that you have set on the host, or else the package's."
 )
 
 
