@@ -210,3 +210,4 @@ def test_from_a_container_to_its_name(request, rounds, tmp_path):
             with stage("Registrator"), registrar(cluster, tmp_path / "other", "image", Path(program)) as docker:
                 seconds["Registrator"] = burst(cluster, docker)
         compare(f"Seconds to register {BURST:,} containers that start at once", seconds)
+        tell(f"{BURST:,} containers: {OWN} / {BARE}", f"{seconds[OWN] / seconds[BARE]:.2f}", "<= 1.2")
