@@ -326,6 +326,32 @@ def test_a_burst_searches_once_for_the_agent_and_its_users(host, monkeypatch, se
     assert (searched, len(sent)) == (["address", "users"], 50)
 
 
+@pytest.mark.parametrize(("started", "is_everything", "early"), [(200, False, 40), (200, True, 0), (20, False, 0)])
+def test_the_first_containers_of_a_burst_are_registered_while_the_others_are_described(
+    host, agent, monkeypatch, started, is_everything, early
+):
+    world = Engine(monkeypatch, "old")
+    registrar = look(host)
+    crowd = [f"web-{number}" for number in range(started)]
+    world.names += crowd
+    registrar.look({name: Event(name) for name in crowd}, is_everything=is_everything, meanwhile=registrar.correct)
+    assert (len(agent.services), registrar.has_missed) == (1 + early, False)
+    registrar.correct()
+    assert (len(agent.services), agent.removed) == (1 + started, [])
+
+
+def test_a_container_that_is_not_described_keeps_its_services_during_a_burst(host, agent, monkeypatch):
+    world = Engine(monkeypatch, "web", "hangs")
+    look(host)
+    world.hanging.add("hangs")
+    registrar = look(host)
+    crowd = [f"web-{number}" for number in range(200)]
+    world.names += crowd
+    registrar.look({name: Event(name) for name in crowd}, is_everything=False, meanwhile=registrar.correct)
+    registrar.correct()
+    assert (len(agent.services), agent.removed) == (202, [])
+
+
 def test_a_withdrawal_searches_once_for_the_agents_users(host, searches):
     forget.deregister(load_host(str(host.root)), ["a", "b", "c"], "token", ("127.0.0.1", 8500))
     searched, sent = searches

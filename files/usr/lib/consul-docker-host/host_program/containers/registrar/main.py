@@ -5,6 +5,8 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
+from collections.abc import Callable
+from functools import partial
 from typing import Any, NamedTuple
 
 from host_program.containers.registrar import UnansweredError, engine, forget, held, metrics, options
@@ -22,11 +24,14 @@ from host_program.containers.registrar.stopping import Stopping
 from host_program.settings import Host
 from host_program.system.output import say, shorten
 from host_program.system.sockets import is_local
+from host_program.system.threads import Future
 
 # Everything is looked at this often (s), because an event may be lost.
 INTERVAL = 10.0
 # With events of more containers than this, their list comes first.
 FEW = 8
+# Of more containers than this, one in FIRST_PART is registered while the engine describes the others.
+BURST, FIRST_PART = 100, 5
 # While Consul or the engine does not answer, the pause is a quarter of the outage so far, within these limits (s).
 PAUSES = (0.1, 5.0)
 # The engine is asked again this soon for a container that it has not described, or for its events.
@@ -162,9 +167,17 @@ class Registrar:
             last_look=int(time.time()),
         )
 
-    def look(self, hints: dict[str, engine.Event], *, is_everything: bool) -> None:
-        """Look at the catalogue and all containers, or at the containers with an event; change nothing."""
+    def look(
+        self, hints: dict[str, engine.Event], *, is_everything: bool, meanwhile: Callable[[], None] | None = None
+    ) -> None:
+        """Look at the catalogue and all containers, or at the containers with an event; change nothing.
+
+        In a burst, ``meanwhile`` is called when the first containers have been seen.
+        """
         now = time.monotonic()
+        # A correction would remove the services of a container that has run before and is not seen yet.
+        if is_everything or self.unknown:
+            meanwhile = None
         listed: dict[str, engine.Listed] = {}
         if is_everything:
             self.catalogue.read()
@@ -187,21 +200,38 @@ class Registrar:
             for ident in [ident for ident, each in listed.items() if each.is_paused or ident in paused]:
                 self.seen[ident] = Seen("", listed.pop(ident).name, "", PAUSED)
                 hints.pop(ident, None)
+        self._describe(hints, listed, meanwhile)
+
+    def _describe(
+        self, hints: dict[str, engine.Event], listed: dict[str, engine.Listed], meanwhile: Callable[[], None] | None
+    ) -> None:
+        """Note what the engine says of the containers that have an event, or another line in its list."""
         changed = {
             ident for ident, each in listed.items() if ident not in self.seen or self.seen[ident].line != each.line
         }
-        described = engine.inspect(self.host, changed.union(hints))
-        self.has_missed = not described.keys() >= hints.keys()
-        for ident in changed.difference(described).difference(self.seen):
-            self.unknown[ident] = listed[ident].name
-        peers = Peers(self.catalogue, len(described))
-        for ident, container in described.items():
-            self.unknown.pop(ident, None)
-            if container is None:
-                self.seen.pop(ident, None)
-            else:
-                line = listed[ident].line if ident in listed else ""
-                self._note(ident, container, peers, event=hints.get(ident), line=line)
+        waiting = changed.union(hints)
+        peers = Peers(self.catalogue, len(waiting))
+
+        def note(described: dict[str, dict[str, Any] | None]) -> None:
+            waiting.difference_update(described)
+            for ident, container in described.items():
+                self.unknown.pop(ident, None)
+                if container is None:
+                    self.seen.pop(ident, None)
+                else:
+                    line = listed[ident].line if ident in listed else ""
+                    self._note(ident, container, peers, event=hints.get(ident), line=line)
+
+        if meanwhile and len(hints) > BURST:
+            first = list(hints)[: len(hints) // FIRST_PART]
+            note(engine.inspect(self.host, first))
+            others = Future(partial(engine.inspect, self.host, waiting.difference(first)))
+            meanwhile()
+            note(others.get())
+        else:
+            note(engine.inspect(self.host, waiting))
+        self.has_missed = not waiting.isdisjoint(hints)
+        self.unknown.update({ident: listed[ident].name for ident in (waiting & changed).difference(self.seen)})
 
     def _may_be_paused(self, ident: str, event: engine.Event) -> bool:
         """Return whether a container may be paused after an event, such as a new name for one that was."""
@@ -314,7 +344,7 @@ def main(host: Host, arguments: list[str]) -> int:
         try:
             former = registrar.unknown
             containers = registrar.withdraw_killed(containers)
-            registrar.look(containers, is_everything=is_due)
+            registrar.look(containers, is_everything=is_due, meanwhile=registrar.correct)
             registrar.correct(is_announced=is_everything or bool(containers))
             if is_due:
                 metrics.write(host, registrar.count())
