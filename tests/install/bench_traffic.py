@@ -39,7 +39,7 @@ from tests.support import members
 from tests.support.containers import application
 from tests.support.containers.application import load_application, reboot
 from tests.support.documented import written_file
-from tests.support.figures import OWN, compare, counted, tabulate, tell
+from tests.support.figures import OWN, counted, tabulate, tell
 
 pytestmark = pytest.mark.timeout(7200)
 KILLED, POWER = "a container is killed", "a host loses power"
@@ -187,10 +187,6 @@ def report(results, delays, names):
 
     # Both set-ups have these events, or the totals could not be compared.
     planned = [event for event in names if event not in {UPDATE, KILLED, POWER} and "package" not in event]
-    compare(
-        "Failed requests to the ordinary program in reboots, restarts and drained updates",
-        {who: totals(who, [ORDINARY])[0] for who in results},
-    )
     tabulate(
         ("failed requests: this package / the article's set-up", *WITH_ORDINARY),
         [(event, *(f"{cell(OWN, event, way)} / {cell(PEER, event, way)}" for way in WITH_ORDINARY)) for event in names],
