@@ -12,7 +12,7 @@ from consul_docker_host.maintainers.docs.markdown import code, table
 RESULTS = re.compile(r"^(<!-- results of (\./inv (\S+).*) -->\n)(?s:.*?)(?=^<!-- end of results -->$)", re.MULTILINE)
 OF_PEER = ", with the article's set-up"
 # The page names it once, at its top.
-USUAL_MACHINE = "2 cores (AMD EPYC), 24 GiB"
+USUAL_MACHINE = "2 cores (Intel(R) Xeon(R) Processor), 24 GiB"
 
 
 def with_results(text: str, benchmarks: Iterable[Benchmark]) -> str:
