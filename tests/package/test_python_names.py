@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 import zipfile
 
@@ -10,7 +9,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from tests.support.python_names import PACKAGES, PUBLIC, accepts
+from tests.support.python_names import PACKAGES, accepts
 
 # The newest first: what an older name loads must not be what makes a newer one work.
 RELEASES = ("0.5.0", "0.4.0", "5f246b5f", "a5ff597", "b12270f", "7ecead3")
@@ -39,15 +38,6 @@ def test_every_released_name_works_in_a_checkout(tmp_path):
 
 def test_every_released_name_works_from_the_wheel(installed, tmp_path):
     assert broken_names(str(installed), ("consul_docker_host", "pyinfra_deploy"), tmp_path).splitlines() == []
-
-
-def test_a_new_record_has_only_modules_that_the_manual_lists(tmp_path):
-    section = (ROOT / "docs/build/package.md").read_text().partition("## Python modules")[2].partition("\n## ")[0]
-    listed = re.findall(r"`((?:consul_docker_host|pyinfra_deploy)\.\w+)`", section)
-    assert listed == list(PUBLIC)
-    script = str(ROOT / "tests/support/python_names.py")
-    lines = run([sys.executable, "-BP", script], cwd=tmp_path, env={"PYTHONPATH": CHECKOUT}).stdout.splitlines()
-    assert {line for line in lines[1:] if not line.startswith(" ")} <= set(listed)
 
 
 def test_cdh_loads_neither_the_maintainers_tools_nor_former_names(installed, tmp_path):

@@ -1,8 +1,7 @@
 """Record the public Python names of a release, and find those that the code on Python's path does not honour.
 
-A public name has no leading underscore, and is defined in its module or listed in that module's ``__all__``. The
-records up to 0.4.0 have every module, and later ones only those of PUBLIC. To record a release, run this in the root of
-its source. It leaves out what the records in tests/released/ already have:
+A public name has no leading underscore, and is defined in its module or listed in that module's ``__all__``. To record
+a release, run this in the root of its source. It leaves out what the records in tests/released/ already have:
 
     PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python PATH/python_names.py >python-VERSION.txt
 
@@ -15,6 +14,7 @@ import ast
 import dis
 import functools
 import importlib
+import importlib.util
 import inspect
 import itertools
 import sys
@@ -22,11 +22,22 @@ from inspect import Parameter, Signature
 from pathlib import Path
 
 PACKAGES = ("consul_docker_host", "devtools", "host_program", "pyinfra_deploy")
-# The modules that docs/build/package.md lists.
-PUBLIC = ("consul_docker_host.api", "pyinfra_deploy.host", "pyinfra_deploy.operations", "pyinfra_deploy.facts")
+# These cannot be imported: pyinfra runs them, or the deploy sends them to hosts.
+SCRIPTS = ("pyinfra_deploy.deploy", "pyinfra_deploy.inventory", "pyinfra_deploy.group_data", "pyinfra_deploy.scripts")
 POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 RECORDS = Path(__file__).parents[1] / "released"
 VARIABLE = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
+
+
+def modules_of(package):
+    spec = importlib.util.find_spec(package)
+    for top in map(Path, spec.submodule_search_locations if spec else ()):
+        for path in sorted(top.rglob("*.py")):
+            parts = path.relative_to(top.parent).with_suffix("").parts
+            name = ".".join(parts).removesuffix(".__init__")
+            is_script = any(f"{name}.".startswith(f"{script}.") for script in SCRIPTS)
+            if not is_script and "._" not in name:
+                yield name, path
 
 
 def defined_in(statements):
@@ -97,9 +108,8 @@ def record():
     """Yield the lines that no record has, each below the name of its module."""
     known = set(recorded())
     yield "# The public Python names of a release that no other record has; tests/support/python_names.py printed them."
-    for name in PUBLIC:
-        module = importlib.import_module(name)
-        new = [line for line in lines_of(module, Path(module.__file__)) if (name, line) not in known]
+    for name, path in (each for package in PACKAGES for each in modules_of(package)):
+        new = [line for line in lines_of(importlib.import_module(name), path) if (name, line) not in known]
         if new or (name, name) not in known:
             yield from (name, *new)
 
