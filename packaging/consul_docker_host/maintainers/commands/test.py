@@ -46,7 +46,7 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
     As root, missing tools are installed first. With settings, the package that they make is validated, installed,
     deployed and booted; --quick, --suite and --shard select from these tests.
     """
-    from consul_docker_host.maintainers.runner import budget
+    from consul_docker_host.maintainers.runner import budget, suites
     from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_folder
 
     names, choice = _choose_tests(
@@ -68,7 +68,8 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
         is_same = f"{VERSION}.".startswith(f"{wanted}.")
         say(f"== these tests run Consul {VERSION}" + ("" if is_same else f", not {wanted} of consul.version; {other}"))
     results = _test(*names, choice=choice, args=choice.args, settings=settings)
-    if choice.is_default or (all and choice.is_complete and not suite):
+    is_whole = choice.is_default or (all and choice.is_complete and not suite)
+    if is_whole and not suites.has_added_options():
         not_run = sum(result.not_run for result in results)
         budget.record(Workspace(), kind, seconds=budget.seconds_since_start(), not_run=not_run)
 

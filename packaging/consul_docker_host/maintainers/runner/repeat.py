@@ -19,7 +19,9 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace, write_text
 from consul_docker_host.maintainers.runner.load import MOST as MOST_LOAD
 from consul_docker_host.maintainers.runner.load import running_load
+from consul_docker_host.maintainers.runner.results import NOT_CALLED, Outcome, read_record
 from consul_docker_host.maintainers.runner.suites import NO_TESTS, SUITE_TIMEOUT, SUITES, TESTED_VARIABLE, tested
+from consul_docker_host.maintainers.runner.summary import skipped_lines
 from consul_docker_host.maintainers.runner.times import results_folder
 
 MOST_TIMES = 1000
@@ -127,7 +129,10 @@ def repeat(work: Workspace, chosen: Wanted) -> None:
 
 def run_once(work: Workspace, chosen: Wanted, *, options: Sequence[str] = ()) -> Round:
     """Run the test once and return how it ended; ``options`` are further ones for pytest."""
-    argv = [sys.executable, "-m", "pytest", chosen.case, "-q", *options]
+    given = [Path(option.partition("=")[2]) for option in options if option.startswith("--report-log=")]
+    record = given[-1] if given else results_folder(work) / "repeat.jsonl"
+    record.unlink(missing_ok=True)
+    argv = [sys.executable, "-m", "pytest", chosen.case, "-q", f"--report-log={record}", *options]
     if chosen.is_long:
         argv.append("--long")
     begin = time.monotonic()
@@ -138,6 +143,9 @@ def run_once(work: Workspace, chosen: Wanted, *, options: Sequence[str] = ()) ->
     if result.returncode in {NO_TESTS, USAGE_ERROR}:
         reason = f"{chosen.case}: pytest selected no test\n{result.output.strip()}"
         raise BuildError(reason, hint="a test of the long form needs --long")
+    cases = read_record(record, chosen.suite)
+    if result.returncode == 0 and not any(case.outcome is Outcome.passed for case in cases):
+        raise BuildError(f"{chosen.case}: no test ran", hint="\n  ".join(skipped_lines(cases)) or NOT_CALLED)
     return Round(seconds=seconds, text=(result.output or "no output") if result.returncode else "")
 
 

@@ -16,6 +16,8 @@ NEEDS = "needs "
 # No installation helps here, so --strict accepts it: a workflow runs these tests with a newer Consul.
 NEEDS_CONSUL = "needs Consul "
 SKIPPED = "Skipped: "
+# The reason for a test that lacks nothing, in a run with an option such as --collect-only or --setup-only.
+NOT_CALLED = "pytest was told to run no test"
 REASON_COLUMNS = 160
 # Names the file to which a benchmark adds a line of JSON for each result.
 FIGURES_VARIABLE = "CONSUL_DOCKER_HOST_FIGURES"
@@ -82,6 +84,11 @@ class SuiteResult:
         """How many tests the machine could not run."""
         return sum(bool(case.needs) for case in self.cases)
 
+    @property
+    def is_dry(self) -> bool:
+        """Whether an option of pytest kept its tests from running."""
+        return any(case.reason == NOT_CALLED for case in self.cases)
+
     def group_seconds(self) -> dict[str, float]:
         """Return the seconds of each group of tests."""
         seconds: dict[str, float] = {}
@@ -139,24 +146,27 @@ def read_record(path: Path, suite: str) -> tuple[Case, ...]:
             phase = json.loads(line)
         except ValueError:
             continue
-        if phase["$report_type"] == "TestReport" or phase.get("outcome") == "failed":
+        if phase["$report_type"] == "TestReport" or phase.get("outcome") in {"failed", "skipped"}:
             phases.setdefault(phase["nodeid"], []).append(phase)
     return tuple(case_of(suite, name, phases_of_case) for name, phases_of_case in phases.items())
 
 
 def case_of(suite: str, name: str, phases: Sequence[dict[str, Any]]) -> Case:
-    """Return one test from the reports of its setup, call and teardown, or a file from its failed collection."""
+    """Return one test from the reports of its setup, call and teardown, or from the report of its collection."""
     first = {phase["outcome"]: phase for phase in reversed(phases)}
     outcome, text = Outcome.passed, ""
     if failed := first.get("failed"):
         outcome = Outcome.failed if failed.get("when") == "call" else Outcome.error
         error = failed["longrepr"]
         text = error["reprcrash"]["message"] if isinstance(error, dict) and error["reprcrash"] else str(error)
-    elif phases[-1]["when"] != "teardown":
+    elif phases[-1].get("when") in {"setup", "call"}:
         outcome, text = Outcome.error, "did not finish: the run ended before it"
     elif skipped := first.get("skipped"):
         outcome = Outcome.skipped
         text = skipped["wasxfail"] if "wasxfail" in skipped else skipped["longrepr"][2].removeprefix(SKIPPED)
+    elif not any(phase["when"] == "call" for phase in phases):
+        outcome = Outcome.skipped
+        text = NOT_CALLED
     return Case(
         suite=suite,
         name=name,

@@ -21,6 +21,7 @@ from consul_docker_host.maintainers.runner.choices import Choice
 from consul_docker_host.maintainers.runner.junit import merge_retry, write_junit
 from consul_docker_host.maintainers.runner.results import (
     FIGURES_VARIABLE,
+    NOT_CALLED,
     Case,
     Outcome,
     SuiteResult,
@@ -296,6 +297,8 @@ def recorded(
     except BuildError as error:
         code, reason = -1, first_line(error.message)
     cases = read_record(record, suite.name)
+    if code == 0 and not cases:  # as with --fixtures or --version
+        return (Case(suite=suite.name, name="all tests", outcome=Outcome.skipped, reason=NOT_CALLED),)
     is_explained = code == 0 or (code in FAILED and any(case.outcome.is_bad for case in cases))
     if is_explained or (code == NO_TESTS and may_be_empty):
         return cases
@@ -342,9 +345,11 @@ def run_suites(
             report_file(choice.junit, name).unlink(missing_ok=True)
     for result in results_of(work, wanted, steps or {}, choice, given, parts):
         results[result.suite] = result
-        if choice.junit and not report_file(choice.junit, result.suite).exists():
+        # pytest's own report counts a test as passed if it was only set up.
+        if choice.junit and (result.is_dry or not report_file(choice.junit, result.suite).exists()):
             write_junit(choice.junit, result)
-        if given.get(result.suite, "").strip():
+        has_run = any(case.outcome is not Outcome.skipped for case in result.cases)
+        if result.is_dry or not has_run or given.get(result.suite, "").strip() or has_added_options():
             continue
         if choice.is_long and not choice.is_flavour:
             save_long_run(work, result, commit=commit)
@@ -353,6 +358,11 @@ def run_suites(
     ordered = [results[name] for name in wanted]
     conclude(ordered, choice, seconds=time.monotonic() - begin)
     return ordered
+
+
+def has_added_options() -> bool:
+    """Return whether pytest gets options from the environment. They may leave out tests, so no times are recorded."""
+    return bool(os.environ.get("PYTEST_ADDOPTS", "").strip())
 
 
 def results_of(

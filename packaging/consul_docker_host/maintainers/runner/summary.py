@@ -14,10 +14,11 @@ from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.tools import is_present, remedies
 
 LISTED = 30  # failures
+NOTHING_RAN = "failed: an option of pytest kept the tests from running"
 
 
 def conclude(results: Sequence[SuiteResult], choice: Choice, *, seconds: float) -> None:
-    """Print the summary; BuildError if a test failed, if none could run, or if one could not in a strict run."""
+    """Print the summary; BuildError if a test failed, if none ran, or if one could not in a strict run."""
     for case in (case for result in results for case in result.flaky):
         say(f"flaky: {case.name} failed, and passed when it was retried")
     if choice.junit:
@@ -36,11 +37,12 @@ def conclude(results: Sequence[SuiteResult], choice: Choice, *, seconds: float) 
         counts = ", ".join(f"{result.suite} ({len(result.failures)})" for result in results if result.failures)
         lines = failure_lines(results, is_long=choice.is_long, settings=choice.settings)
         raise BuildError(f"failed: {counts}", hint="\n  ".join(lines))
-    if any(case.needs for case in cases):
-        if choice.is_strict:
-            raise BuildError("failed: --strict requires the tests that did not run")
-        if not count[Outcome.passed]:
-            raise BuildError("failed: no test could run")
+    if choice.is_strict and any(case.needs for case in cases):
+        raise BuildError("failed: --strict requires the tests that did not run")
+    if any(result.is_dry for result in results):
+        raise BuildError(NOTHING_RAN, hint="to run them, remove that option from --args or PYTEST_ADDOPTS")
+    if cases and not count[Outcome.passed]:
+        raise BuildError("failed: no test could run")
 
 
 def skipped_lines(cases: Iterable[Case]) -> list[str]:

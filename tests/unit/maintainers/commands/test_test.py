@@ -38,6 +38,7 @@ def done(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
         found.append(("prepare", tuple(needs)))
         return Mistakes()
 
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
     monkeypatch.setattr(suites, "install_tools", install_tools)
     monkeypatch.setattr(budget, "record", lambda _, kind, **__: found.append(("record", kind)))
     monkeypatch.setattr(suites, "run_suites", run_suites)
