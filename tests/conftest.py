@@ -28,7 +28,8 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 gc.set_threshold(50_000)
 # Their assertions tell what was compared, as those of the tests do.
 pytest.register_assert_rewrite("tests.unit.kit", "tests.unit.shipped", "tests.package.readers")
-pytest_plugins = ("tests.support.sequence", "tests.support.needs", "tests.support.keep")
+# The later plugin is called first, so a step that is skipped for a need does not fail the rest of its sequence.
+pytest_plugins = ("tests.support.needs", "tests.support.sequence", "tests.support.keep")
 MARKS = (
     "slow: a unit or package test that plain ./inv test and plain pytest leave out",
     "long: takes minutes or needs more than the lab; runs with --long",

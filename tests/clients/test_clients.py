@@ -12,7 +12,7 @@ from tests.clients.table import CLIENTS, INIT, PLAIN, SETUPS, expected
 from tests.support.packages import NAME
 
 # The first test may have to download the clients and to make the images.
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1200), pytest.mark.needs("micromamba")]
 
 
 def test_the_control_has_no_package(setups):

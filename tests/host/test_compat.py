@@ -19,8 +19,10 @@ from tests.host.cluster.member_kit import new_host, write
 from tests.host.conftest import REPOSITORY, SCRIPTS
 
 
+@pytest.mark.needs("history")
 @pytest.mark.parametrize("commit", ["b12270f", "a5ff597"])
 def test_every_module_of_a_release_can_be_imported(commit) -> None:
+    """Without the history, tests/package/test_python_names.py imports them by the records of tests/released."""
     listed = run(["git", "ls-tree", "-r", "--name-only", f"{commit}:files/{SCRIPTS}/host_program"], cwd=REPOSITORY)
     names = [path.removesuffix(".py").removesuffix("__init__").replace("/", ".") for path in listed.stdout.split()]
     assert len(names) > 80

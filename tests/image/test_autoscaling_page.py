@@ -39,6 +39,7 @@ def repository(folder):
 
 
 @pytest.mark.timeout(1800)
+@pytest.mark.needs("micromamba")
 def test_the_commands_lead_from_a_compose_file_to_a_group_behind_a_load_balancer(aws, plugins, requests, tmp_path):
     programs, project = tmp_path / "bin", tmp_path / "project"
     for folder in (programs, project):

@@ -26,6 +26,7 @@ def user_data(instance):
 
 
 @pytest.mark.timeout(1200)
+@pytest.mark.needs("micromamba")
 def test_the_commands_start_two_instances(aws, tmp_path):
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin" / "aws").symlink_to(install_client("awscli==2.36.47", tmp_path / "cli") / "bin" / "aws")

@@ -65,6 +65,7 @@ def packer(tmp_path):
     return lambda *words, **more: run([str(PACKER.path()), *words], cwd=tmp_path, env=environment, **more)
 
 
+@pytest.mark.needs("micromamba")
 def test_packer_validates_variables_and_provisioners(packer, tmp_path):
     packer("fmt", "-check", "-diff", str(FOLDER))
     packer("validate", "-syntax-only", str(FOLDER))

@@ -76,6 +76,7 @@ def sizes(project, cluster):
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
+@pytest.mark.needs("micromamba")
 def test_clusters_stay_apart_and_a_new_image_keeps_the_servers_and_the_capacity(project, requests, first_boot):
     old, new, of_servers = amis()[:3]
     shop = TOKENS | {"name": "shop", "min_size": 1, "max_size": 6, "applications": ["shop", "blog"]}
@@ -150,6 +151,7 @@ def test_clusters_stay_apart_and_a_new_image_keeps_the_servers_and_the_capacity(
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
+@pytest.mark.needs("history", "micromamba")
 def test_a_state_of_the_former_module_keeps_its_servers_and_new_hosts_find_them(project, tmp_path):
     former = export_release(FORMER, tmp_path / "former") / FOLDER.relative_to(ROOT)
     clusters = {"tokens": TOKENS | {"servers": 3, "size": 2}, "plain": {}}
@@ -183,6 +185,7 @@ def test_a_state_of_the_former_module_keeps_its_servers_and_new_hosts_find_them(
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
+@pytest.mark.needs("history", "micromamba")
 def test_a_state_of_0_4_keeps_its_instances_and_new_servers_accept_any_tag(project, requests, tmp_path):
     """With tags in the metadata, EC2 refuses a key such as "Cost Center", which default_tags would give a server."""
     former = export_release(FIFTH, tmp_path / "former") / FOLDER.relative_to(ROOT)
@@ -213,6 +216,7 @@ def planned(project):
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
+@pytest.mark.needs("history", "micromamba")
 def test_only_a_group_with_secrets_gets_other_user_data_and_may_read_them(project, tmp_path):
     project.declare(export_release(FIFTH, tmp_path / "former") / FOLDER.relative_to(ROOT), plain=TOKENS)
     hosts = 'aws_launch_template.host["client"]'
@@ -239,6 +243,7 @@ def test_only_a_group_with_secrets_gets_other_user_data_and_may_read_them(projec
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
+@pytest.mark.needs("micromamba")
 def test_a_wrong_input_is_refused_with_its_remedy(project):
     mistakes = {
         "lower-case letters": {"name": "Shop.1"},

@@ -16,7 +16,7 @@ from tests.support.documented import block_with
 
 __all__ = ["plugins"]  # pytest finds fixtures here
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(7200), pytest.mark.sequence]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(7200), pytest.mark.sequence, pytest.mark.needs("micromamba")]
 
 RUNBOOK = ROOT / "docs" / "operate" / "runbook.md"
 BUCKET = "backups"

@@ -28,7 +28,12 @@ from tests.support.inventory import new_key, write_ssh_config
 from tests.support.machines.hosts import image_tar
 from tests.support.packages import NAME
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.only_on("debian-13"),
+    pytest.mark.sequence,
+    pytest.mark.timeout(1200),
+    pytest.mark.needs("micromamba"),
+]
 SERVER = b"""#!/bin/sh
 trap exit TERM
 [ ! -e /slow ] || sleep 4

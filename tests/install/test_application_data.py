@@ -46,7 +46,11 @@ EXCLUDING = 'shop\nexclude = ["data"]'
 
 
 @pytest.fixture(
-    scope="module", params=[compose_kit.COMPOSES[0], pytest.param(compose_kit.COMPOSES[1], marks=pytest.mark.long)]
+    scope="module",
+    params=[
+        compose_kit.COMPOSES[0],
+        pytest.param(compose_kit.COMPOSES[1], marks=[pytest.mark.long, pytest.mark.needs("micromamba")]),
+    ],
 )
 def site(request, lab, upstream, installer, tmp_path_factory):
     with compose_kit.host_with_docker(lab, upstream, installer, "host-1", PROGRAM) as host:

@@ -13,7 +13,12 @@ from tests.support.containers.application import Consumer
 from tests.support.packages import NAME, wait_for_consul
 from tests.support.releases import FIFTH, export_release
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.only_on("debian-13"),
+    pytest.mark.sequence,
+    pytest.mark.timeout(1200),
+    pytest.mark.needs("history"),
+]
 PROGRAM = b"""#!/bin/sh
 trap exit TERM
 mkdir -p /www && echo web >/www/index.html && httpd -p 80 -h /www

@@ -25,7 +25,12 @@ from tests.support.containers.application import REQUEST_SECONDS
 from tests.support.packages import NAME
 from tests.support.releases import FIRST, RELEASES, SECOND, THIRD
 
-pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.timeout(1800)]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.only_on("debian-13"),
+    pytest.mark.timeout(1800),
+    pytest.mark.needs("history", "micromamba"),
+]
 # The consumer's own look-ups wait while its dnsmasq and its Consul restart, which takes longer on a busy machine.
 LOOK_UP_SECONDS = 10
 RENDER = f"/usr/lib/{NAME}/host_program/consul/render.py"

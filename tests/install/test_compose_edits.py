@@ -131,7 +131,7 @@ def versions(tmp_path_factory):
     return built
 
 
-@pytest.fixture(scope="module", params=compose_kit.COMPOSES)
+@pytest.fixture(scope="module", params=["debian", pytest.param("newest", marks=pytest.mark.needs("micromamba"))])
 def outcome(request, lab, upstream, installer, versions):
     def update(host):
         install(host, *versions[0])

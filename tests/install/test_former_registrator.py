@@ -11,7 +11,13 @@ from tests.support.containers.with_docker import load_images
 from tests.support.packages import NAME, READY_SECONDS
 from tests.support.releases import FIRST
 
-pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.family("deb"),
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.timeout(900),
+    pytest.mark.needs("history"),
+]
 REGISTERED = "consul catalog services | grep -qx nginx"
 
 

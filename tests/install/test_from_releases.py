@@ -26,7 +26,7 @@ from tests.install.rpm_kit import Rpm
 from tests.support.packages import ADDRESS, DIG, NAME, NEXT
 from tests.support.releases import FIRST, RELEASES
 
-pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12")]
+pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12"), pytest.mark.needs("history")]
 
 
 @dataclass(frozen=True)

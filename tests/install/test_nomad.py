@@ -26,7 +26,12 @@ from tests.support.containers.upstream import Upstream
 from tests.support.packages import ADDRESS, DIG, NAME, Installer
 from tests.support.programs.nomad import nomad_program
 
-pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.family("deb"),
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.needs("micromamba"),
+]
 
 # Nomad runs without control groups of its own, which may be read-only, and else would be left on the machine. For its
 # bridge it permits forwarding, which a host in a container could not.

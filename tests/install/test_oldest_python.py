@@ -11,7 +11,7 @@ from tests.support.containers.application import PROGRAM
 from tests.support.packages import DIG, NAME
 from tests.support.programs import oldest_python
 
-pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence]
+pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.needs("micromamba")]
 COMPOSE = """services:
   web:
     image: app

@@ -162,6 +162,7 @@ def test_any_order_keeps_the_host_s_files(system, packages, seed):
     system.purge_all()
 
 
+@pytest.mark.needs("history")
 def test_a_file_is_safe_on_a_host_that_the_last_release_has_upgraded(system, packages, distribution, tmp_path):
     source = export_release(THIRD, tmp_path / "source")
     for version in (_Version("acme-host", "0.8"), _Version("acme-host", "0.9", (DAEMON, ODD, UNUSED))):

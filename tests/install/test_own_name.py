@@ -117,6 +117,7 @@ def test_a_renamed_package_replaces_the_default_one_without_apt_or_dnf(server, n
 
 
 @pytest.mark.parametrize("commit", RELEASES)
+@pytest.mark.needs("history")
 def test_a_renamed_package_replaces_each_release(lab, ready, upstream, own, distribution, commit):
     with lab.host(ready, name=f"{distribution.name}-{commit}", resolv_conf=upstream.resolv_conf) as host:
         install_release(host, commit, distribution.family)

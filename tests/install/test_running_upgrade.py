@@ -26,7 +26,13 @@ from tests.support.packages import ADDRESS, NAME
 from tests.support.programs import dns_prober
 from tests.support.releases import FOURTH, SECOND
 
-pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.family("deb"),
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.sequence,
+    pytest.mark.needs("history"),
+]
 SERVICE = "web.service.eu-1.consul"
 PROBER = f"python3 /var/tmp/dns_prober.py {ADDRESS}"
 # These run during the upgrade; each writes to a file of its name.

@@ -20,7 +20,13 @@ from tests.support.documented import steps
 from tests.support.machines.hosts import image_tar
 from tests.support.packages import NAME
 
-pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.only_on("debian-13"),
+    pytest.mark.sequence,
+    pytest.mark.timeout(900),
+    pytest.mark.needs("micromamba"),
+]
 HERE = Path(__file__).parent
 COMPOSE = "docker compose --project-name many --file traefik_labels.yaml"
 USERS = "admin:{SHA}made-up"

@@ -15,7 +15,7 @@ from tests.support.releases import RELEASES, export_release, run_task
 from tests.support.rpm.tools import provide_tools
 from tests.unit.kit import copy_checkout, inv
 
-pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12")]
+pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12"), pytest.mark.needs("history")]
 KEYRING = f"{NAME}-archive-keyring"
 # Higher than that of every release.
 NEW_VERSION = "99.0.0"

@@ -7,27 +7,38 @@ import sys
 import tempfile
 from pathlib import Path
 
-from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, built_once, cache_folder
 from consul_docker_host.maintainers.release.version import current_version
 from consul_docker_host.testbed.distributions import Family
+from tests.support.needs import need
 
-FIRST, SECOND, THIRD, FOURTH, FIFTH = "7ecead3", "b12270f", "a5ff597", "5f246b5f", "fff1f3a2"
+FIRST = "7ecead3"
+SECOND = "b12270f"
+THIRD = "a5ff597"
+FOURTH = "5f246b5f"
+FIFTH = "fff1f3a2"
+SIXTH = "fb653f85"
 # The version that each released commit gives its packages.
-RELEASES = {FIRST: "0.1.0", SECOND: "0.1.0", THIRD: "0.2.0", FOURTH: "0.3.0", FIFTH: "0.4.0"}
+RELEASES = {FIRST: "0.1.0", SECOND: "0.1.0", THIRD: "0.2.0", FOURTH: "0.3.0", FIFTH: "0.4.0", SIXTH: "0.5.0"}
+# Single files of releases, as COMMIT/PATH, so that the tests that read them need no history.
+COPIES = ROOT / "tests/released/files"
 TASK_SECONDS = 300.0
 
 
-def export_release(commit: str, target: Path, *, clone: Path = ROOT) -> Path:
-    """Write the source of a commit into the new directory ``target``, and return that."""
+def released_text(commit: str, path: str) -> str:
+    """Return a file of a release from its copy, which `git show COMMIT:PATH` has written."""
+    return (COPIES / commit / path).read_text(encoding="utf-8")
+
+
+def export_release(commit: str, target: Path) -> Path:
+    """Write the source of a commit into the new directory ``target``, and return that.
+
+    Mark the test with ``needs("history")``.
+    """
+    need("history")
     with tempfile.NamedTemporaryFile(suffix=".tar") as archive:
-        done = run(["git", "archive", f"--output={archive.name}", commit], cwd=clone, check=False)
-        if done.returncode != 0:
-            raise BuildError(
-                f"{clone}: the upgrade tests need the released commit {commit}: {done.stderr.strip()}",
-                hint="in a shallow clone: git fetch --unshallow; in GitHub Actions: fetch-depth: 0",
-            )
+        run(["git", "archive", f"--output={archive.name}", commit], cwd=ROOT)
         target.mkdir()
         run(["tar", "--extract", f"--file={archive.name}"], cwd=target)
     return target

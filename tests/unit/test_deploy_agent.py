@@ -155,6 +155,7 @@ def test_only_the_leader_hands_over(host: Host) -> None:
 
 
 @pytest.mark.parametrize("old", ["host", "deploy"])
+@pytest.mark.needs("history")
 def test_a_mixed_cluster_is_locked_and_changed_alike(host: Host, release: Path, old: str) -> None:
     """The host, or else the deploy, is of the release before the command."""
     scripts = release / "pyinfra_deploy/scripts"
@@ -186,6 +187,7 @@ def test_a_mixed_cluster_is_locked_and_changed_alike(host: Host, release: Path, 
     assert ask("forget", *LOCK[1:3], '{"who": "bob", "since": "now", "action": "deploy"}') == "forgotten\n"
 
 
+@pytest.mark.needs("history")
 def test_the_former_deploy_waits_for_a_new_host(host: Host, release: Path, tmp_path: Path) -> None:
     link = {"name": "dns", "state": "broken", "text": "no answer", "remedy": "restart it"}
     fake_program(tmp_path / "bin", "consul-docker-host", f"echo '{json.dumps({'links': [link]})}'")

@@ -38,9 +38,20 @@ def tagged_version(root: Path) -> str:
     return "+".join([tag["version"], ".".join(suffixes)] if suffixes else [tag["version"]])
 
 
+def _is_clone(root: Path) -> bool:
+    """Return whether git can be asked. Without `.git`, it would answer for a repository that contains ``root``."""
+    return bool(find_program("git")) and (root / ".git").exists()
+
+
+def has_commit(root: Path, commit: str) -> bool:
+    """Return whether git can read a commit of the checkout."""
+    command = ["git", "cat-file", "-e", f"{commit}^{{commit}}"]
+    return _is_clone(root) and run(command, cwd=root, check=False).returncode == 0
+
+
 def clean_commit(root: Path) -> str:
     """Return the commit that the checkout is at; empty if files differ from it, or if git cannot tell."""
-    if not find_program("git") or not (root / ".git").exists():
+    if not _is_clone(root):
         return ""
     changed = run(["git", "status", "--porcelain"], cwd=root, check=False)
     if changed.returncode or changed.stdout:
@@ -50,7 +61,7 @@ def clean_commit(root: Path) -> str:
 
 def project_files(root: Path) -> list[str]:
     """Return the paths of the project's files below ``root``, sorted; what `.gitignore` excludes is not among them."""
-    if find_program("git") and (root / ".git").exists():
+    if _is_clone(root):
         listed = run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=root, check=False)
         if listed.returncode == 0:
             # A file that was removed a moment ago is still in the index.

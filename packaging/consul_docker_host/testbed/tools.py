@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from consul_docker_host.core import programs
+from consul_docker_host.core.checkout import has_commit
 from consul_docker_host.core.errors import Mistakes
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import stage
@@ -27,7 +28,10 @@ REMEDIES = {
     "actionlint": "./inv lint, where Go's module proxy can be reached",
     "micromamba": "put it on the PATH: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html",
     "engine": "start Docker, set DOCKER_HOST, or run the same command with sudo",
+    "history": "git fetch --unshallow, or use a full clone of the original project; in GitHub Actions: fetch-depth: 0",
 }
+# A clone that reaches back to this commit has every release.
+_FIRST_RELEASE = "7ecead3"
 
 
 @functools.cache
@@ -44,6 +48,7 @@ def is_present(need: str) -> bool:
         "consul": _has_consul,
         "actionlint": lambda: cache_path("go", actionlint_name()).exists(),
         "micromamba": lambda: find_program("micromamba"),
+        "history": lambda: has_commit(ROOT, _FIRST_RELEASE),
     }
     return bool(probes[need]()) if need in probes else packages()[need].is_present()
 

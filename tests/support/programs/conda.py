@@ -1,4 +1,4 @@
-"""Programs that the tests get from conda-forge, with micromamba.
+"""Programs that the tests get from conda-forge, with micromamba. Mark their tests with ``needs("micromamba")``.
 
 The licence of HashiCorp's programs (BUSL) forbids publishing them, as Consul's does, so they never leave the machine.
 """

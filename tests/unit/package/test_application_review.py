@@ -84,6 +84,7 @@ def refusal(*arguments, **named):
         (web("ports: ['${PORT}']"), "http"),
     ],
 )
+@pytest.mark.needs("micromamba")
 def test_compose_refuses_with_the_real_paths_and_without_values(tmp_path, compose, part):
     text = refusal(tmp_path, compose, {"web.env": 'TITLE="My shop\n'}, 'variables = {PORT = "http"}')
     assert part in text
@@ -105,6 +106,7 @@ def test_compose_refuses_with_the_real_paths_and_without_values(tmp_path, compos
         (("extends: {file: HOST/a.env, service: a}",), False),
     ],
 )
+@pytest.mark.needs("micromamba")
 def test_what_only_hosts_have_is_not_read_and_fails_no_build(tmp_path, monkeypatch, lines, is_validated):
     monkeypatch.setenv("PORT", "not a port")
     files = {**dict.fromkeys(("../a.env", "../a.env.local", ".env"), 'A="open'), "web.env": "A=${B:?}"}
@@ -114,6 +116,7 @@ def test_what_only_hosts_have_is_not_read_and_fails_no_build(tmp_path, monkeypat
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("_with_compose")
+@pytest.mark.needs("micromamba")
 def test_a_dependency_in_a_profile_is_a_warning_because_a_host_may_select_it(tmp_path):
     compose = web("depends_on: [db]", top="  db: {image: 'db:1', profiles: [local]}\n")
     (warning,) = notes(tmp_path, compose).warnings

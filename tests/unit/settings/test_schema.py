@@ -8,11 +8,9 @@ import tomllib
 import pytest
 from jsonschema import Draft7Validator
 
-from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.schema import json_schema
-from tests.support.releases import RELEASES
+from tests.support.releases import RELEASES, released_text
 from tests.unit.kit import DEFAULTS, RICH, model_keys
 from tests.unit.settings.test_spelling import ORDINARY, file_with
 
@@ -43,7 +41,7 @@ def test_files_that_build_are_valid():
 @pytest.mark.parametrize("commit", RELEASES)
 @pytest.mark.parametrize("path", ["packaging/settings.toml", "tests/golden/rich.toml"])
 def test_released_settings_are_valid(commit, path):
-    assert errors(run(["git", "show", f"{commit}:{path}"], cwd=ROOT).stdout) == []
+    assert errors(released_text(commit, path)) == []
 
 
 @pytest.mark.parametrize(
