@@ -89,6 +89,10 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Stop after a failure of a check that the others need, and show the hosts' journals."""
     report = yield
+    # pytest's JUnit report would count such a test as passed.
+    if item.config.getoption("setuponly") and report.when == "setup" and report.passed:
+        report.outcome = "failed"
+        report.longrepr = "the test did not run: remove --setup-only or --setup-plan"
     if report.failed and item.get_closest_marker("cdh_required"):
         item.session.shouldfail = f"{item.name} failed: the other checks need it"
         if installed := getattr(item, "funcargs", {}).get("host"):

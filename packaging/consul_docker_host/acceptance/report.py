@@ -36,6 +36,8 @@ class Report:
         self.cases += cases
         if code != 0 and not any(map(is_failed, cases)):
             self.add(title, "error", "no test was found" if code == 5 else f"pytest exited with {code}")
+        elif not cases:
+            self.add(title, "error", "no test ran: remove options such as --collect-only")
 
     def add(self, name: str, outcome: str, message: str) -> None:
         """Add a case that pytest did not run; ``outcome`` is error or skipped."""

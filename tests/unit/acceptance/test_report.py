@@ -1,9 +1,16 @@
 """The summary and the JUnit report."""
 
+import sys
 import xml.etree.ElementTree as ET
+
+import pytest
 
 from consul_docker_host.acceptance.consul import Consul
 from consul_docker_host.acceptance.report import Report
+from consul_docker_host.acceptance.runner import PLUGIN
+from consul_docker_host.core.run import run
+from consul_docker_host.core.workspace import ROOT, Workspace
+from tests.unit.kit import OWN_PLUGINS
 
 RUN = """<testsuites><testsuite>
 <testcase classname="checks" name="a" time="1"><properties><property name="note" value="how"/></properties></testcase>
@@ -48,3 +55,17 @@ def test_a_message_that_pytest_has_cut_is_taken_from_its_report(tmp_path):
     report = Report("debian-13")
     report.add_run(tmp_path / "run.xml", code=1, title="checks")
     assert list(report.lines())[1:] == ["  FAILED: c: a", "    b"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("option", ["--setup-only", "--setup-plan", "--collect-only"])
+def test_own_tests_that_pytest_does_not_run_have_not_passed(tmp_path, option):
+    (tmp_path / "test_own.py").write_text("def test_good(): pass\n")
+    argv = [sys.executable, "-m", "pytest", "-p", PLUGIN, option, "--junitxml=run.xml"]
+    environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode, **OWN_PLUGINS}
+    done = run(argv, cwd=tmp_path, env=environment, check=False)
+    report = Report("debian-13")
+    report.add_run(tmp_path / "run.xml", code=done.returncode, title="own tests")
+    counts, failure = report.lines()
+    assert counts == "debian-13: 0 passed, 1 failed, 0 not tested"
+    assert option in failure
