@@ -6,6 +6,7 @@ from pathlib import Path
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
+from tests.support.needs import need
 
 CHANGELOG = "# Changes\n\n## Unreleased\n\n## 0.1.0 - 2026-01-31\n\n- First.\n"
 SETTINGS = '# All settings\n\n[package]\nversion = "0.1.0"   # of the packages\nrevision = "1"\n'
@@ -13,6 +14,7 @@ SETTINGS = '# All settings\n\n[package]\nversion = "0.1.0"   # of the packages\n
 
 def make_checkout(folder: Path) -> Workspace:
     """Return a checkout on main whose one commit its origin, a directory beside it, has as well."""
+    need("git")
     work = Workspace(root=folder / "checkout")
     (work.root / "packaging").mkdir(parents=True)
     (work.root / "CHANGELOG.md").write_text(CHANGELOG)

@@ -39,6 +39,7 @@ def test_it_has_only_the_users_tasks_and_names_itself(cdh):
         assert "./inv" not in cdh(*words)[1], words
 
 
+@pytest.mark.needs("git")
 def test_options_override_the_projects_file_and_git_is_the_projects(cdh, tmp_path):
     (tmp_path / "cdh.toml").write_text('[package]\nversion = "3.0"\nrevision = "7"\n')
     (tmp_path / "site.toml").write_text('[package]\nrevision = "8"\n')

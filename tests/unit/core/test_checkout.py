@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.core.checkout import clean_commit, project_files
+from consul_docker_host.core.checkout import clean_commit, has_commit, project_files
 from consul_docker_host.core.run import run
+from tests.support.checkout import commit, make_checkout
 from tests.unit.kit import fake_program, path_with
 
 FILES = ("a.py", ".hidden", "sub/b.txt", "sub/build/kept.txt", "deep/images/packages/c")
@@ -30,6 +31,7 @@ def test_without_git_what_is_ignored_is_left_out(tree: Path) -> None:
     assert project_files(tree) == sorted([*FILES, ".gitignore"])
 
 
+@pytest.mark.needs("git")
 def test_git_finds_the_same(tree: Path) -> None:
     before = project_files(tree)
     run(["git", "init", "--quiet"], cwd=tree)
@@ -48,6 +50,7 @@ def test_a_git_that_refuses_the_checkout_is_done_without(
     assert project_files(tree) == sorted([*FILES, ".gitignore"])
 
 
+@pytest.mark.needs("git")
 def test_a_commit_is_clean_until_a_file_differs(tree: Path) -> None:
     assert clean_commit(tree) == "", "no git"
     run(["git", "init", "--quiet"], cwd=tree)
@@ -59,3 +62,15 @@ def test_a_commit_is_clean_until_a_file_differs(tree: Path) -> None:
     assert clean_commit(tree), "what is ignored does not count"
     (tree / "new").touch()
     assert clean_commit(tree) == ""
+
+
+@pytest.mark.needs("git")
+def test_a_shallow_clone_and_an_archive_in_another_repository_lack_an_earlier_commit(tmp_path):
+    work = make_checkout(tmp_path)
+    first = clean_commit(work.root)
+    (work.root / "new").touch()
+    commit(work, "second")
+    run(["git", "clone", "--quiet", "--depth=1", work.root.as_uri(), str(tmp_path / "shallow")])
+    assert has_commit(work.root, first)
+    assert not has_commit(tmp_path / "shallow", first)
+    assert not has_commit(work.root / "packaging", first)

@@ -89,6 +89,7 @@ def test_a_new_cluster_gets_a_key_that_the_next_deploy_finds(
     assert [data.get("cdh_gossip_key") for data in later.values()] == [str(path), str(path), None]
 
 
+@pytest.mark.needs("git")
 def test_git_takes_no_key(tmp_path: Path) -> None:
     write_key(key_file(tmp_path / "fleet.py", ""))
     subprocess.run(["git", "init", "--quiet", tmp_path], check=True)

@@ -33,6 +33,7 @@ def test_the_pipeline_installs_that_source():
     assert yaml.safe_load(text_of(SERVERS["github"], Workspace(), source=source))["env"] == {"CDH_SOURCE": source}
 
 
+@pytest.mark.needs("git")
 def test_the_server_follows_the_option_then_the_files_then_the_remote(tmp_path):
     run(["git", "init", "--quiet"], cwd=tmp_path)
     assert choose(tmp_path, "") is SERVERS["github"]

@@ -134,6 +134,7 @@ def test_the_options_are_named_as_they_were_typed() -> None:
         ("tag nightly", "No names found"),
     ],
 )
+@pytest.mark.needs("git")
 def test_a_tag_gives_the_version(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, commands: str, version: str) -> None:
     run([*GIT, "init", "-q"], cwd=tmp_path)
     (tmp_path / "packaging").mkdir()
