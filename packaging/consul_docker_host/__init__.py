@@ -5,6 +5,9 @@ import sys
 from collections.abc import Sequence
 from importlib.machinery import ModuleSpec, PathFinder
 
+if sys.platform == "win32":
+    sys.exit("consul-docker-host needs Linux, not Windows\n  install and run it in WSL 2")
+
 # Under sudo, root's __pycache__ directories would keep the user from upgrading or removing the installation.
 if os.geteuid() == 0 and os.stat(__path__[0]).st_uid != 0:  # noqa: PTH116 - pathlib is slow to import
     sys.dont_write_bytecode = True

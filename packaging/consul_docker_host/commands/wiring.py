@@ -17,6 +17,7 @@ from invoke.exceptions import Exit
 
 from consul_docker_host.commands.options import OptionTask, arguments_of, help_of, options_of
 from consul_docker_host.commands.short_flags import accept_deprecated
+from consul_docker_host.commands.systems import refuse_other_system
 from consul_docker_host.core.errors import BuildError, describe, was_interrupted
 from consul_docker_host.core.invocation import Invocation, command, invocation, started_as
 
@@ -43,6 +44,7 @@ class Wiring:
             with _reported(), started_as(self.way()):
                 if context.config.run.dry:  # only plain `invoke` accepts it: see WITHOUT_EFFECT
                     raise BuildError("unknown option --dry", hint=f"{command()} --help shows all options")
+                refuse_other_system(name)
                 arguments = arguments_of(function, accept_deprecated(name, defaults | given, sys.argv))
                 self.prepare(name, arguments)
                 function(**arguments)

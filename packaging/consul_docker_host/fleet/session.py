@@ -114,13 +114,15 @@ class Session:
         if transport is not None and getattr(transport.sock, "family", None) in (socket.AF_INET, socket.AF_INET6):
             for option, value in (
                 # Else each command waits 40 ms for a delayed acknowledgement.
-                (socket.TCP_NODELAY, 1),
-                (socket.TCP_USER_TIMEOUT, SILENT_SECONDS * 1000),
-                (socket.TCP_KEEPIDLE, SILENT_SECONDS // 2),
-                (socket.TCP_KEEPINTVL, 5),
-                (socket.TCP_KEEPCNT, 2),
+                ("TCP_NODELAY", 1),
+                ("TCP_USER_TIMEOUT", SILENT_SECONDS * 1000),
+                ("TCP_KEEPIDLE", SILENT_SECONDS // 2),
+                ("TCP_KEEPINTVL", 5),
+                ("TCP_KEEPCNT", 2),
             ):
-                transport.sock.setsockopt(socket.IPPROTO_TCP, option, value)
+                # Only Linux has them all.
+                if hasattr(socket, option):
+                    transport.sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
             transport.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         elif transport is not None:
             # Behind another host the way is a program of OpenSSH's, which watches its own connection.
