@@ -67,13 +67,17 @@ def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str 
 
     from consul_docker_host.fleet.new_inventory import make_inventory
     from consul_docker_host.package.applications import needs_of
+    from consul_docker_host.project.secret_files import ignore_secrets
     from consul_docker_host.settings.load import load_settings
 
     work = Workspace()
     settings = load_settings(work.packaging / "settings.toml", *Given(found=project_file()).sources)
     chosen = [each for each in settings.applications if {each.name, "all"} & set(settings.docker.applications)]
     applications = {each.name: bool(needs_of(each, settings, work).data) for each in chosen}
-    make_inventory(Path(inventory), servers=servers, clients=clients, user=user, applications=applications)
+    path = Path(inventory)
+    make_inventory(path, servers=servers, clients=clients, user=user, applications=applications)
+    is_in_project = path.resolve().is_relative_to(work.project.resolve())
+    ignore_secrets(work.project if is_in_project else path.parent)
 
 
 def deploy_keys() -> None:

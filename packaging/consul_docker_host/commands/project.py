@@ -14,7 +14,7 @@ from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 def init(*, pipeline: str = "") -> None:
     """Start a project in this directory: cdh.toml, files/, tasks.py, a pipeline, .gitignore.
 
-    A file that exists is kept as it is.
+    A file that exists is kept as it is, but .gitignore gets the patterns for secrets that it lacks.
     """
     from consul_docker_host.project.start import start_project
 

@@ -11,6 +11,7 @@ from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace, replacing
 from consul_docker_host.project import pipelines
+from consul_docker_host.project.secret_files import ignore_secrets
 from consul_docker_host.settings.schema import json_schema
 from consul_docker_host.settings.sources import PROJECT_FILE
 
@@ -38,6 +39,7 @@ def start_project(work: Workspace, *, pipeline: str) -> None:
         say(f"{'written' if path in written else 'kept':7}  {path}")
     if IGNORE_FILE not in written and (lacking := _not_ignored(work.project / IGNORE_FILE, texts[IGNORE_FILE])):
         say(f"add to {IGNORE_FILE}: {' '.join(lacking)}")
+    ignore_secrets(work.project)
     if server and server.path in written and not source:
         say(f"in {server.path}, set {pipelines.VARIABLE} to a git URL of the builder that the pipeline can reach")
     say(f"next: edit {PROJECT_FILE}; {command()} build; {command()} test")

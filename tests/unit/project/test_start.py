@@ -29,7 +29,7 @@ def test_a_new_project_has_the_defaults_and_each_example_in_it_is_valid(tmp_path
     head, table, rest = settings.read_text().partition("[package]")
     settings.write_text(head + table + rest.replace("\n# ", "\n"))
     (tmp_path / "shop").mkdir()
-    assert project_settings(work, settings).applications[0].images == ("shop.tar",)
+    assert project_settings(work, settings).applications[0].images == ("images/shop.tar",)
     assert project_settings(work, settings).services[0].name == "ssh"
     jsonschema.validate(tomllib.loads(settings.read_text()), json.loads((tmp_path / "cdh.schema.json").read_text()))
 
@@ -46,10 +46,12 @@ def test_nothing_is_replaced_not_even_a_dangling_link(tmp_path, capsys):
     (tmp_path / "tasks.py").symlink_to("elsewhere.py")
     before = contents(tmp_path)
     start_project(Workspace(own=tmp_path), pipeline="")
-    assert contents(tmp_path) == before
+    after = contents(tmp_path)
+    assert after.pop(".gitignore").startswith(before.pop(".gitignore"))
+    assert after == before
     said = capsys.readouterr().out
     assert (said.count("kept "), said.count("written")) == (len(WRITTEN), 0)
-    assert "add to .gitignore: /reports/ __pycache__/\n" in said
+    assert "add to .gitignore: /images/*.tar /reports/ __pycache__/\n" in said
 
 
 def test_files_of_another_purpose_do_not_become_the_overlay(tmp_path, capsys):
