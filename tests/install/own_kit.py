@@ -2,23 +2,49 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
+import os
+import platform
 import shutil
 from pathlib import Path
 
+from consul_docker_host.testbed.lab import DOCKER_DATA
 from tests.support.machines.hosts import image_tar
 
 IMAGE = "localhost/own-shop:1"
 SERVE = "httpd -f -p 80 -h /bin"
+LAYERS = 13
+LARGE_BYTES = 237_000_000
+STORED_BYTES = f"du --summarize --total --one-file-system --block-size=1 {' '.join(DOCKER_DATA)} | tail -n 1 | cut -f 1"
+
+
+def _web_server() -> bytes:
+    links = {f"bin/{name}": "busybox" for name in ("httpd", "sh", "sleep", "timeout", "wget")}
+    return image_tar({"bin/busybox": Path(str(shutil.which("busybox"))).read_bytes()}, links=links)
 
 
 def save_image(client, path: Path) -> None:
     """Give the engine an image with a web server, and write it as `docker save` does."""
-    links = {f"bin/{name}": "busybox" for name in ("httpd", "sh", "sleep", "timeout", "wget")}
-    root = image_tar({"bin/busybox": Path(str(shutil.which("busybox"))).read_bytes()}, links=links)
     if not client.api.images(name=IMAGE):
-        client.api.import_image_from_data(root, repository=IMAGE.partition(":")[0], tag="1")
+        client.api.import_image_from_data(_web_server(), repository=IMAGE.partition(":")[0], tag="1")
     path.write_bytes(b"".join(client.api.get_image(IMAGE)))
+
+
+def save_large_image(path: Path) -> None:
+    """Write the same image with further layers, each of 400 files that cannot be compressed."""
+    layers = [_web_server()]
+    files = range(400)
+    size = (LARGE_BYTES - len(layers[0])) // (LAYERS - 1) // len(files)
+    layers += [image_tar({f"layers/{layer}/{file}": os.urandom(size) for file in files}) for layer in range(1, LAYERS)]
+    digests = [f"sha256:{hashlib.sha256(layer).hexdigest()}" for layer in layers]
+    architecture = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
+    config = {"os": "linux", "architecture": architecture, "rootfs": {"type": "layers", "diff_ids": digests}}
+    content = {f"{number}.tar": layer for number, layer in enumerate(layers)}
+    manifest = [{"Config": "config.json", "RepoTags": [IMAGE], "Layers": list(content)}]
+    content["config.json"] = json.dumps(config | {"config": {}}).encode()
+    content["manifest.json"] = json.dumps(manifest).encode()
+    path.write_bytes(image_tar(content))
 
 
 def application(name: str, command: str = SERVE, *, archive: str = "shop.tar", **service) -> dict[str, str]:

@@ -18,7 +18,7 @@ import docker
 from docker.errors import APIError, NotFound
 from docker.models.containers import Container
 from docker.models.networks import Network
-from docker.types import IPAMConfig, IPAMPool
+from docker.types import IPAMConfig, IPAMPool, Mount
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
@@ -36,6 +36,9 @@ BOOTED = script("booted.sh")
 # How long one question for the boot's end may take, before it is seen whether the container still runs.
 ROUND_SECONDS = 5.0
 NETWORK_PREFIX = "consul-docker-host-test"
+# A host's root is an overlay, on which Docker cannot mount overlays of its own: it would copy each layer in full, and
+# since version 29 start no container. So these are anonymous volumes, which an image that is made of the host omits.
+DOCKER_DATA = ("/var/lib/docker", "/var/lib/containerd")
 
 # Docker mounts these three files; a package that replaces resolv.conf by a rename would meet "resource busy", which no
 # real host answers. Unless its mounts are its own they come back for a moment whenever a file is copied into it. The
@@ -143,6 +146,8 @@ class Lab:
             cap_add=["SYS_ADMIN", "NET_ADMIN", *(["SYS_PTRACE"] if self.has_ptrace else [])],
             security_opt=list(UNCONFINED),
             tmpfs={"/run": "", "/run/lock": "", "/tmp": ""},  # noqa: S108 - of the container
+            # An image of the host would inherit entries of `volumes`, but not these.
+            mounts=[Mount(target=path, source=None) for path in DOCKER_DATA],
             stop_signal="SIGRTMIN+3",
             **mode.options(),
         )

@@ -25,8 +25,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -su
     -addext subjectAltName=DNS:{REGISTRY} -keyout /srv/registry.key -out /srv/registry.crt
 setsid docker-registry serve /srv/registry.yml </dev/null >/srv/log 2>&1 &
 """
-# Print a tar of the paths in the arguments, their libraries, busybox and /srv/NAME. The vfs storage of a test host
-# copies an image for each layer and each container, so it has nothing else.
+# Print a tar of the paths in the arguments, their libraries, busybox and /srv/NAME.
 PACK = r"""set -e
 root=/srv/$1; shift
 mkdir -p $root/usr/bin $root/usr/lib $root/usr/lib64 $root/etc && mkdir -m 1777 $root/tmp

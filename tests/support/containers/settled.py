@@ -10,6 +10,7 @@ What such an image hides from a scenario, and what is done about it:
 - the journal of the former life is removed; systemd's caches of a first boot are there
 - name, addresses and resolv.conf are those of the new host, as the lab writes them at each boot; so the package adds
   its line to resolv.conf at the boot, not at its installation
+- Docker's data is in volumes, which the image omits: a scenario loads its container images after the boot
 - a boot is not an installation: scenarios about what an installation does or prints install for themselves
 - apt knows no archive: all that the package needs is installed, and apt takes longer to read the lists of an archive
   than to install a package. A scenario that installs something else fetches the lists again
@@ -36,6 +37,7 @@ SHUTDOWN_SECONDS = 60
 # How the names of these images end, before the key.
 READY, SETTLED = "ready", "settled"
 WITHOUT_LISTS = "rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/cache/apt/archives/*.deb"
+DOCKER_OBJECTS = "docker images --quiet; docker volume ls --quiet; docker network ls --quiet --filter type=custom"
 # What a host must not share with another one. journald would write a new file for the old machine ID.
 FORGET = """
 systemctl stop consul.service 2>/dev/null
@@ -57,6 +59,7 @@ def committed_image(
             with lab.host(base, name="image", resolv_conf=RESOLV_CONF) as host:
                 change(host)
                 assert host.failed_units() == ""
+                assert not host.run(DOCKER_OBJECTS, check=False).stdout, "the image would lose Docker's data"
                 host.run(FORGET)
                 host.run("systemctl poweroff", check=False)
                 host.container.wait(timeout=scaled(SHUTDOWN_SECONDS))
