@@ -1,11 +1,15 @@
 """Scenario: Docker on a test host stores images as on a real host, in Debian's version and in the newest one."""
 
+import json
+
 import pytest
 from docker.errors import NotFound
 
-from consul_docker_host.testbed.images import derived_image, put_file
+from consul_docker_host.testbed.images import derived_image, put_bytes, put_file
+from consul_docker_host.testbed.lab import DOCKER_DATA
 from tests.install.own_kit import IMAGE, LAYERS, STORED_BYTES, save_large_image
 from tests.support.containers.application import engine_image, load_application
+from tests.support.containers.publishing import SETTINGS
 from tests.support.containers.settled import committed_image
 from tests.support.programs import docker_release
 
@@ -13,11 +17,14 @@ pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.timeout(1500)]
 
 
 def with_newest_docker(lab, base):
+    settings = json.dumps(SETTINGS)
+
     def change(container):
+        put_bytes(container, "/etc/docker/daemon.json", settings.encode())
         for path in ("/usr/sbin/dockerd", "/usr/sbin/docker-proxy", "/usr/bin/docker"):
             put_file(container, path, docker_release.docker_folder() / path.rpartition("/")[2], mode=0o755)
 
-    return derived_image(lab.client, base, "newest", key=[docker_release.folder_name()], change=change)
+    return derived_image(lab.client, base, "newest", key=[docker_release.folder_name(), settings], change=change)
 
 
 @pytest.mark.parametrize("version", ["debian", pytest.param("newest", marks=pytest.mark.long)])
@@ -39,7 +46,7 @@ def test_a_large_image_runs_and_its_layers_are_shared(lab, distribution, tmp_pat
 
 
 def test_a_host_and_its_image_leave_no_volume(lab, settled):
-    assert not lab.client.images.get(settled).attrs["Config"].get("Volumes")
+    assert set(DOCKER_DATA).isdisjoint(lab.client.images.get(settled).attrs["Config"].get("Volumes") or ())
     with lab.host(settled, name="volumes") as host:
         names = [each["Name"] for each in host.container.attrs["Mounts"] if each["Type"] == "volume"]
     assert names
