@@ -313,11 +313,12 @@ def execute(
 
 def streams(data: bytes) -> tuple[bytes, bytes]:
     """Return both streams of what an engine sends of them in turn: their number, three bytes, a length, the content."""
-    found: dict[int, list[bytes]] = {1: [], 2: []}
-    while data:
-        length = int.from_bytes(data[4:8], "big")
-        found[data[0]].append(data[8 : 8 + length])
-        data = data[8 + length :]
+    found: dict[int, list[memoryview]] = {1: [], 2: []}
+    rest = memoryview(data)  # a slice of bytes would be a copy
+    while rest:
+        length = int.from_bytes(rest[4:8], "big")
+        found[rest[0]].append(rest[8 : 8 + length])
+        rest = rest[8 + length :]
     return b"".join(found[1]), b"".join(found[2])
 
 
