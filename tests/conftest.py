@@ -12,6 +12,7 @@ from typing import cast
 
 import pytest
 
+from consul_docker_host.core.run import program_path
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.maintainers.runner.shards import group_of, read_part
 from consul_docker_host.testbed import speed
@@ -22,6 +23,8 @@ if not (sys.pycache_prefix or sys.dont_write_bytecode):
     sys.pycache_prefix = Workspace().bytecode["PYTHONPYCACHEPREFIX"]
 # A caller's own value would be a second time stamp for everything that is built.
 os.environ.pop("SOURCE_DATE_EPOCH", None)
+# A need counts as met if its program is in /usr/sbin, which the PATH of a user may lack.
+os.environ["PATH"] = program_path()
 # A run in the background starts with Ctrl-C ignored, and so would the programs whose Ctrl-C is tested.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 # Thousands of collected tests stay in memory, and Python's default has the collector walk them again and again.

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
+from unittest.mock import Mock
 
 import pytest
 
@@ -18,6 +19,7 @@ from consul_docker_host.testbed.speed import scaled
 from host_program import cli
 from host_program.consul import api
 from host_program.containers.registrar import engine
+from host_program.firewall import plan as guard_plan
 from host_program.system import dns_client, docker, netns
 from tests.host import network as servers
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost
@@ -275,6 +277,8 @@ def in_process(
     patch.setattr(docker, "ask_socket", healthy.ask_engine)
     patch.setattr(api, "exchange", answer_request)
     patch.setattr(netns, "inside", inside)
+    # The guard asks nft only as root, but the fake nft answers any user.
+    patch.setattr(guard_plan, "os", Mock(wraps=os, geteuid=lambda: 0))
     return run
 
 

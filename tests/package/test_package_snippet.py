@@ -232,6 +232,7 @@ def test_a_signature_reaches_the_server_and_no_command_line(plan, site, host, ca
 @pytest.mark.parametrize(
     ("scheme", "shell"), [("s3", "sh"), pytest.param("s3", "bash", marks=pytest.mark.slow), ("gs", "sh")]
 )
+@pytest.mark.needs("namespaces")
 def test_a_private_bucket_is_read_with_the_instance_s_role(plan, site, host, scheme, shell):
     host.has("apt-get")
     cloud = ["unshare", "--map-root-user", "--net", sys.executable, "-B", bucket.__file__, str(site.folder.parent)]

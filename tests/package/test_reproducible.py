@@ -56,6 +56,7 @@ FOLDER = Path("a long path with blanks, (brackets) and ü", "x" * 60, "checkout"
 
 @pytest.mark.parametrize("backend", BACKENDS)
 @pytest.mark.slow
+@pytest.mark.needs("namespaces")
 def test_nothing_around_a_build_matters(rich_builds: Builds, tmp_path: Path, cache: Path, backend: str) -> None:
     """All at once, also the folder and the order of its files; the long form shows which of them it was."""
     env = {name: value for each, _ in SURROUNDINGS.values() for name, value in each.items()}
@@ -68,6 +69,7 @@ def test_nothing_around_a_build_matters(rich_builds: Builds, tmp_path: Path, cac
 @pytest.mark.long
 @pytest.mark.parametrize("surroundings", SURROUNDINGS)
 @pytest.mark.parametrize("backend", BACKENDS)
+@pytest.mark.needs("namespaces")
 def test_what_surrounds_a_build_does_not_matter(
     rich_builds: Builds, tmp_path: Path, cache: Path, backend: str, surroundings: str
 ) -> None:
@@ -115,6 +117,7 @@ def open_folder() -> Iterator[Path]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("backend", BACKENDS)
+@pytest.mark.needs("namespaces")
 def test_the_user_does_not_matter(rich_builds: Builds, open_folder: Path, backend: str) -> None:
     """Root builds as nobody; anybody else builds as the root of a namespace."""
     work = copy_checkout(open_folder / "checkout")

@@ -23,6 +23,7 @@ from consul_docker_host.testbed.golang import actionlint_name, actionlint_progra
 
 REMEDIES = {
     "root": "run the same command with sudo; a container must be privileged",
+    "namespaces": "allow user namespaces, or run the same command with sudo; a container must be privileged",
     "fpm": f"./inv setup.fpm; {programs.GEMS_HINT}",
     "consul": "./inv setup.system, where HashiCorp's releases or Go's module proxy can be reached",
     "actionlint": "./inv lint, where Go's module proxy can be reached",
@@ -44,6 +45,7 @@ def is_present(need: str) -> bool:
     """Return whether this machine has it. The container engine is tried by the fixture that starts it."""
     probes: dict[str, Callable[[], object]] = {
         "root": lambda: os.geteuid() == 0 and run(["unshare", "--net", "--mount", "true"], check=False).returncode == 0,
+        "namespaces": lambda: run(["unshare", "--map-root-user", "--mount", "true"], check=False).returncode == 0,
         "fpm": programs.find_fpm,
         "consul": _has_consul,
         "actionlint": lambda: cache_path("go", actionlint_name()).exists(),

@@ -18,6 +18,7 @@ import yaml
 
 from consul_docker_host.core.run import base_environment
 from consul_docker_host.core.workspace import cache_folder
+from tests.support.needs import need
 from tests.support.programs.unpacked import unpack
 
 # What cloud-init imports and this environment has not.
@@ -83,6 +84,8 @@ class CloudInit:
 @functools.cache
 def started(library: Path) -> subprocess.Popen[str]:
     """Start the process that has cloud-init imported; it ends with this one."""
+    if AS_ROOT:
+        need("namespaces")
     steps = subprocess.Popen(
         [*AS_ROOT, sys.executable, str(STEPS), str(library)],
         env=base_environment(),

@@ -135,6 +135,7 @@ exit $code
 
 
 @pytest.mark.parametrize("room", [0, 8, 32, 80])
+@pytest.mark.needs("namespaces")
 def test_a_full_disk_leaves_dist_as_it_was(built: Workspace, room: int) -> None:
     """Whatever is written last before the room ends: the packages, the snippet or the sums."""
     before = snapshot(built.dist)
