@@ -1,20 +1,28 @@
 # Each night runs two shards of `./inv test --long` in turn, with the newest Consul, and the figures of a booted host.
+# A release runs all shards.
 name: nightly
 
 on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
+    inputs:
+      all:
+        type: boolean
+        required: true
 
 permissions:
   contents: read
 
+# When the release calls this workflow, github.workflow is the release's name.
 concurrency:
-  group: ${{ github.workflow }}
+  group: nightly-${{ github.ref }}
   cancel-in-progress: false
 
 jobs:
   bench:
+    if: github.ref_type != 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     env:
@@ -41,7 +49,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        turn: [0, 1]
+        turn: ${{ fromJSON(inputs.all && '[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]' || '[0, 1]') }}
     env:
       XDG_CACHE_HOME: /var/tmp/cache
       CONSUL_DOCKER_HOST_TEST_CONSUL: "2.1.0"
@@ -64,9 +72,12 @@ jobs:
       # Root: images are made by mmdebstrap, and system packages are installed.
       - run: |
           day=$(($(date +%s) / 86400))
+          # A job of a release keeps its shard, also when it is repeated on another day.
+          [ -z "$ALL" ] || day=0
           shard=$(((2 * day + TURN) % 12 + 1))
           sudo --preserve-env=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL ./inv test --strict --long --shard "$shard/12"
         env:
+          ALL: ${{ inputs.all && 'yes' || '' }}
           TURN: ${{ matrix.turn }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
         if: always()

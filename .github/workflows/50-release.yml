@@ -1,7 +1,7 @@
 # A tag, which `./inv release` pushes: the packages and the builder's wheel and sdist are built on two runners, compared
 # byte for byte, attested, and published with the notes of CHANGELOG.md. The packages are also signed into the repository
 # on GitHub Pages, and installed from there. Nothing is published until the tests have passed with every Consul, also the
-# newest, and on every distribution. CONTRIBUTING.md has what it needs.
+# newest, on every distribution, and in their long form. CONTRIBUTING.md has what it needs.
 name: release
 
 on:
@@ -28,6 +28,14 @@ jobs:
 
   distributions:
     uses: ./.github/workflows/20-distributions.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
+    with:
+      all: true
+    permissions:
+      contents: read
+
+  # Most tests of upgrades, data and secrets are long ones. All long tests run, so that a new one cannot be forgotten.
+  long:
+    uses: ./.github/workflows/30-nightly-long.yml # zizmor: ignore[self-repository] actionlint refuses the newer form
     with:
       all: true
     permissions:
@@ -88,7 +96,7 @@ jobs:
           subject-path: dist-one/consul?docker?host*
 
   repository:
-    needs: [compare, check, distributions, consul]
+    needs: [compare, check, distributions, long, consul]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     environment: release

@@ -6,7 +6,10 @@ import os
 
 import yaml
 
+from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
+from consul_docker_host.maintainers.runner.goals import LONG_SHARDS
+from tests.support.pipelines.expressions import filled
 
 WORKFLOW = ROOT / ".github/workflows/50-release.yml"
 
@@ -28,7 +31,23 @@ def test_nothing_is_published_before_the_other_workflows_have_passed() -> None:
         if "uses" in jobs[name]
     ]
     # YAML reads the key "on" as true.
-    assert [each["name"] for each in called if "workflow_call" in each[True]] == ["check", "install", "consul"]
-    assert len({each["concurrency"]["group"] for each in called}) == 3, "one would cancel the other"
+    names = [each["name"] for each in called if "workflow_call" in each[True]]
+    assert names == ["check", "install", "nightly", "consul"]
+    assert len({each["concurrency"]["group"] for each in called}) == 4, "one would cancel the other"
     assert jobs["distributions"]["with"] == {"all": True}
     assert [jobs[name]["needs"] for name in ("pages", "install", "publish")] == ["repository", "pages", "install"]
+
+
+def test_a_release_runs_every_long_test_so_none_of_upgrades_data_or_secrets_is_forgotten() -> None:
+    call = yaml.safe_load(WORKFLOW.read_text(encoding="utf-8"))["jobs"]["long"]
+    job = yaml.safe_load((ROOT / call["uses"]).read_text(encoding="utf-8"))["jobs"]["long"]
+    (step,) = (step for step in job["steps"] if "./inv" in step.get("run", ""))
+    inputs = {"inputs.all": call["with"]["all"]}
+    commands = []
+    for turn in filled(job["strategy"]["matrix"]["turn"], inputs):
+        # Each job starts on another day.
+        programs = f'sudo() {{ shift; echo "$@"; }}; date() {{ echo {turn * 86400}; }}'
+        variables = filled(step["env"], inputs | {"matrix.turn": turn})
+        commands.append(run(["bash", "-ec", f"{programs}\n{step['run']}"], env=variables).stdout.strip())
+    assert commands == [f"./inv test --strict --long --shard {n + 1}/{LONG_SHARDS}" for n in range(LONG_SHARDS)]
+    assert not {"if", "continue-on-error"} & {*call, *job, *step}
