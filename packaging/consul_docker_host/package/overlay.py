@@ -43,7 +43,7 @@ DAEMON_JSON = {"etc/docker/daemon.json": (WRITTEN, 'set docker.dns = "per-contai
 SYSTEM_DIRECTORIES = (*(name.rstrip("/") for name in MERGED), "opt", "srv", "usr/sbin", "usr/local", "usr/local/bin")
 # A script may name the first line of a PEM file, so the key's text must follow. DER begins with the version, 0 or 1.
 PRIVATE_KEY = re.compile(
-    rb"-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?-----(\\[rn]|\s|[A-Za-z-]+: [^\n]*\n)*+[A-Za-z0-9+/]{16}"
+    rb"-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?-----(?>(\\[rn]|\s|[A-Za-z-]+: [^\n]*\n)*)[A-Za-z0-9+/]{16}"
     rb"|AGE-SECRET-KEY-1[0-9A-Z]{58}|\APuTTY-User-Key-File-|\A\x30(?s:\x82..|\x81.|.)\x02\x01[\x00\x01][\x02\x04\x30]"
 )
 JOIN_TOKEN = re.compile(rb"CDH[0-9]+-(client|server)-[A-Za-z0-9_-]{40}")
