@@ -1,4 +1,4 @@
-"""Hosts of release 0.4.0 with a running application and its data are upgraded under load, and lose nothing."""
+"""Hosts of a release with a running application and its data are upgraded under load, and lose nothing."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.install.compose_kit import COPIES, SECRETS, lines_of
 from tests.support import members
 from tests.support.containers.application import Consumer
 from tests.support.packages import NAME, wait_for_consul
-from tests.support.releases import FIFTH, export_release
+from tests.support.releases import FIFTH, SIXTH, export_release
 
 pytestmark = [
     pytest.mark.only_on("debian-13"),
@@ -68,9 +68,9 @@ def project(tmp_path_factory):
     return project
 
 
-@pytest.fixture(scope="module")
-def hosts(lab, upstream, installer, project, tmp_path_factory):
-    source = export_release(FIFTH, tmp_path_factory.mktemp("release") / "source")
+@pytest.fixture(scope="module", params=[FIFTH, pytest.param(SIXTH, marks=pytest.mark.long)])
+def hosts(request, lab, upstream, installer, project, tmp_path_factory):
+    source = export_release(request.param, tmp_path_factory.mktemp("release") / "source")
     package = compose_kit.build(project, "1.0.0", ["shop"], source=source)
     with (
         compose_kit.host_with_docker(lab, upstream, installer, "server", PROGRAM, "APPLICATIONS=none") as server,
@@ -85,10 +85,11 @@ def hosts(lab, upstream, installer, project, tmp_path_factory):
             set_word(host, "one")
             host.run([NAME, "set", "APPLICATIONS=all"], seconds=120)
             host.run("docker exec shop-db-1 sh -c 'echo 2 >/data/base/1; echo 2 >/data/base/3; echo 2 >/kept/rows'")
-        # That release does not pass this on to the container.
         set_word(client, "two")
-        assert client.output("docker exec shop-web-1 cat /run/secrets/word") == "one"
-        assert not client.file(f"{COPIES}/shop.memory").exists
+        if request.param == FIFTH:
+            # That release does not pass the new secret on to the container.
+            assert client.output("docker exec shop-web-1 cat /run/secrets/word") == "one"
+            assert not client.file(f"{COPIES}/shop.memory").exists
         yield server, client
 
 

@@ -24,7 +24,7 @@ from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 from tests.deploy.kit import CDH
-from tests.install.compose_kit import SECRETS
+from tests.install.compose_kit import COPIES, SECRETS
 from tests.support.containers import database
 from tests.support.containers.application import Consumer, ready_with_ssh
 from tests.support.containers.database import REGISTRY
@@ -44,6 +44,11 @@ docker() {{
 }}
 """
 DEPLOY = "cdh deploy --inventory fleet.py"
+# Prints the scripts and the files of a package without compression.
+UNPACK = {
+    ".deb": 'dpkg-deb --ctrl-tarfile "$1"; dpkg-deb --fsys-tarfile "$1"',
+    ".rpm": 'rpm --query --package --scripts "$1"; rpm2archive --nocompression - <"$1"',
+}
 DOCKER_CONFIG = "/root/.docker/config.json"
 ROOTS_OWN = {"detachKeys": "ctrl-x,x", "auths": {"other.example.com": {"auth": "b3RoZXI6b3RoZXI="}}}
 
@@ -198,7 +203,15 @@ def test_a_new_version_with_a_migration_fails_no_request(site):
     assert site.containers("db-postgres-1", "{{.State.StartedAt}}") == database
 
 
-@pytest.mark.long
+@pytest.fixture
+def _short_timeout(site):
+    """Let a deploy that is meant to fail give up early."""
+    write_ssh_config(site.project, cdh_patience=min(90, round(scaled(30))))
+    yield
+    write_ssh_config(site.project)
+
+
+@pytest.mark.usefixtures("_short_timeout")
 def test_a_failing_migration_stops_at_one_host_and_keeps_trying(site):
     def attempts():
         return site.database.run("docker logs db-postgres-1").output.count("contains null values")
@@ -212,7 +225,6 @@ def test_a_failing_migration_stops_at_one_host_and_keeps_trying(site):
     assert site.sql("SELECT max(name) FROM migrations") == ["002-note.sql"]
 
 
-@pytest.mark.long
 def test_the_kept_package_rolls_back_and_fails_no_request(site):
     with site.requests("rollback") as failed:
         site.follow('"kept/1.1.0"')
@@ -265,7 +277,6 @@ def test_a_new_password_of_the_database_loses_no_write_and_the_shop_recovers(sit
     assert [each for each in failed if each["at"] > end] == []
 
 
-@pytest.mark.long
 def test_secrets_are_only_in_roots_files_on_the_hosts_that_need_them(site):
     for host, names in ((site.server, []), (site.web, ["shop"]), (site.database, ["db", "shop"])):
         found = host.run(f"stat --format '%n %U %a' {SECRETS}/*.env {DOCKER_CONFIG}", check=False).stdout.splitlines()
@@ -274,11 +285,35 @@ def test_secrets_are_only_in_roots_files_on_the_hosts_that_need_them(site):
         login = config["auths"].pop(REGISTRY, None)
         assert (config, bool(login)) == (ROOTS_OWN, bool(names))
         site.secrets |= {login["auth"]} if login else set()
+
+
+def test_only_root_reads_the_copy_of_the_secrets_that_has_the_variables_of_the_package(site):
+    read = f"cat {COPIES}/shop/.env"
+    for host in site.clients:
+        assert site.token() in host.output(read)
+        assert "Permission denied" in host.run(read, user="nobody", check=False).stderr
+
+
+def test_no_secret_is_in_a_journal_or_in_the_output_of_a_command(site, request):
+    for host in (site.server, *site.clients):
         site.printed += [host.output("journalctl --all --output=export | tr -d '\\0'")]
         site.printed += [host.run([NAME, "check", "--json"], seconds=120).output]
-    # Two passwords of the database, two tokens, and the registry's password as it is typed and as Docker stores it.
-    assert len(site.secrets) == 6
+    # The database's password, the token, and the registry's password as it is typed and as Docker stores it.
+    # The long tests have replaced the first two.
+    assert len(site.secrets) == (6 if request.config.getoption("long") else 4)
     assert [secret for secret in site.secrets if any(secret in text for text in site.printed)] == []
+
+
+def test_no_secret_is_in_a_built_package(site, tmp_path):
+    packages = [
+        path for pattern in ("dist/*", "kept/*/*") for path in site.project.glob(pattern) if path.suffix in UNPACK
+    ]
+    assert {package.suffix for package in packages} == set(UNPACK)
+    for package in packages:
+        run(["sh", "-ec", f"exec >content; {UNPACK[package.suffix]}", "sh", str(package)], cwd=tmp_path)
+        content = (tmp_path / "content").read_bytes()
+        assert b"DB_PASSWORD" in content, "the Compose files are not among what is searched"
+        assert [secret for secret in site.secrets if secret.encode() in content] == [], package.name
 
 
 @pytest.mark.long
