@@ -23,13 +23,14 @@ from pyinfra_deploy.data import (
     SECRET_FILES,
     SETTINGS,
     applications_of,
+    project_of,
     secret_text,
 )
 from pyinfra_deploy.facts import HostSettings, OtherLogins, OtherSecrets, UnsetVariables
 from pyinfra_deploy.index import applications_index
+from pyinfra_deploy.secret_owners import ENV_FILE
 
 WRITE, LOG_IN = "Write the secrets of applications", "Write the logins of registries"
-ENV_FILE = "/etc/consul-docker-host/applications/{}.env"
 # Docker looks for the login of Docker Hub under this name.
 REGISTRY_KEYS = dict.fromkeys(("docker.io", "index.docker.io"), "https://index.docker.io/v1/")
 
@@ -56,6 +57,13 @@ def files_of(data: Mapping[str, Any], settings: str | None = None) -> dict[str, 
     given = dict(data[APPLICATION_SECRETS] or ())
     files = {ENV_FILE.format(name): given[name] for name in given if settings is None or runs(name, data, settings)}
     return {path: str(source) for path, source in (files | dict(data[SECRET_FILES] or ())).items()}
+
+
+def owners_of(data: Mapping[str, Any]) -> dict[str, int]:
+    """Return the user ID for each path of secret_owners: by the package, or by cdh.toml if it is in a repository."""
+    if data["cdh_repository_url"] and (project := project_of(data)):
+        return dict(project.secret_owners)
+    return {path: owner for each in applications_index(data) or () for path, owner in each.secret_owners}
 
 
 def not_supplied(data: Mapping[str, Any], settings: str = "") -> Iterator[tuple[str, str, list[str]]]:
@@ -95,22 +103,24 @@ def require_fit(data: Mapping[str, Any]) -> None:
 def write(data: Mapping[str, Any], family: str) -> list[OperationMeta]:
     """Add the steps that the host's data ask for."""
     files = files_of(data, own_settings())
-    steps = [private_files(files=files, name=WRITE)] if files else []
+    steps = [private_files(files=files, owners=owners_of(data), name=WRITE)] if files else []
     return [*steps, registry_logins(logins=data[LOGINS], family=family, name=LOG_IN)] if data[LOGINS] else steps
 
 
 @operation()
-def private_files(files: dict[str, str]) -> operations.Commands:
-    """Write each local file to its path on the host, for root alone."""
+def private_files(files: dict[str, str], owners: Mapping[str, int] | None = None) -> operations.Commands:
+    """Write each local file to its path on the host, for its owner alone; that is root unless ``owners`` has one."""
     texts = {path: secret_text(Path(source)) for path, source in files.items()}
-    answer = known(OtherSecrets, _stdin="".join(f"{operations.digest_of(texts[path])} {path}\n" for path in texts))
+    users = {path: str((owners or {}).get(path, "")) for path in files}
+    wanted = "".join(f"{operations.digest_of(texts[path])} {path} {users[path]}\n" for path in texts)
+    answer = known(OtherSecrets, _stdin=wanted)
     differing = [path for path in texts if path in answer or not answer]
     # A dry run ends at the first command.
     for path in differing:
         operations.note_difference(path, "differs")
     for path in differing:
         yield operations.run_script(
-            "private-write.sh", path, _stdin=f"{operations.digest_of(texts[path])}\n{texts[path]}"
+            "private-write.sh", path, users[path], _stdin=f"{operations.digest_of(texts[path])}\n{texts[path]}"
         )
 
 

@@ -71,7 +71,7 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
     ),
     "cdh_extra_packages": ((), 'A list of packages to install in the same step, such as ["docker.io", "consul"].'),
     APPLICATION_SECRETS: ((), 'The local file with the variables of each application: {"shop": "secrets/shop.env"}.'),
-    SECRET_FILES: ((), 'Other local text files that only root may read: {"/etc/shop/tls.key": "secrets/tls.key"}.'),
+    SECRET_FILES: ((), 'Other local text files, written with mode 0600: {"/etc/shop/tls.key": "secrets/tls.key"}.'),
     LOGINS: (
         (),
         'Logins for Docker: {"registry.example:5000": {"username": "deploy", "password_file": "secrets/registry"}}.',
@@ -154,6 +154,14 @@ def secret_text(path: Path) -> str:
     parser = host_code.parser
     lines = parser.split_lines(parser.decode(path.read_bytes()).removeprefix(parser.BYTE_ORDER_MARK))
     return "\n".join(line.rstrip("\r\n") for line in lines).rstrip("\n") + "\n"
+
+
+def is_text(path: Path) -> bool:
+    """Return whether a file is a text, as `secret_text` requires."""
+    try:
+        return b"\0" not in secret_text(path).encode()
+    except ValueError:
+        return False
 
 
 def key_of(line: str) -> str:

@@ -113,7 +113,7 @@ class _Lines(FactBase[list[str]]):
 
 
 class OtherSecrets(_Lines):
-    """A first line, and then the paths whose files do not have the digests on standard input."""
+    """A first line, and then the paths whose files do not have the digests and owners on standard input."""
 
     def command(self) -> str:
         """Compare on the host, so that no digest is printed."""

@@ -31,6 +31,7 @@ class Indexed:
     variables: tuple[str, ...] = ()  # a host must set these
     defaults: tuple[str, ...] = ()  # the package sets these
     data: tuple[str, ...] = ()  # empty unless the application keeps data
+    secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the host, each with its user ID
 
 
 def applications_index(data: Mapping[str, Any]) -> tuple[Indexed, ...] | None:
@@ -58,6 +59,10 @@ def _read(package: Path, family: str, _modified: int) -> tuple[Indexed, ...] | N
     if text is None:
         return None
     return tuple(
-        Indexed(name=each["name"], **{key: tuple(each[key]) for key in ("variables", "defaults", "data")})
+        Indexed(
+            name=each["name"],
+            secret_owners=tuple(each.get("secret_owners", {}).items()),
+            **{key: tuple(each[key]) for key in ("variables", "defaults", "data")},
+        )
         for each in json.loads(text)
     )

@@ -8,6 +8,7 @@ import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 
+from pyinfra_deploy.secret_owners import owned_path, user_id
 from pyinfra_deploy.sources import ROOT, command
 
 FILE = "cdh.toml"
@@ -26,6 +27,7 @@ class Project:
     consul_version: str = ""  # empty also if the agent runs in a container, whose image has the version
     applications: tuple[str, ...] | None = None  # None without a cdh.toml: the package may have any
     selection: str = "all"  # the applications that a host runs by default
+    secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the hosts, each with its user ID
 
 
 @functools.cache
@@ -33,12 +35,15 @@ def read_project(directory: Path | None) -> Project:
     """Return the settings of the project in a directory; the defaults for None, and if it has no cdh.toml."""
     tables = tomllib.loads((ROOT / "packaging" / "settings.toml").read_text(encoding="utf-8"))
     package, consul, docker, applications = tables["package"], tables["consul"], tables["docker"], None
+    owners: dict[str, int] = {}
     if directory and (path := directory / FILE).exists():
         try:
             own = tomllib.loads(path.read_text(encoding="utf-8-sig"), parse_float=str)
             package, consul = {**package, **own.get("package", {})}, {**consul, **own.get("consul", {})}
             docker = {**docker, **own.get("docker", {})}
             applications = tuple(str(each["name"]) for each in own.get("applications", ()))
+            for each in own.get("applications", ()):
+                owners |= {owned_path(key): user_id(user) for key, user in dict(each.get("secret_owners", {})).items()}
         except (OSError, ValueError, TypeError, KeyError, RecursionError) as error:
             raise ProjectError(f"{path}: {error}; {command()} build explains the mistake") from None
     version = str(consul["version"]).strip().removeprefix("v").removesuffix(".x")
@@ -51,5 +56,6 @@ def read_project(directory: Path | None) -> Project:
         datacenter=str(consul["datacenter"]),
         consul_version=version if str(consul["run"]).lower() == "package" else "",
         applications=applications,
+        secret_owners=tuple(owners.items()),
         selection=" ".join(map(str, selection)) if isinstance(selection, list) else str(selection),
     )

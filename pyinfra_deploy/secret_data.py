@@ -8,12 +8,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from pyinfra_deploy import host_code
+from pyinfra_deploy import host_code, secret_owners
 from pyinfra_deploy.data import (
     APPLICATION_SECRETS,
     LOGINS,
     SECRET_FILES,
     file_mistakes,
+    is_text,
     project_of,
     secret_text,
 )
@@ -22,7 +23,7 @@ from pyinfra_deploy.index import applications_index
 # For each key, the pattern of its names and an example.
 SHAPES = {
     APPLICATION_SECRETS: (r"[a-z0-9_-]+", '{"shop": "secrets/shop.env"}'),
-    SECRET_FILES: (r"(/[\w.@+-]+)+", '{"/etc/shop/tls.key": "secrets/tls.key"}'),
+    SECRET_FILES: (secret_owners.PATH, '{"/etc/shop/tls.key": "secrets/tls.key"}'),
     LOGINS: (r"[\w.:\[\]-]+", '{"registry.example:5000": {"username": "deploy", "password_file": "secrets/registry"}}'),
 }
 
@@ -41,7 +42,7 @@ def _faults(key: str, data: Mapping[str, Any], check_modes: bool) -> Iterator[st
             yield f"write it as {example}"
         elif faults := file_mistakes(key, path, public=not check_modes):
             yield faults[0][1]
-        elif not _is_text(Path(path)):
+        elif not is_text(Path(path)):
             yield f"{path}: is not a text; save it as UTF-8"
         elif key == APPLICATION_SECRETS:
             yield from _application_faults(name, Path(path), data)
@@ -51,13 +52,6 @@ def _password_file(login: object) -> object:
     if isinstance(login, Mapping) and set(login) == {"username", "password_file"} and login["username"]:
         return login["password_file"]
     return None
-
-
-def _is_text(path: Path) -> bool:
-    try:
-        return b"\0" not in secret_text(path).encode()
-    except ValueError:
-        return False
 
 
 def _application_faults(name: str, path: Path, data: Mapping[str, Any]) -> Iterator[str]:

@@ -1,8 +1,10 @@
 #!/bin/sh
-# private-write.sh PATH: replaces the file atomically, for this user alone. Standard input has the
-# SHA-256 in its first line, and then the text. Changes nothing unless the text is complete.
+# private-write.sh PATH [UID]: replaces the file atomically, for that user (or this one) alone.
+# Standard input has the SHA-256 in its first line, and then the text. Changes nothing unless the
+# text is complete. `cdh test` writes its secrets with this script too.
 set -e
 file=${CONSUL_DOCKER_HOST_ROOT:-}$1
+owner=${2:-$(id -u)}
 directory=${file%/*}/
 read -r digest
 (umask 022 && mkdir -p "$(dirname "$directory")")
@@ -16,4 +18,11 @@ if [ "$(sha256sum <"$file.new")" != "$digest  -" ]; then
     echo "$1: only a part has arrived" >&2
     exit 1
 fi
-mv -fT "$file.new" "$file"
+if [ -f "$file" ] && [ ! -L "$file" ] && [ "$(sha256sum <"$file")" = "$digest  -" ]; then
+    # No container is replaced for the same content, and a running one would keep a replaced file.
+    chown "$owner" "$file"
+    chmod 0600 "$file"
+else
+    chown "$owner" "$file.new"
+    mv -fT "$file.new" "$file"
+fi

@@ -17,6 +17,16 @@ SERVE = "httpd -f -p 80 -h /bin"
 LAYERS = 13
 LARGE_BYTES = 237_000_000
 STORED_BYTES = f"du --summarize --total --one-file-system --block-size=1 {' '.join(DOCKER_DATA)} | tail -n 1 | cut -f 1"
+# `cdh test` from a checkout, for `python -c`.
+CDH_TEST = """
+import sys
+from pathlib import Path
+from consul_docker_host.commands.acceptance import run_acceptance
+from consul_docker_host.core.invocation import Invocation, started_as
+from consul_docker_host.settings.sources import Given, project_file
+with started_as(Invocation(command="cdh", project=Path.cwd())):
+    run_acceptance(settings=Given(found=project_file()), drills="--drills" in sys.argv)
+"""
 
 
 def _web_server() -> bytes:
@@ -35,7 +45,8 @@ def save_large_image(path: Path) -> None:
     """Write the same image with further layers, each of 400 files that cannot be compressed."""
     layers = [_web_server()]
     files = range(400)
-    size = (LARGE_BYTES - len(layers[0])) // (LAYERS - 1) // len(files)
+    # A tar adds about 1000 bytes to each file.
+    size = (LARGE_BYTES - len(layers[0])) // (LAYERS - 1) // len(files) - 1000
     layers += [image_tar({f"layers/{layer}/{file}": os.urandom(size) for file in files}) for layer in range(1, LAYERS)]
     digests = [f"sha256:{hashlib.sha256(layer).hexdigest()}" for layer in layers]
     architecture = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
@@ -56,6 +67,13 @@ def application(name: str, command: str = SERVE, *, archive: str = "shop.tar", *
         "cdh.toml": f'[[applications]]\nname = "{name}"\ndirectory = "{name}"\nimages = {images}\n',
         f"{name}/compose.yaml": json.dumps({"services": {"web": web | service}}, indent=1),
     }
+
+
+def with_secret(name: str, **options) -> dict[str, str]:
+    """Return an application that runs as user 1000, and serves only if it can read the host's /etc/NAME/key."""
+    files = application(name, f"read key </run/secrets/key && {SERVE}", user="1000", secrets=["key"], **options)
+    project = json.loads(files[f"{name}/compose.yaml"]) | {"secrets": {"key": {"file": f"/etc/{name}/key"}}}
+    return files | {f"{name}/compose.yaml": json.dumps(project, indent=1)}
 
 
 def write(project: Path, *parts: dict[str, str]) -> None:

@@ -14,7 +14,7 @@ from consul_docker_host.core.programs import find_validator
 from consul_docker_host.settings.sources import Given, project_file
 from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from consul_docker_host.verify import parsers
-from tests.install.own_kit import SERVE, application, save_image, write
+from tests.install.own_kit import SERVE, application, save_image, with_secret, write
 
 pytestmark = [pytest.mark.timeout(1500), pytest.mark.only_on("debian-13")]
 
@@ -73,6 +73,16 @@ MISTAKES = {
     ),
     "a name that DNS cannot have": Mistake(
         "compose", application("dots", labels={"SERVICE_NAME": "my shop"}), ("reached[dots]", 'cannot find "my shop"')
+    ),
+    "a secret that only root can read": Mistake(
+        "compose",
+        with_secret("user"),
+        ("serves[user]", "Permission denied", 'secret_owners = { "/etc/user/key" = 1000 }'),
+    ),
+    "a file of images that is none": Mistake(
+        "compose",
+        application("junk", archive="junk.tar") | {"junk.tar": "junk" * 1_000_000},
+        ("serves[junk]", "Docker cannot load", "junk.tar", "invalid tar header"),
     ),
     "a unit with the wrong path": Mistake(
         "units", unit("path", "ExecStart=/usr/bin/acmed"), ("path.service has failed", "/usr/bin/acmed", "No such file")

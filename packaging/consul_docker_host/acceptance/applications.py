@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import json
-import tempfile
 import time
 from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from docker.errors import DockerException, ImageNotFound
-
+from consul_docker_host.acceptance import container_images, secret_files
 from consul_docker_host.acceptance.host import WORK, InstalledHost, findings, indented, members, on_each
 from consul_docker_host.acceptance.subject import Application
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.testbed import speed
-from consul_docker_host.testbed.images import put_file
 
 Container = dict[str, Any]
 # Why an application does not run, by its name: the outcome of its checks ("fail" or "skip"), and the reason.
@@ -40,6 +37,7 @@ class Start(NamedTuple):
 def prepare(server: InstalledHost) -> list[str]:
     """Load the images and write the secrets on each host; return the names of the applications that can run."""
     subject = server.subject
+    on_each(server, secret_files.write_given)
     if not subject.applications:
         return []
     has_compose = server.run(["docker", "compose", "version"], check=False).returncode == 0
@@ -49,18 +47,14 @@ def prepare(server: InstalledHost) -> list[str]:
     loaded: set[Path] = set()
     for application in wanted:
         for archive in (each for each in application.archives if each not in loaded):
-            if fault := _load(server, archive):
+            if fault := container_images.load_file(server, archive):
                 left_out[application.name] = ("fail", fault)
             else:
                 loaded.add(archive)
     for application in wanted:
         for image in application.images:
-            if application.name not in left_out and (verdict := _provide(server, image)):
+            if application.name not in left_out and (verdict := container_images.provide(server, image)):
                 left_out[application.name] = verdict
-        if not application.variables:
-            continue
-        text = "".join(f"{name}={_quoted(value)}\n" for name, value in application.variables.items())
-        _put(server, f"/etc/{PROJECT}/applications/{application.name}.env", text)
     server.put(LEFT_OUT, json.dumps(left_out))
     return [each.name for each in wanted if each.name not in left_out]
 
@@ -76,15 +70,6 @@ def running(server: InstalledHost) -> list[str]:
     return [each.name for each in server.subject.applications if not why_left_out(server, each.name)[0]]
 
 
-def _put(server: InstalledHost, path: str, text: str) -> None:
-    on_each(server, lambda host: host.put(path, text, mode=0o600))
-
-
-def _quoted(value: str) -> str:
-    """Return a value as Compose reads it from an .env file."""
-    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
-
-
 def _untestable(host: InstalledHost, application: Application, *, has_compose: bool) -> str:
     if application.name in host.subject.needs_network:
         return "test.needs_network names it"
@@ -93,49 +78,6 @@ def _untestable(host: InstalledHost, application: Application, *, has_compose: b
     if not has_compose:
         return f"the archive of {host.subject.distribution.name} has no Compose 2; use --distro debian-13"
     return ""
-
-
-def _load(server: InstalledHost, archive: Path) -> str:
-    """Load a file of images on each host, and return why that fails."""
-    if not archive.is_file():
-        return f"{archive} does not exist; write it with: docker save --output {archive.name} IMAGE"
-
-    def load(host: InstalledHost) -> str:
-        put_file(host.container, f"{WORK}/images.tar", archive)
-        done = host.run(["docker", "load", "--input", f"{WORK}/images.tar"], check=False, seconds=600)
-        host.run(["rm", f"{WORK}/images.tar"])
-        return f"Docker cannot load {archive}: {done.stderr.strip()}" if done.returncode else ""
-
-    return max(on_each(server, load))
-
-
-def _provide(server: InstalledHost, name: str) -> tuple[str, str] | None:
-    """Give the hosts an image that they lack from the machine's engine; return the verdict if that is impossible."""
-
-    def is_there() -> bool:
-        return server.run(["docker", "image", "inspect", name], check=False).returncode == 0
-
-    if is_there():
-        return None
-    api: Any = server.container.client.api
-    with tempfile.NamedTemporaryFile(prefix="cdh-test-", suffix=".tar") as file:
-        try:
-            try:
-                api.inspect_image(name)
-            except ImageNotFound:
-                server.container.client.images.pull(name)
-            # Without a tag, Docker would save all of the repository.
-            file.writelines(api.get_image(name if ":" in name.rpartition("/")[2] else f"{name}:latest"))
-        except DockerException as error:
-            return "fail", (
-                f"the image {name} is in no file of `images`, and this machine's Docker cannot get it: "
-                f"{getattr(error, 'explanation', error)}\ncorrect its name, run docker login, or write it with "
-                "docker save and add that file to the application's `images`"
-            )
-        file.flush()
-        if fault := _load(server, Path(file.name)):
-            return "fail", fault
-    return None if is_there() else ("skip", f"Docker loads {name} without its digest, and the hosts cannot pull it")
 
 
 def containers(host: InstalledHost, name: str) -> list[Container]:

@@ -13,7 +13,16 @@ from typing import Any
 
 import pytest
 
-from consul_docker_host.acceptance import access, applications, cluster, placement, ports, provision, units
+from consul_docker_host.acceptance import (
+    access,
+    applications,
+    cluster,
+    placement,
+    ports,
+    provision,
+    secret_files,
+    units,
+)
 from consul_docker_host.acceptance.host import CURL, DIG, InstalledHost, findings, members, on_each, records
 from consul_docker_host.acceptance.plugin import read_subject
 from consul_docker_host.acceptance.provision import eventually, host_address
@@ -171,9 +180,14 @@ def test_application_serves(host: InstalledHost, application: str, starts: Start
         pytest.skip(reason)
     _refuse(reason)
     if fault := applications.of_hosts(host, [each.fault for each in starts[application]]):
+        fault += _advice(host, starts[application], fault)
         own = next(each for each in host.subject.applications if each.name == application)
         invented = " ".join(name for name in own.variables if name not in host.settings["test"]["variables"])
         _refuse(fault + (invented and f"\nthese have throwaway values, unless test.variables sets them: {invented}"))
+
+
+def _advice(host: InstalledHost, starts: list[applications.Start], fault: str) -> str:
+    return secret_files.advice(host.subject, (each for start in starts for each in start.containers), fault)
 
 
 def test_application_is_reached(host: InstalledHost, application: str, starts: Starts, record_property: Record) -> None:
@@ -399,4 +413,5 @@ def test_application_stays_up(host: InstalledHost, application: str, starts: Sta
             return ""
         return applications.await_staying(each, application, before[each.role].containers)
 
-    _refuse(applications.of_hosts(host, on_each(host, fault)))
+    if found := applications.of_hosts(host, on_each(host, fault)):
+        _refuse(found + _advice(host, starts[application], found))

@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable
 
-from consul_docker_host.acceptance import applications, provision, units
+from consul_docker_host.acceptance import applications, provision, secret_files, units
 from consul_docker_host.acceptance.host import InstalledHost, members, on_each
 from consul_docker_host.acceptance.subject import Subject
 from consul_docker_host.core.workspace import PROJECT
@@ -27,14 +27,12 @@ def is_postponed(subject: Subject) -> bool:
 
 
 def supply_files(host: InstalledHost) -> None:
-    """Write test.files, and throwaway content for the files that neither the host nor the package has."""
-    # A container mounts a secret with its mode, and may run as any user.
-    for path, source in host.subject.given_files.items():
-        host.put(path, source.read_bytes(), mode=0o644)
+    """Write throwaway content for the files that neither test.files, the host nor the package has."""
     for application in host.subject.applications:
         for path, text in application.files.items():
             if path not in host.subject.files and not host.file(path).exists:
-                host.put(path, text, mode=0o644)
+                # The deploy ends each file with a line break.
+                secret_files.write(host, path, f"{text}\n".encode())
 
 
 def start(server: InstalledHost) -> None:

@@ -216,6 +216,9 @@ def manage(host: InstalledHost, action: str, argument: str) -> str:
     """Install or remove a package, and return the output of the package manager."""
     if host.subject.is_deb:
         words = ["apt-get", "--yes", "purge" if action == "remove" else action]
+        if host.subject.given_files:
+            # One of them may be a dependency's configuration file, which the deploy keeps as well.
+            words.append("--option=Dpkg::Options::=--force-confold")
     else:
         words = ["dnf", "--assumeyes", "--setopt=clean_requirements_on_remove=False", action]
     return host.run(

@@ -45,6 +45,7 @@ class Application(BaseModel):
     files: dict[str, str] = Field(default_factory=dict)
     data: tuple[str, ...] = ()
     awaits_job: bool = False
+    secret_owners: dict[str, int] = Field(default_factory=dict)
 
 
 class Subject(BaseModel):

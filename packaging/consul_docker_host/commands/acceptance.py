@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from consul_docker_host.commands.build import ALL, build_into, read_settings
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.report import say
+from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import PROJECT, Workspace, only_one
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 
@@ -131,10 +131,14 @@ def earlier_package(name: str, distributions: Sequence[Distribution], folder: Pa
 
 def settings_for(work: Workspace, settings: Given, distributions: Sequence[Distribution]) -> Settings:
     """Return the settings; raise BuildError if one of the distributions cannot test them."""
+    from consul_docker_host.acceptance.secret_files import why_undeployable
+
     chosen = read_settings(work, settings)
     for path, name in chosen.test.files.items():
         if not (work.project / name).is_file():
             raise BuildError(f"test.files: {name} is not a file", hint=f"name a local file with the content for {path}")
+        if reason := why_undeployable(path, work.project / name):
+            warn(f"test.files: the deploy could not write {name} to {path}, because {reason}")
     for each in distributions:
         if chosen.consul.run == "container" and each.family != "deb":
             raise BuildError(
@@ -209,14 +213,16 @@ def _applications(chosen: Settings, work: Workspace) -> tuple[Application, ...]:
     found = []
     for each in chosen.applications:
         needs = needs_of(each, chosen, work)
+        files = dict.fromkeys(each.secret_owners, False) | dict(needs.files)
         application = Application(
             name=each.name,
             images=needs.images,
             archives=tuple(work.project / name for name in each.images),
             variables={name: throwaway[name] for name in needs.variables} | dict(chosen.test.variables),
-            files={path: "" if is_env else throwaway[path] for path, is_env in needs.files},
+            files={path: "" if is_env else throwaway[path] for path, is_env in files.items()},
             data=needs.data,
             awaits_job=needs.awaits_job,
+            secret_owners=dict(each.secret_owners),
         )
         found.append(application)
     return tuple(found)

@@ -159,6 +159,7 @@ def _index_entry(application: Application, project: Project) -> dict[str, object
         "variables": host_variables(project, _values(application)),
         "defaults": list(application.variables),
         "data": _data(application, project),
+        **({"secret_owners": dict(application.secret_owners)} if application.secret_owners else {}),
     }
 
 

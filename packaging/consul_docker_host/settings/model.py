@@ -32,6 +32,7 @@ from consul_docker_host.settings.host_fields import defaults, with_host_fields
 from consul_docker_host.settings.spelling import as_text, as_type
 from consul_docker_host.settings.translations import NEVER, decided_keys
 from pyinfra_deploy import host_code
+from pyinfra_deploy.secret_owners import owned_path, user_id
 from pyinfra_deploy.versions import is_within
 
 # Validation context: the caller checks the rules between keys itself, once it knows which values are wrong.
@@ -401,6 +402,7 @@ class Application(Table):
     images: tuple[v.Text, ...] = ()
     exclude: tuple[Annotated[v.Text, AfterValidator(v.exclude_pattern)], ...] = ()
     variables: Mapping[VariableName, Annotated[v.Text, BeforeValidator(v.variable_value)]] = {}
+    secret_owners: Mapping[Annotated[str, AfterValidator(owned_path)], Annotated[int, BeforeValidator(user_id)]] = {}
 
     @field_validator("name")
     @classmethod
@@ -473,6 +475,7 @@ class Settings(Table):
         """Yield broken rules between tables, and between services."""
         yield from self._loops()
         yield from self._application_names()
+        yield from self._secret_owners()
         first: dict[str, int] = {}
         for index, service in enumerate(self.services):
             if service.name in first:
@@ -496,6 +499,17 @@ class Settings(Table):
             if name not in (*names, *SELECTIONS):
                 reason = f"{name!r} is not the name of an application; use {', '.join((*names, 'all'))} or none"
                 yield Fault("docker.applications", reason, tuple(f"applications.{n}.name" for n in range(len(names))))
+
+    def _secret_owners(self) -> Iterator[Fault]:
+        """Yield the files to which two applications give different owners."""
+        first: dict[str, tuple[int, int]] = {}
+        for index, application in enumerate(self.applications):
+            for path, owner in application.secret_owners.items():
+                earlier, other = first.setdefault(path, (index, owner))
+                if other != owner:
+                    reason = f"application {earlier + 1} gives {path} to user {other}; use another path for {owner}"
+                    others = (f"applications.{earlier}.secret_owners",)
+                    yield Fault(f"applications.{index}.secret_owners", reason, others)
 
     def _loops(self) -> Iterator[Fault]:
         """Yield the upstream servers that would ask dnsmasq again, which the host refuses as well.

@@ -71,17 +71,26 @@ def test_only_a_single_plain_application_starts_before_the_cluster(own, is_postp
     assert placement.is_postponed(SimpleNamespace(applications=own, given_files={})) is is_postponed
 
 
-def test_throwaway_content_replaces_no_file(tmp_path):
-    (tmp_path / "key").write_bytes(b"real")
-    written = {"/of-host": "own"}
-    shop = Application(name="shop", files=dict.fromkeys(("/given", "/of-host", "/of-package", "/new"), "throwaway"))
+def test_throwaway_content_replaces_no_file(monkeypatch):
+    written = {"/of-host": b"own"}
+    shop = Application(name="shop", files=dict.fromkeys(("/of-host", "/of-package", "/new"), "throwaway"))
     host = SimpleNamespace(
-        subject=SimpleNamespace(applications=(shop,), files={"/of-package"}, given_files={"/given": tmp_path / "key"}),
-        put=lambda path, data, **_: written.update({path: data}),
+        subject=SimpleNamespace(applications=(shop,), files={"/of-package"}),
         file=lambda path: SimpleNamespace(exists=path in written),
     )
+    monkeypatch.setattr(placement.secret_files, "write", lambda _, path, data: written.update({path: data}))
     placement.supply_files(host)
-    assert written == {"/of-host": "own", "/given": b"real", "/new": "throwaway"}
+    assert written == {"/of-host": b"own", "/new": b"throwaway\n"}
+
+
+@pytest.mark.parametrize(
+    ("path", "content", "reason"),
+    [("/etc/key", b"\0\1\xff", "it is not a text"), ("/etc/key", b"", "it is empty"), ("/my key", b"a", "that path")],
+)
+def test_a_file_that_the_deploy_would_refuse_gets_a_warning(tmp_path, monkeypatch, capsys, path, content, reason):
+    (tmp_path / "key").write_bytes(content)
+    applications_of(tmp_path, monkeypatch, f'[test]\nfiles = {{ "{path}" = "key" }}\n')
+    assert f"the deploy could not write key to {path}, because {reason}" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

@@ -90,6 +90,24 @@ def test_secrets_arrive_for_root_alone_and_are_written_once(tmp_path, deploy):
     assert deploy(data | secrets(tmp_path, "PASSWORD=other\n")).differences == (f"/{SHOP}: differs",)
 
 
+@pytest.mark.slow
+@pytest.mark.needs("root")
+def test_a_file_follows_its_owner_in_the_package_and_stays_mounted(tmp_path, deploy, monkeypatch):
+    data = {"cdh_secret_files": {"/etc/shop/key": file(tmp_path / "key", "key\n")}}
+    path = tmp_path / "host/etc/shop/key"
+    inodes = set()
+    for owners, user in (({"/etc/shop/key": 1000}, 1000), ({"/etc/shop/key": 70}, 70), ({}, 0)):
+        shop = Indexed(name="shop", secret_owners=tuple(owners.items()))
+        monkeypatch.setattr(application_secrets, "applications_index", lambda _, shop=shop: (shop,))
+        assert deploy(data, dry=True).differences == ("/etc/shop/key: differs",)
+        assert deploy(data).changed == (WRITE,)
+        assert (path.stat().st_uid, path.stat().st_mode & 0o777) == (user, 0o600)
+        assert deploy(data).changed == ()
+        inodes.add(path.stat().st_ino)
+    assert len(inodes) == 1
+    assert list(path.parent.iterdir()) == [path]
+
+
 def test_neither_a_secret_nor_its_digest_is_shown(tmp_path, deploy, caplog, monkeypatch):
     monkeypatch.setattr(logging.getLogger("pyinfra"), "handlers", [caplog.handler])
     for option in ("print_input", "print_output", "print_fact_input", "print_fact_output", "print_fact_info"):
