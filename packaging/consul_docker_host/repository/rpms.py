@@ -7,8 +7,10 @@ of each package, so that only new ones are read.
 from __future__ import annotations
 
 import hashlib
+import importlib
 import struct
 from pathlib import Path
+from types import ModuleType
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
@@ -20,10 +22,18 @@ HEADER_MAGIC = b"\x8e\xad\xe8"
 CHANGES = 10  # the default of createrepo_c for entries of the changelog
 
 
+def load_library() -> ModuleType:
+    """Import createrepo_c, which takes 40 ms that a run without new rpms does not need."""
+    try:
+        return importlib.import_module("createrepo_c")
+    except ImportError as error:
+        hint = "its wheel needs GLib: apt-get install libglib2.0-0, or dnf install glib2"
+        raise BuildError(f"createrepo_c cannot be loaded: {error}", hint=hint) from error
+
+
 def read_rpm(file: Path, path: str) -> Item:
     """Return the item of an rpm; raise BuildError for any other file."""
-    import createrepo_c  # noqa: PLC0415 - 40 ms that a run without new rpms does not need
-
+    createrepo_c = load_library()
     data = file.read_bytes()
     unsigned = unsigned_digest(data, file)
     try:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from consul_docker_host.repository.catalogue import Item
+from consul_docker_host.repository.rpms import load_library
 from consul_docker_host.repository.signing import Signer
 from consul_docker_host.repository.swap import settle, write_bytes
 
@@ -14,8 +15,7 @@ REPODATA = "repodata"
 
 def write_metadata(folder: Path, items: Sequence[Item], signer: Signer) -> None:
     """Write rpm/CHANNEL/repodata: files named by their checksums, repomd.xml that lists them, and its signature."""
-    import createrepo_c  # noqa: PLC0415 - 40 ms that a run without new rpms does not need
-
+    createrepo_c = load_library()
     repodata = folder / REPODATA
     repodata.mkdir(parents=True, exist_ok=True)
     repomd = createrepo_c.Repomd()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import sys
 from pathlib import Path
 
 import pytest
@@ -23,6 +24,14 @@ def test_an_rpm_is_described_for_all_three_lists(keyring_rpms: tuple[Path, ...])
     assert '<location href="packages/a.rpm"/>' in primary
     assert "/etc/yum.repos.d/consul-docker-host.repo" in filelists
     assert "<changelog " in other
+
+
+def test_a_machine_without_glib_is_told_what_to_install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "createrepo_c.py").write_text("raise ImportError('libgobject-2.0.so.0: cannot open')")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.delitem(sys.modules, "createrepo_c", raising=False)
+    with pytest.raises(BuildError, match=r"(?s)libgobject.*apt-get install libglib2"):
+        read_rpm(tmp_path / "a.rpm", "a.rpm")
 
 
 def test_a_signature_changes_the_file_and_not_its_content(
