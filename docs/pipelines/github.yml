@@ -1,4 +1,5 @@
 # .github/workflows/cdh.yml: builds and tests your package; a tag such as v1.4.0 also publishes it as a release.
+# For container images in a private registry, set the variables REGISTRY and REGISTRY_USER, and the secret REGISTRY_PASSWORD.
 name: cdh
 
 on:
@@ -31,13 +32,27 @@ jobs:
           persist-credentials: false
       - run: pipx install "$CDH_SOURCE"
       - run: cdh build --version "$VERSION"
-      # With applications, first write their `images` here: docker pull IMAGE && docker save --output FILE IMAGE
+      - if: vars.REGISTRY != ''
+        run: printenv PASSWORD | docker login --username "$USERNAME" --password-stdin "$REGISTRY"
+        env:
+          REGISTRY: ${{ vars.REGISTRY }}
+          USERNAME: ${{ vars.REGISTRY_USER }}
+          PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
+      # If cdh.toml names archives in `images`, write them into images/, which the job `image` gets too:
+      # - run: mkdir -p images && docker pull IMAGE && docker save --output images/NAME.tar IMAGE
       - run: cdh test --strict --version "$VERSION" --junit reports ${WEEKLY:+--drills}
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: always()
         with:
           name: reports
           path: reports/TEST-*.xml
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        with:
+          name: container-images
+          path: images
+          if-no-files-found: ignore
+          retention-days: 3
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: dist
@@ -54,6 +69,18 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      # Unlike a name, a pattern may match nothing.
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: container-images
+          merge-multiple: true
+          path: images
+      - if: vars.REGISTRY != ''
+        run: printenv PASSWORD | docker login --username "$USERNAME" --password-stdin "$REGISTRY"
+        env:
+          REGISTRY: ${{ vars.REGISTRY }}
+          USERNAME: ${{ vars.REGISTRY_USER }}
+          PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
       - run: |
           sudo apt-get update -qq
           sudo apt-get install -y -qq debian-archive-keyring dosfstools e2fsprogs fdisk mmdebstrap mtools ovmf qemu-system-x86 qemu-utils

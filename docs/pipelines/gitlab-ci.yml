@@ -1,6 +1,7 @@
 # .gitlab-ci.yml: builds and tests your package; a tag such as v1.4.0 also publishes it in the project's package registry.
 # The runner's containers must be privileged, because the test starts containers of its own.
 # For a weekly run, add a schedule under Build > Pipeline schedules; this file cannot have one.
+# For container images in a private registry, set the variable DOCKER_AUTH_CONFIG to the text of Docker's config.json.
 stages:
   - package
   - publish
@@ -17,13 +18,15 @@ package:
   stage: package
   timeout: 30 minutes
   before_script:
-    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git pipx
+    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git pipx skopeo
     - pipx install "$CDH_SOURCE"
+    - if [ -n "$DOCKER_AUTH_CONFIG" ]; then mkdir -p ~/.docker && printenv DOCKER_AUTH_CONFIG >~/.docker/config.json; fi
   script:
     # Without a tag: the version in cdh.toml.
     - cdh build --version "$CI_COMMIT_TAG"
     - if [ "$CI_PIPELINE_SOURCE" = schedule ]; then WEEKLY=yes; fi
-    # With applications, first write their `images` here, as `docker save` does.
+    # If cdh.toml names archives in `images`, write them into images/, which the job `disk-image` gets too:
+    # - mkdir -p images && skopeo copy docker://IMAGE docker-archive:images/NAME.tar:IMAGE
     - cdh test --strict --version "$CI_COMMIT_TAG" --junit reports ${WEEKLY:+--drills}
   cache:
     key: cdh-downloads
@@ -35,19 +38,21 @@ package:
     when: always
     paths:
       - dist
+      - images
     reports:
       junit: reports/TEST-*.xml
 
 disk-image:
   stage: publish
   timeout: 60 minutes
-  dependencies: []
+  dependencies: [package]
   rules:
     - if: $CI_COMMIT_TAG || $CI_PIPELINE_SOURCE == "schedule" || $CI_PIPELINE_SOURCE == "web"
   before_script:
-    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git gpg gpgv pipx
+    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git gpg gpgv pipx skopeo
     - apt-get install -y -qq debian-archive-keyring dosfstools e2fsprogs fdisk mmdebstrap mtools ovmf qemu-system-x86 qemu-utils
     - pipx install "consul-docker-host-builder[image] @ $CDH_SOURCE"
+    - if [ -n "$DOCKER_AUTH_CONFIG" ]; then mkdir -p ~/.docker && printenv DOCKER_AUTH_CONFIG >~/.docker/config.json; fi
   script:
     - cdh image --version "$CI_COMMIT_TAG"
   artifacts:

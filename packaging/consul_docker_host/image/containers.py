@@ -15,6 +15,7 @@ from consul_docker_host.core.run import Result, find_program, network_environmen
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image.declared import place_of
 from consul_docker_host.image.request import Request, container_architecture
+from consul_docker_host.image.sudo import docker_environment
 from consul_docker_host.package.applications import needs_of
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import Source
@@ -118,7 +119,7 @@ def _give_up(missing: Missing, reason: str, remedy: str) -> None:
 
 
 def gather(wanted: Wanted, folder: Path, architecture: str) -> tuple[Path, ...]:
-    """Return the files to preload, in a new directory; this machine's Docker provides the missing images."""
+    """Return the files to preload, in a new directory; Docker or skopeo provides the missing images."""
     folder.mkdir()
     for name, path in wanted.files.items():
         (folder / name).symlink_to(path)
@@ -126,7 +127,7 @@ def gather(wanted: Wanted, folder: Path, architecture: str) -> tuple[Path, ...]:
     for each in wanted.missing:
         if (name := full_name(each.image)) in saved:
             continue
-        with mistakes.collected(), stage(f"getting {each.image} from Docker"):
+        with mistakes.collected(), stage(f"getting {each.image}"):
             if reason := _save(name, folder / f"docker-image-{len(saved) + 1}.tar", architecture):
                 remedy = "write it to a file with docker save, and add that to the application's `images`"
                 _give_up(each, f"no file of `images` or `preload` has it, and {reason}", remedy)
@@ -139,7 +140,7 @@ def gather(wanted: Wanted, folder: Path, architecture: str) -> tuple[Path, ...]:
 def _save(name: str, target: Path, architecture: str) -> str:
     """Write an image of this machine's Docker, which pulls it if necessary; return why that is impossible."""
     if find_program("docker") is None:
-        return "this machine has no Docker"
+        return _copy(name, target, architecture)
     done = _docker("image", "inspect", "--format={{.Architecture}}", "--", name)
     if done.returncode:
         done = _docker("pull", "--quiet", f"--platform=linux/{architecture}", "--", name)
@@ -151,6 +152,26 @@ def _save(name: str, target: Path, architecture: str) -> str:
     return f"this machine's Docker cannot get it: {last}" if done.returncode else ""
 
 
+def _copy(name: str, target: Path, architecture: str) -> str:
+    """Write an image from its registry with skopeo, which needs no engine; return why that is impossible."""
+    if find_program("skopeo") is None:
+        return "this machine has no Docker and no skopeo"
+    # skopeo ends the path at its first colon, and the directory's name may have one.
+    archive = f"docker-archive:{target.name}:{name}"
+    done = _fetch("skopeo", f"--override-arch={architecture}", "copy", f"docker://{name}", archive, cwd=target.parent)
+    if done.returncode:
+        reason = "skopeo cannot get it: " + done.stderr.strip().rpartition("\n")[2]
+    elif (other := container_architecture(target)) not in ("", architecture):
+        reason = f"its registry has it for {other}, not for {architecture}"
+    else:
+        return ""
+    target.unlink(missing_ok=True)
+    return reason
+
+
 def _docker(*words: str) -> Result:
-    own = {name: value for name, value in os.environ.items() if name.startswith("DOCKER_")}
-    return run(["docker", *words], env=network_environment() | own, timeout=DOCKER_SECONDS, check=False)
+    return _fetch("docker", *words)
+
+
+def _fetch(*argv: str, cwd: Path | None = None) -> Result:
+    return run(argv, cwd=cwd, env=network_environment() | docker_environment(), timeout=DOCKER_SECONDS, check=False)

@@ -1,9 +1,10 @@
-"""Build an image under sudo: the command that starts it, and the owner of the files that it leaves in the project."""
+"""Build an image under sudo: the command that starts it, the caller's Docker logins, and the owner of its files."""
 
 from __future__ import annotations
 
 import contextlib
 import os
+import pwd
 import shlex
 import sys
 from collections.abc import Iterator, Sequence
@@ -26,6 +27,19 @@ def sudo_command() -> str:
     kept = [f"--preserve-env={','.join(names)}"] if names else []
     program = LAUNCHER if command() == LAUNCHER else str(Path(sys.argv[0]).absolute())
     return shlex.join(["sudo", *kept, program, *sys.argv[1:]])
+
+
+def docker_environment() -> dict[str, str]:
+    """Return Docker's variables. sudo changes HOME, so DOCKER_CONFIG defaults to the calling user's configuration."""
+    variables = {name: value for name, value in os.environ.items() if name.startswith("DOCKER_")}
+    try:
+        caller = pwd.getpwnam(os.environ["SUDO_USER"])
+    except KeyError:
+        return variables
+    config = Path(caller.pw_dir, ".docker", "config.json")
+    if os.access(config, os.R_OK):
+        variables.setdefault("DOCKER_CONFIG", str(config.parent))
+    return variables
 
 
 @contextlib.contextmanager

@@ -10,6 +10,7 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.image import containers
 from consul_docker_host.image.boot_test import first_boot
 from consul_docker_host.image.containers import find_wanted, gather
 from consul_docker_host.image.trial import plan_trial
@@ -17,6 +18,7 @@ from consul_docker_host.settings.load import project_settings
 from consul_docker_host.settings.sources import parse_toml
 from tests.image.kit import docker_archive
 from tests.unit.image.test_disk import REQUEST
+from tests.unit.kit import fake_program
 
 # It has here:1 and arm:1, can pull remote:1, and writes the name into a saved file.
 DOCKER = """#!/bin/sh
@@ -90,6 +92,22 @@ def test_an_image_that_cannot_be_preloaded_is_refused_unless_its_application_nee
     (work.project / "gathered").rmdir()
     with pytest.raises(BuildError, match=f"^cdh.toml:2: application a: .*{reason}"):
         preloaded(work, a=image)
+
+
+@pytest.mark.parametrize(
+    ("architecture", "code", "warning"),
+    [("amd64", 0, ""), ("arm64", 0, "for arm64, not for amd64"), ("amd64", 1, "skopeo cannot get it: denied")],
+)
+def test_without_docker_only_a_complete_and_fitting_copy_of_skopeo_is_preloaded(
+    work, monkeypatch, capsys, architecture, code, warning
+):
+    archive = save(work, "registry", "a:1", architecture)
+    copy = f'cp {archive} "$(echo "$4" | cut -d: -f2)"; echo denied >&2; exit {code}'
+    fake_program(work.project / "bin", "skopeo", copy)
+    monkeypatch.setattr(containers, "find_program", {"skopeo": work.project / "bin/skopeo"}.get)
+    files = preloaded(work, '[test]\nneeds_network = ["a"]\n', a="a:1")
+    assert [path.read_bytes() for path in files] == ([] if warning else [archive.read_bytes()])
+    assert warning in capsys.readouterr().err
 
 
 def test_wrong_files_are_refused_together(work):

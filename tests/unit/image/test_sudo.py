@@ -1,13 +1,15 @@
 """An image under sudo: the printed command needs no PATH, and the project stays its owner's."""
 
 import os
+import pwd
 import sys
+from types import SimpleNamespace
 
 import pytest
 
 from consul_docker_host.core.invocation import Invocation, started_as
 from consul_docker_host.core.workspace import Workspace, cache_folder
-from consul_docker_host.image.sudo import for_project_owner, sudo_command
+from consul_docker_host.image.sudo import docker_environment, for_project_owner, sudo_command
 
 USER = 4321
 
@@ -18,6 +20,17 @@ def test_the_command_is_the_typed_one_and_keeps_the_proxy_without_showing_it(way
     monkeypatch.setattr(sys, "argv", ["/home/a b/.local/bin/cdh", "image", "--files", "my files"])
     with started_as(Invocation(command=way)):
         assert sudo_command() == f"sudo --preserve-env=https_proxy {program} image --files 'my files'"
+
+
+def test_docker_gets_the_logins_of_the_calling_user_unless_there_are_none_or_others_are_named(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "environ", {"SUDO_USER": "caller"})
+    monkeypatch.setattr(pwd, "getpwnam", {"caller": SimpleNamespace(pw_dir=str(tmp_path))}.__getitem__)
+    assert docker_environment() == {}
+    (tmp_path / ".docker").mkdir()
+    (tmp_path / ".docker/config.json").touch()
+    assert docker_environment() == {"DOCKER_CONFIG": str(tmp_path / ".docker")}
+    os.environ["DOCKER_CONFIG"] = "/srv/logins"
+    assert docker_environment() == {"DOCKER_CONFIG": "/srv/logins"}
 
 
 @pytest.mark.needs("root")
