@@ -93,24 +93,29 @@ def test_consuls_names_are_refused_while_it_is_away_and_outside_names_do_not_wai
 
 
 @pytest.mark.parametrize(
-    ("unit", "seconds"), [("resolver", 0.5), ("late", 0.5), ("boot", 0.5), pytest.param("resolver", 3.5, id="slow")]
+    ("unit", "seconds"), [("resolver", 0.5), ("late", 0.5), ("boot", 0.5), pytest.param("resolver", 11, id="slow")]
 )
 def test_queries_wait_whichever_unit_restarts_dnsmasq(host, unit, seconds):
-    """During an upgrade the resolver's unit may notice the new files before `apply` does."""
+    """During an upgrade the resolver's unit may notice the new files before `apply` does.
+
+    The slow start takes as long as one on a busy host. The waiting clients must not share a source port.
+    """
     drop_in, process = "/run/systemd/system/dnsmasq.service.d", "systemctl show --value --property=MainPID dnsmasq"
     host.run(f"mkdir -p {drop_in} && printf '[Service]\\nExecStartPre=+/bin/sleep {seconds}\\n' >{drop_in}/slow.conf")
     host.run(f"systemctl daemon-reload && echo '#' >>/etc/dnsmasq.d/changed.conf && systemctl stop {NAME}-{unit}")
     if unit == "boot":
         host.run(f"install -D /dev/null /var/lib/{NAME}/quick-boot")
     script = f"""former=$({process})
+port=20000
 systemctl --no-block start {NAME}-{unit}
 until [ "$({process})" != "$former" ] && systemctl --quiet is-active dnsmasq; do
-    {IN_CONTAINER}dig +short +time=15 +tries=1 {OUTSIDE} @{ADDRESS} &
+    port=$((port + 1))
+    {IN_CONTAINER}dig -b 0.0.0.0#$port +short +time=60 +tries=1 {OUTSIDE} @{ADDRESS} &
     sleep 0.2
 done
 wait"""
     try:
-        assert set(host.output(script, seconds=60).splitlines()) == {OUTSIDE_ADDRESS}
+        assert set(host.output(script, seconds=90).splitlines()) == {OUTSIDE_ADDRESS}
     finally:
         host.run(f"rm {drop_in}/slow.conf && systemctl daemon-reload")
         host.wait_until(f"systemctl show --value --property=SubState {NAME}-{unit} | grep -qxE 'dead|exited'", 60)

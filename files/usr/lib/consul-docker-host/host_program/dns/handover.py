@@ -20,9 +20,13 @@ from host_program.system.threads import for_each
 
 # glibc waits 5 s for an answer.
 SECONDS = 3.0
-# It asks twice. Until dnsmasq listens, a query that waits is better off than one that is refused.
-LONGEST = 10
+# Until dnsmasq listens, a query that waits is better off than one that is refused. A busy host may need 20 s for that.
+LONGEST = 60
 PAUSE = 0.02
+# Each poll starts systemctl, which takes CPU time from a start that is slow already.
+SLOW_PAUSE = 0.2
+# The time for passing all queued queries on; glibc gives up after two attempts.
+RELAY_SECONDS = 10.0
 AT_ONCE = 32
 
 
@@ -54,7 +58,7 @@ def _wait_for_start() -> None:
         # dnsmasq listens while the hooks of resolvconf run, which may take long.
         if waited > SECONDS and any(unit.sub == "start-post" for unit in systemd.show(systemd.DNSMASQ).values()):
             return
-        time.sleep(PAUSE)
+        time.sleep(SLOW_PAUSE if waited > SECONDS else PAUSE)
 
 
 def answer_queued(link: socket.socket) -> None:
@@ -72,7 +76,7 @@ def answer_queued(link: socket.socket) -> None:
             if reply := dns_client.exchange(address, each[0], dns_client.SECONDS):
                 link.sendto(reply, each[1])
 
-    for_each(answer, queued, at_once=AT_ONCE, seconds=SECONDS)
+    for_each(answer, queued, at_once=AT_ONCE, seconds=RELAY_SECONDS)
 
 
 def _is_served(host: Host) -> bool:
