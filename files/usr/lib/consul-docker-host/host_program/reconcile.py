@@ -14,7 +14,7 @@ from functools import cached_property
 from host_program import restarts, state
 from host_program.applications import plan as applications_plan
 from host_program.applications import project
-from host_program.consul import secret_files
+from host_program.consul import running, secret_files
 from host_program.consul.rendering import render as consul_render
 from host_program.consul.restarting import restart as consul_restart
 from host_program.containers import docker_dns
@@ -153,6 +153,7 @@ class Reconciliation:
         """Restart what runs with other files, and start what is stopped."""
         host = self.host
         pending = tuple(self._yielded) if self.is_dry else ()
+        running.amend_records(host)
         yield from self._reload(units)
         started = consul_restart.last_start(host)
         # This waits for dnsmasq. If both restarted together, a query would wait for one and then for the other.

@@ -13,6 +13,7 @@ import re
 from typing import Any
 
 from host_program import restarts, state
+from host_program.consul import edits
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.settings import Host
@@ -108,6 +109,18 @@ def record(host: Host, config: AgentConfig) -> None:
         execute(optional(write(host, "consul", state.CONSUL_SETTINGS, recorded_form(config), mode=0o600)))
 
 
+def amend_records(host: Host) -> None:
+    """Add to the records of the start what was edited after they were written, but before the agent read it."""
+    if not is_edited(host) or restarts.is_stale(host, restarts.consul_ours(host)):
+        return
+    # The files are read before their times, so that an edit at this moment is not recorded.
+    checksum = restarts.fingerprint(host, restarts.consul(host))
+    found = effective.read(host)
+    if not found.config.faults and edits.were_read_at_start(host, found.theirs):
+        record(host, found.config)
+        execute(optional(write(host, "consul", state.CONSUL_STARTED, checksum.encode(), mode=0o600)))
+
+
 def correct(host: Host, itself: dict[str, Any]) -> None:
     """Correct an answer of /v1/agent/self in place."""
     # Gossip has what the agent started with.
@@ -117,6 +130,7 @@ def correct(host: Host, itself: dict[str, Any]) -> None:
         if value is not None:
             _put(itself, f"Config.{field}", value)
     if isinstance(itself.get("DebugConfig"), dict) and is_edited(host):
+        amend_records(host)
         _undo_reload(host, itself)
     for field in unknown(itself):
         _put(itself, field, None)

@@ -78,10 +78,13 @@ def _blocked_commands(facts: Facts) -> Iterator[Finding]:
 
 def _unknown_forms(facts: Facts) -> Iterator[Finding]:
     """Yield what the agent does not describe, or stores, in a form that this package knows."""
-    if fields := facts.consul.unknown_fields:
-        text = f"unknown what it runs with, so other items may miss a fault: {shorten(' '.join(fields))}"
-        restart = f"{APPLY}; if that restarts nothing: systemctl restart {facts.host.built_in.consul_unit}"
-        yield warn(text, f"its files have changed since its start: {restart}" if facts.consul.is_edited else UPGRADE)
+    if facts.consul.is_edited:
+        yield warn(
+            "its configuration files have changed since its start, so other items may miss a fault",
+            f"{APPLY}; if that restarts nothing: systemctl restart {facts.host.built_in.consul_unit}",
+        )
+    elif fields := facts.consul.unknown_fields:
+        yield warn(f"unknown what it runs with, so other items may miss a fault: {shorten(' '.join(fields))}", UPGRADE)
     if paths := facts.consul.unknown_files:
         yield warn(
             f"has stored data in an unknown format, which a rotation or a boot may need: {shorten(' '.join(paths))}",

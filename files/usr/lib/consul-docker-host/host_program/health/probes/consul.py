@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import glob
 import os
 import re
 import time
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import account, api, discovery, private_api, releases, running, version
+from host_program.consul import account, api, discovery, edits, private_api, releases, running, version
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
@@ -317,34 +316,16 @@ def foreign_agents(host: Host, agents: list[Process]) -> tuple[Process, ...]:
 def _waiting(host: Host, unit: Unit) -> str:
     """Return why a restart waits, unless Consul has started since; a command that is not ours leaves the note."""
     path = host.path(state.CONSUL_RESTART)
-    age = time.time() - _changed_at(path) / 1e9
+    age = time.time() - edits.changed_at(path)
     is_over = bool(unit.since) and time.monotonic() - unit.since / 1e6 < age
     return "" if is_over else shorten(read_text(path, 1000))
 
 
 def is_changed(host: Host, effective_config: Effective) -> bool:
-    """Return whether a file that Consul reads at its start is newer than its start.
-
-    The inode's change time is compared, because nobody can set it back.
-    """
-    try:
-        started = os.stat(host.path(state.CONSUL_STARTED)).st_ctime_ns
-    except OSError:
-        return True
-    places = [host.path(each) for each in (*agent_config.paths(effective_config.theirs), state.CONSUL_ABOVE)]
-    files = [
-        path
-        for place in places
-        for path in (place, *glob.glob(f"{glob.escape(place)}/*.json"), *glob.glob(f"{glob.escape(place)}/*.hcl"))
-    ]
-    return any(_changed_at(path) > started for path in files[:FILES_LIMIT])
-
-
-def _changed_at(path: str) -> int:
-    try:
-        return os.stat(path).st_ctime_ns
-    except OSError:
-        return 0
+    """Return whether a file that Consul reads at its start is newer than its start."""
+    started = edits.changed_at(host.path(state.CONSUL_STARTED))
+    files = edits.files(host, (*agent_config.paths(effective_config.theirs), state.CONSUL_ABOVE))
+    return not started or any(edits.changed_at(path) > started for path in files[:FILES_LIMIT])
 
 
 def _wanted_file(host: Host, unit: Unit) -> str:
