@@ -17,6 +17,7 @@ from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from tests.conftest import leave_out
+from tests.install.shared_host import known_faults, no_new_faults, pytest_runtest_call, pytest_runtest_teardown
 from tests.support.containers.settled import ready_image, settled_image
 from tests.support.containers.upstream import Upstream, running_upstream
 from tests.support.fixtures import engine, lab
@@ -30,7 +31,16 @@ if TYPE_CHECKING:
     import docker
 
 # pytest finds fixtures and hooks here.
-__all__ = ["engine", "lab", "pytest_runtest_protocol", "pytest_xdist_make_scheduler"]
+__all__ = [
+    "engine",
+    "known_faults",
+    "lab",
+    "no_new_faults",
+    "pytest_runtest_call",
+    "pytest_runtest_protocol",
+    "pytest_runtest_teardown",
+    "pytest_xdist_make_scheduler",
+]
 
 HERE = Path(__file__).resolve().parent
 

@@ -10,25 +10,18 @@ import contextlib
 import json
 import subprocess
 import time
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Iterator
 
-import jsonschema
 import pytest
 
-from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import is_within
+from tests.install.check_kit import BOUND_SECONDS, faults, wait_for_line, wait_until_healed
 from tests.support.containers import upstream
 from tests.support.packages import ADDRESS, DIG, DNS_ANSWERS, NAME, wait_for_consul
 
 pytestmark = pytest.mark.runs_on("debian-13")
 
-SCHEMA = json.loads((ROOT / "tests/host/check.schema.json").read_text())
-HEALED_SECONDS = 15.0
-# The whole walk, whatever hangs.
-BOUND_SECONDS = 20.0
 CONSUL_FILE = "/etc/consul.d/zz-story.json"
 DNSMASQ_FILE = "/etc/dnsmasq.d/zz-story.conf"
 SETTINGS = f"/etc/default/{NAME}"
@@ -38,73 +31,6 @@ HOLDER = """
 ExecStart=/usr/bin/perl -MIO::Socket::INET -e '$$s = IO::Socket::INET->new(@NEW@) or die $$!; sleep'
 """
 OPTIONS = 'LocalAddr => "@AT@", Listen => 5, ReuseAddr => 1'
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Line:
-    """One line of the check."""
-
-    name: str
-    state: str
-    text: str
-    remedy: str
-
-    @property
-    def command(self) -> str:
-        """The remedy as a shell takes it: a program that comes up by itself is only told of."""
-        return self.remedy.partition("; ")[0]
-
-
-def check(host: Host) -> tuple[list[Line], dict[str, Any]]:
-    """Return the lines of the check and the whole report, which fits its schema and its exit code."""
-    result = host.run([NAME, "check", "--json"], check=False, seconds=BOUND_SECONDS + 10)
-    report: dict[str, Any] = json.loads(result.stdout)
-    jsonschema.validate(report, SCHEMA)
-    assert result.returncode == {"ok": 0, "broken": 2}.get(report["state"], 1)
-    return [Line(**item) for item in report["links"]], report
-
-
-def faulty_lines(host: Host) -> list[Line]:
-    """Return the lines of the items that are not well. Docker is not on these hosts, which the check says."""
-    return [line for line in check(host)[0] if line.state != "ok" and line.name != "docker"]
-
-
-def faults(host: Host) -> set[str]:
-    """Return the names of these items."""
-    return {line.name for line in faulty_lines(host)}
-
-
-def wait_for_lines(
-    host: Host, ask: Callable[[], list[Line]], is_met: Callable[[list[Line]], bool], what: str
-) -> list[Line]:
-    """Wait until the lines that are asked for are as expected, and return them; a failure names the last ones."""
-    found: list[Line] = []
-
-    def is_expected() -> bool:
-        found[:] = ask()
-        return is_met(found)
-
-    try:
-        host.wait_until(is_expected, HEALED_SECONDS, what=what)
-    except AssertionError as error:
-        raise AssertionError(f"{error}\nlast: {found}") from None
-    return found
-
-
-def wait_for_line(host: Host, name: str, text: str) -> Line:
-    """Wait until the check has that text on the line of that name."""
-    found = wait_for_lines(
-        host,
-        lambda: [line for line in check(host)[0] if line.name == name],
-        lambda lines: any(text in line.text for line in lines),
-        f"{name}: {text}",
-    )
-    return next(line for line in found if text in line.text)
-
-
-def wait_until_healed(host: Host) -> None:
-    """Wait until the check finds nothing wrong any more."""
-    wait_for_lines(host, lambda: faulty_lines(host), lambda lines: not lines, "healed")
 
 
 @contextlib.contextmanager
@@ -148,12 +74,9 @@ def failing_lists(host: Host) -> Iterator[None]:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def healthy(server: Host) -> Iterator[None]:
-    """Begin and end with a host on which nothing is wrong."""
+def healthy(server: Host) -> None:
+    """Begin with a host on which nothing is wrong, so that each test must leave it without any fault."""
     server.wait_until(lambda: not faults(server), 30)
-    yield
-    server.wait_until(lambda: not faults(server), 30)
-    wait_for_consul(server)
 
 
 def test_check_is_quick_on_a_healthy_host(server: Host) -> None:
@@ -203,6 +126,33 @@ def test_an_invalid_file_ends_consul_alone_and_its_removal_repairs_it(server: Ho
         assert f"{CONSUL_FILE}:2: " in server.output("journalctl --no-pager -u consul -n 50")
         assert faults(server) == {"consul", "dns", "resolver"}
         assert server.output(f"{DIG} {upstream.NAME}") == upstream.ADDRESS
+
+
+def restart_with_edit(host, edit):
+    """Restart Consul, and run a command after the package's steps but before the agent reads its files."""
+    drop_in = "/run/systemd/system/consul.service.d/zzz-edit.conf"
+    host.run(f"printf '[Service]\\nExecStartPre=+{edit}\\n' | install -D -m 644 /dev/stdin {drop_in}")
+    host.run("systemctl daemon-reload && systemctl restart consul")
+    host.run(f"rm {drop_in} && systemctl daemon-reload")
+    wait_for_consul(host)
+
+
+def test_an_invalid_file_that_is_removed_during_the_start_leaves_no_warning(server):
+    with mended(server, f"{NAME} apply"):
+        server.put(CONSUL_FILE, '{"service": {"name": x}}\n')
+        restart_with_edit(server, f"/bin/rm {CONSUL_FILE}")
+        wait_until_healed(server)
+
+
+def test_an_edit_needs_a_restart_only_if_it_comes_after_the_agent_has_read_the_file(server):
+    with mended(server, f"rm {CONSUL_FILE}; {NAME} apply"):
+        server.put("/etc/early.json", '{"leave_on_terminate": false}\n')
+        restart_with_edit(server, f"/bin/mv /etc/early.json {CONSUL_FILE}")
+        assert "restart consul" not in server.run([NAME, "plan"], check=False).stdout
+        server.run("systemctl restart consul")
+        wait_for_consul(server)
+        server.put(CONSUL_FILE, "{}\n")
+        assert "restart consul" in server.run([NAME, "plan"], check=False).stdout
 
 
 @pytest.mark.long
