@@ -25,8 +25,10 @@ jobs:
         with:
           persist-credentials: false
       - run: ./inv build
-      - run: packer init packaging/images/packer
-      - run: |
+      - name: Install Packer's plugins
+        run: packer init packaging/images/packer
+      - name: Validate the templates
+        run: |
           packer validate -var "package=$(ls dist/consul-docker-host_*_all.deb)" \
               -var gcp_project=validate -var azure_resource_group=validate packaging/images/packer
       - run: packer fmt -check packaging/images/packer
@@ -39,7 +41,8 @@ jobs:
         with:
           persist-credentials: false
       - run: ./inv build
-      - run: |
+      - name: Collect the packages
+        run: |
           curl -fsSL https://apt.releases.hashicorp.com/gpg | sudo tee /usr/share/keyrings/hashicorp.asc >/dev/null
           echo "deb [signed-by=/usr/share/keyrings/hashicorp.asc] https://apt.releases.hashicorp.com bookworm main" |
               sudo tee /etc/apt/sources.list.d/hashicorp.list
@@ -48,11 +51,13 @@ jobs:
           mkdir -p packaging/images/mkosi/packages
           (cd packaging/images/mkosi/packages && apt-get download consul)
           cp dist/consul-docker-host_*_all.deb packaging/images/mkosi/packages/
-      - run: pipx install "https://github.com/systemd/mkosi/archive/refs/tags/v27.1.tar.gz#sha256=$SHA256"
+      - name: Install mkosi
+        run: pipx install "https://github.com/systemd/mkosi/archive/refs/tags/v27.1.tar.gz#sha256=$SHA256"
         env:
           SHA256: 33520d662e151d6c43e910c3840ac971fd6023e4488d9c10599e199a07f77d8b
       # The runner's own tools are too old for some steps of a build.
-      - run: sudo "$(command -v mkosi)" --directory packaging/images/mkosi --tools-tree=yes build
+      - name: Build the image
+        run: sudo "$(command -v mkosi)" --directory packaging/images/mkosi --tools-tree=yes build
 
   bootc:
     name: image mode on ${{ matrix.base }}
@@ -72,10 +77,12 @@ jobs:
           ./inv consul --version 2.1.0 --hashicorp-key hashicorp.asc
           mkdir packaging/images/bootc/packages
           cp dist/consul-docker-host-[0-9]*.noarch.rpm dist/consul/consul-*.x86_64.rpm packaging/images/bootc/packages/
-      - run: sudo podman build --build-arg "BASE=$BASE" --tag docker-host packaging/images/bootc
+      - name: Build the image
+        run: sudo podman build --build-arg "BASE=$BASE" --tag docker-host packaging/images/bootc
         env:
           BASE: ${{ matrix.base }}
-      - run: sudo podman run --rm docker-host rpm --verify consul-docker-host
+      - name: Verify the package
+        run: sudo podman run --rm docker-host rpm --verify consul-docker-host
 
   image:
     if: github.event_name != 'pull_request'
@@ -87,6 +94,8 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # Some tests read earlier releases from their commits.
+          fetch-depth: 0
       # The tests get Terraform and the AWS client with micromamba, which has to be on sudo's PATH.
       - run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
