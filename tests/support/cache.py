@@ -41,6 +41,7 @@ from tests.support.first_boot.guests import cloud_disk_name
 from tests.support.machines.disk import disk_name
 from tests.support.machines.musl import program_name
 from tests.support.machines.snapshot import current_keys
+from tests.support.pipelines.systems import SLIM
 from tests.support.programs import conda, docker_release, oldest_python, podman_release, promtool, tailscale
 from tests.support.programs.registrator import standin_name
 from tests.support.releases import RELEASES
@@ -58,6 +59,7 @@ def recipes() -> Iterator[Recipe]:
     yield WITH_DOCKER
     yield from application.RECIPES.values()
     yield database.PARTS
+    yield SLIM
     yield WITH_CLIENTS
     for distribution in read_distributions():
         if not distribution.suite:

@@ -1,0 +1,71 @@
+"""Stand-ins for the actions that workflows use. Each takes the inputs that it knows, so any other fails the test."""
+
+from consul_docker_host.core.workspace import cache_path
+from consul_docker_host.testbed.consul_binary import consul_binary
+from consul_docker_host.testbed.golang import actionlint_program
+from consul_docker_host.testbed.images import put_file
+from tests.support.pipelines.services import CONSUL
+
+# An artefact keeps neither owners nor modes.
+COPY = "cp --recursive --no-preserve=mode"
+
+
+def checkout(workflow, runner, *, persist_credentials, fetch_depth=1, path="."):
+    runner.check_out(workflow.origin, workflow.ref, depth=fetch_depth, path=path)
+
+
+def cache(workflow, runner, *, path, key, restore_keys):
+    """Restore actionlint and Consul alone, without which a set-up takes minutes more."""
+    for program in (actionlint_program(), consul_binary(CONSUL)):
+        target = path / program.relative_to(cache_path())
+        runner.step(f"mkdir -p {target.parent}")
+        put_file(runner.host.container, str(target), program, mode=0o755)
+
+
+def setup_python(workflow, runner, *, python_version):
+    """Put this Python on the PATH, without the other programs of its conda environment."""
+    runner.step(f"""cd "$RUNNER_TEMP"
+"$CONDA/bin/conda" create --yes --prefix "$PWD/conda" --override-channels --channel conda-forge python={python_version}
+mkdir python && ln -s "$PWD"/conda/bin/python* python/""")
+    runner.variables["PATH"] = f"{runner.variables['RUNNER_TEMP']}/python:{runner.variables['PATH']}"
+
+
+def upload_artifact(workflow, runner, *, name, path, if_no_files_found="warn", retention_days=0):
+    """Store a directory's content or the files of a pattern. GitHub's warning that there are none is a failure here."""
+    is_optional = if_no_files_found == "ignore" or runner.is_cut
+    runner.step(f"""if [ -d '{path}' ]; then set -- {path}/*; else set -- {path}; fi
+ls -d "$@" || exit {0 if is_optional else 1}
+mkdir -p {workflow.artefacts}/{name}
+{COPY} "$@" {workflow.artefacts}/{name}""")
+
+
+def download_artifact(workflow, runner, *, name="", pattern="", path=".", merge_multiple=False):
+    """Fetch an artefact by its name, which must exist, or any number of them by a pattern."""
+    found = [name] if name else [each.name for each in workflow.stored.glob(pattern)]
+    for each in found:
+        target = path if merge_multiple or len(found) == 1 else f"{path}/{each}"
+        runner.step(f"mkdir -p {target} && {COPY} {workflow.artefacts}/{each}/. {target}")
+
+
+def upload_pages_artifact(workflow, runner, *, path):
+    upload_artifact(workflow, runner, name="github-pages", path=path)
+
+
+def deploy_pages(workflow, runner):
+    workflow.serve_pages(workflow.stored / "github-pages")
+
+
+def attest_build_provenance(workflow, runner, *, subject_path):
+    runner.step(f"ls {subject_path}")
+
+
+ACTIONS = {
+    "actions/attest-build-provenance": attest_build_provenance,
+    "actions/cache": cache,
+    "actions/checkout": checkout,
+    "actions/deploy-pages": deploy_pages,
+    "actions/download-artifact": download_artifact,
+    "actions/setup-python": setup_python,
+    "actions/upload-artifact": upload_artifact,
+    "actions/upload-pages-artifact": upload_pages_artifact,
+}
