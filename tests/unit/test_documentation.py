@@ -32,6 +32,7 @@ LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)|^\[[^\]]+\]: (?!https
 SEPARATORS = re.compile(r"&&|\|\||[;|]|\$\(|^\s*sudo |\)|^[A-Z_]+=\S+ (?=\S)")
 # Variables of containers, of Consul, of other programs, and words that stand for something.
 OTHER_VARIABLES = re.compile(
+    r"DOCKER_(AUTH_)?CONFIG|REGISTRY_(USER|PASSWORD)|"
     r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
     "|(DB_)?PASSWORD|REPORT_TOKEN|NAME|COMPOSE_.*"
 )
