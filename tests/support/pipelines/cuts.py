@@ -4,10 +4,12 @@ import re
 import shlex
 
 from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.image import SCRATCH
 from consul_docker_host.maintainers.runner.consul import named_tests
 from consul_docker_host.maintainers.runner.suites import ALL
 from consul_docker_host.maintainers.runner.summary import NOTHING_RAN
 from consul_docker_host.testbed.consul_binary import VARIABLE, architecture
+from tests.support.pipelines.runner import WORKSPACE
 from tests.support.pipelines.services import CONSUL
 
 PAGE = ROOT / "docs/reference/limits.md"
@@ -30,6 +32,9 @@ def rehearse(runner, script, *, variables=None, directory="."):
     assert not REACHES_INTERNET.search(script), f"name this step, and list it in {PAGE}: {script}"
     for shortened, until in _shortened(script):
         runner.step(shortened, variables=variables, directory=directory, until=until)
+        if until == IMAGE_IS_SET_UP:
+            # The interrupted build may leave root's scratch directory, which a complete one removes.
+            runner.host.run(f"rm -rf {WORKSPACE}/dist/images/{SCRATCH}*")
 
 
 def _from_stand_in(script, site):
