@@ -105,6 +105,9 @@ def test_queries_wait_whichever_unit_restarts_dnsmasq(host, unit, seconds):
     host.run(f"systemctl daemon-reload && echo '#' >>/etc/dnsmasq.d/changed.conf && systemctl stop {NAME}-{unit}")
     if unit == "boot":
         host.run(f"install -D /dev/null /var/lib/{NAME}/quick-boot")
+    if unit == "late":
+        # A process that was killed while it queued queries leaves this marker file.
+        host.run(f"cut -d. -f1 /proc/uptime >/run/{NAME}/dnsmasq.handover")
     script = f"""former=$({process})
 port=20000
 systemctl --no-block start {NAME}-{unit}

@@ -139,6 +139,7 @@ DNSMASQ_BLOCKERS = _runtime("dnsmasq.limits", "dns")  # lines KIND TEXT: why the
 DNSMASQ_FAILURES = _runtime("dnsmasq.failures", "dns")  # uptime and number of recent failures
 DNSMASQ_STOPPED = _runtime("dnsmasq.away", "dns")  # marker: resolv.conf has its own servers back
 DNSMASQ_HANDOVER = _runtime("dnsmasq.handover", "dns")  # uptime since when queries are queued at port 53
+DNSMASQ_HANDOVER_LOCK = _runtime("dnsmasq.handover.lock", "dns")  # held by the process that queues them
 DNSMASQ_LOCK = _runtime("dnsmasq.lock", "dns")
 UPSTREAM_SERVERS = _runtime("resolv.conf", "dns")  # the servers of resolv.conf without ours
 DOMAIN_SERVERS = _runtime("servers", "dns")  # dnsmasq's servers for single domains

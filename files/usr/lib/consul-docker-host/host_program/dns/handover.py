@@ -7,6 +7,8 @@ names. dnsmasq shares its address with a socket that asks for that, and the kern
 from __future__ import annotations
 
 import contextlib
+import fcntl
+import os
 import socket
 import time
 from collections.abc import Iterator
@@ -38,8 +40,8 @@ def keeping_queries(host: Host) -> Iterator[None]:
         link = None
         # Without the socket, dnsmasq is restarted all the same.
         with contextlib.suppress(OSError):
-            # `apply` and the resolver's unit may find the same change, and one queue serves both.
-            if _is_served(host) and not files.is_recent(state.DNSMASQ_HANDOVER.read(host).strip(), LONGEST):
+            if _is_served(host):
+                stack.enter_context(_only_queue(host))
                 stack.callback(state.DNSMASQ_HANDOVER.remove, host)
                 execute(files.put(host, state.DNSMASQ_HANDOVER, f"{files.uptime()}\n"))
                 opened = stack.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
@@ -50,6 +52,20 @@ def keeping_queries(host: Host) -> Iterator[None]:
         if link:
             _wait_for_start()
             answer_queued(link)
+
+
+@contextlib.contextmanager
+def _only_queue(host: Host) -> Iterator[None]:
+    """Raise OSError if another process queues the queries; the lock of one that was killed is free at once.
+
+    `apply` and the resolver's unit may find the same change, and one queue serves both.
+    """
+    handle = os.open(host.path(state.DNSMASQ_HANDOVER_LOCK), os.O_WRONLY | os.O_CREAT, 0o600)
+    try:
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        yield
+    finally:
+        os.close(handle)
 
 
 def _wait_for_start() -> None:
