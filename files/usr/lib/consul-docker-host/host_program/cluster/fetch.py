@@ -151,7 +151,10 @@ def read_files(host: Host, token: JoinToken, at: str | None = None) -> dict[str,
     """Return the files that a token may read, from the agent at a socket, or else from this host's."""
 
     def read(path: str) -> Any:
-        return api.ask(host, path, token=token.secret, at=at, seconds=SECONDS).value
+        answer = api.ask(host, path, token=token.secret, at=at, seconds=SECONDS)
+        if not answer.status or answer.status >= api.FAILING:
+            raise Failure("the servers have stopped answering; they may be overloaded, so repeat the command")
+        return answer.value
 
     try:
         tokens = read(f"kv/{acl.MEMBER_SECRETS}?raw")
