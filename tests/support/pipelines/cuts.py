@@ -50,7 +50,7 @@ def _shortened(script):
         for suite, tests in named_tests(Workspace()).items():
             yield _collecting_instead(script, suite, tests), NOTHING_RAN
     elif "./inv bench.host" in script:
-        yield _collecting(script), " collected in "
+        yield _collecting(script), "tests/vm/bench_host.py: "
         yield _collecting_instead(script, "vm", ["tests/vm/bench_host.py"]), NOTHING_RAN
     elif "./inv test" in script:
         assert "--strict" in script, "without it, the job passes although a tool is missing"
