@@ -25,6 +25,9 @@ WORK_SECONDS = 900.0
 # How long a container has to run, and how long if it has crashed before.
 UP_SECONDS, UP_AGAIN_SECONDS = 15.0, 30.0
 LOG_LINES = 5
+# What `check` says if Docker is too busy for it. The application's state is then unknown, and is awaited for longer.
+UNANSWERED = "the container engine does not answer"
+UNANSWERED_SECONDS = 150.0
 
 
 class Start(NamedTuple):
@@ -128,7 +131,7 @@ def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> di
                     starts[name] = _failure(
                         host, f"after {WORK_SECONDS / 60:g} minutes, {text}", containers(host, name)
                     )
-            elif waited > (BROKEN_SECONDS if line["state"] == "broken" else STARTING_SECONDS):
+            elif waited > _timeout(line):
                 found = containers(host, name)
                 is_awaited = any((each["State"].get("Health") or {}).get("Status") == "starting" for each in found)
                 if line["state"] == "broken" or not is_awaited or waited > HEALTHCHECK_SECONDS:
@@ -137,6 +140,13 @@ def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> di
         if begins := {name: begin for name, begin in begins.items() if name not in starts}:
             time.sleep(1)
     return starts
+
+
+def _timeout(item: dict[str, str]) -> float:
+    """Return for how many seconds an application may have this item of `check`."""
+    if item["text"].endswith(UNANSWERED):
+        return UNANSWERED_SECONDS
+    return BROKEN_SECONDS if item["state"] == "broken" else STARTING_SECONDS
 
 
 def _failure(host: InstalledHost, text: str, found: list[Container]) -> Start:

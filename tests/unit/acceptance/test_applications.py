@@ -10,6 +10,7 @@ from consul_docker_host.acceptance import applications
 JOB = ("starting", "its unit waits for the job shop-migrate-1")
 DEAF = ("starting", "shop-web-1 does not listen")
 CRASHED = ("broken", "shop-web-1 has stopped")
+BUSY = ("broken", "the container engine does not answer")
 SERVES = ("ok", "serves")
 
 
@@ -64,6 +65,15 @@ def clock(monkeypatch):
 )
 def test_the_work_of_the_unit_has_a_limit_of_its_own(clock, phases, fault, seconds):
     assert applications.await_serving(host_with(clock, *phases), ["shop"], 0.0)["shop"].fault == fault
+    assert clock.now == pytest.approx(seconds, abs=2)
+
+
+@pytest.mark.parametrize(
+    ("then", "fault", "seconds"), [(SERVES, "", 60), (CRASHED, CRASHED[1], 60), (BUSY, BUSY[1], 150)]
+)
+def test_a_busy_engine_delays_the_verdict_and_does_not_change_it(clock, then, fault, seconds):
+    host = host_with(clock, (60, BUSY), (1, then))
+    assert applications.await_serving(host, ["shop"], 0.0)["shop"].fault == fault
     assert clock.now == pytest.approx(seconds, abs=2)
 
 
