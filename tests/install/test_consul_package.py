@@ -81,3 +81,7 @@ def test_the_agent_is_back_with_a_new_account_after_a_purge(server, install_cons
     install_consul()
     assert server.output("id consul") != former
     assert_serves(server)
+    # The key's group is now the other account's.
+    remedy = f"chown root:consul {KEY}"
+    assert remedy in server.run([NAME, "check"], check=False).stdout
+    server.run(f"{remedy} && {NAME} apply")
