@@ -160,7 +160,8 @@ def test_the_examples_of_a_new_project_pass_with_the_drills(project, distributio
     for path in (re.findall(r"`(etc/\S+?)`", readme)[0], "etc/motd"):
         (project / "files" / path).parent.mkdir(parents=True, exist_ok=True)
         (project / "files" / path).write_text("ours\n")
-    save_image(engine, project / "shop.tar")
+    (project / "images").mkdir()
+    save_image(engine, project / "images" / "shop.tar")
     write(project, {"shop/compose.yaml": application("shop")["shop/compose.yaml"], "hardening.sh": "#!/bin/sh\n"})
     cdh_test(distribution, drills=True)
     found, said = outcomes(project, distribution), capfd.readouterr().out
