@@ -116,6 +116,24 @@ def test_an_install_after_a_purge_works(host: Host, installer: Installer) -> Non
     assert host.output(f"{DIG} consul.service.consul") == host.address()
 
 
+def test_a_consul_that_stops_in_the_middle_of_a_removal_leaves_no_failed_unit(host, installer):
+    """A client needs seconds to leave its cluster, and then starts a unit whose script may be gone."""
+    away = f"{NAME}-away.service"
+    slow = f"/etc/systemd/system/{away}.d"
+    host.run(f"mkdir {slow}")
+    host.put(f"{slow}/busy.conf", f"[Service]\nExecStart=\nExecStart=sh -c 'sleep 8; /usr/lib/{NAME}/dns-gate wait'\n")
+    host.run("systemctl daemon-reload")
+    host.run(["sed", "-i", f"1a systemctl start {away}", f"/var/lib/dpkg/info/{NAME}.postrm"])
+    installer.remove(host)
+    host.wait_until(f"! systemctl is-active {away} | grep -q '^active\\|activating'", 20)
+    host.run(f"rm -r {slow}")
+    left = host.output(["systemctl", "list-units", "--no-legend", "--plain", f"{NAME}*"])
+    host.run("systemctl reset-failed")
+    installer.install(host)
+    wait_for_consul(host)
+    assert left == ""
+
+
 def test_a_dnsmasq_that_was_turned_off_after_a_removal_does_not_serve_the_network_again(host, installer):
     question = f"{DIG} {upstream.NAME} @{host.address()}"
     assert host.output(question) == upstream.ADDRESS

@@ -41,7 +41,13 @@ def _remove(host: InstalledHost) -> None:
     left = host.run(["xargs", "--null", "--arg-file=/run/cdh-test-files", "ls", "-d"], check=False).stdout
     assert sorted(left.splitlines()) == [path for path in own if path in subject.files], "only the host's own may stay"
     units = ["systemctl", "list-units", "--no-legend", "--plain", f"{PROJECT}*"]
-    provision.eventually(host, lambda: not host.output(units), "no unit of the package is left", 30)
+
+    def has_no_units() -> bool:
+        listed = host.output(units)
+        assert not listed, f"; systemd still has: {' '.join(listed.split())}"
+        return True
+
+    provision.eventually(host, has_no_units, "no unit of the package is left", 30)
     for command in (["ip", "-4", "address"], ["nft", "list", "ruleset"], ["cat", "/etc/resolv.conf"]):
         assert subject.link_address not in host.output(command), " ".join(command)
     assert "CONSUL_HTTP_ADDR" not in host.run(["cat", "/etc/environment"], check=False).stdout
