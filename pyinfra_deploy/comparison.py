@@ -14,6 +14,8 @@ from typing import Any
 from pyinfra.api.facts import FactBase
 from pyinfra.context import host
 
+from pyinfra_deploy.unknown import ForeignOutputError
+
 KEPT = "consul_docker_host_answers"
 Question = tuple[type[FactBase[Any]], Mapping[str, Any]]
 
@@ -22,15 +24,17 @@ class SeveralOutputs(FactBase[list[list[str]]]):
     """The output of several commands, as lines."""
 
     def command(self, commands: tuple[str, ...]) -> str:
-        """Run the commands one after the other, with a line between their outputs that no host can foresee."""
+        """Run the commands until one fails, with a line around their outputs that no host can foresee."""
         self.mark = f"-- {secrets.token_hex(16)} --"
         between = shlex.join(["printf", r"\n%s\n", self.mark])
-        return "\n".join(line for command in commands for line in (command, between))
+        return "\n".join(["set -e", between, *(line for command in commands for line in (command, between))])
 
     def process(self, output: list[str]) -> list[list[str]]:
         """Return the lines of each command; an output may lack the line break at its end."""
         texts = "\n".join([*output, ""]).split(f"\n{self.mark}\n")
-        return [text.removesuffix("\n").split("\n") if text else [] for text in texts[:-1]]
+        if len(texts) > 1 and texts[0]:
+            raise ForeignOutputError(texts[0])
+        return [text.removesuffix("\n").split("\n") if text else [] for text in texts[1:-1]]
 
     @staticmethod
     def default() -> list[list[str]]:

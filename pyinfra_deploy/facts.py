@@ -10,6 +10,7 @@ from pyinfra.api.facts import FactBase
 
 from pyinfra_deploy import script
 from pyinfra_deploy.repository import NAME
+from pyinfra_deploy.unknown import ForeignOutputError
 
 SETTINGS_FILE = f"/etc/default/{NAME}"
 # The host's own command touches this file when it has rendered Consul's configuration completely.
@@ -42,6 +43,8 @@ class InstalledPackage(FactBase[Installed]):
     def process(self, output: list[str]) -> Installed:
         """Return the parsed lines."""
         family, _, manager = output[0].partition(" ")
+        if family not in {"deb", "rpm"}:
+            raise ForeignOutputError(output[0])
         version, is_zypper = output[1] if len(output) > 1 else "", manager == "zypper"
         match version.split():
             case ["other", other, its_version]:

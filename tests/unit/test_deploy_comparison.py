@@ -6,7 +6,8 @@ import pytest
 
 from consul_docker_host.core.run import run
 from pyinfra_deploy.comparison import Question, SeveralOutputs, answers
-from pyinfra_deploy.facts import HostSettings, IsApplied, PlacedFiles
+from pyinfra_deploy.facts import HostSettings, InstalledPackage, IsApplied, PlacedFiles
+from pyinfra_deploy.unknown import ForeignOutputError
 
 OUTPUTS = [
     ("printf 'a\\nb\\n'", ["a", "b"]),
@@ -14,7 +15,6 @@ OUTPUTS = [
     ("printf 'a\\n\\n'", ["a", ""]),
     ("printf '\\n'", [""]),
     ("true", []),
-    ("exit_with() { return 3; }; exit_with", []),
     ("printf 'a\\r\\n\\f-- 00 --\\n'", ["a\r", "\x0c-- 00 --"]),
 ]
 
@@ -44,3 +44,15 @@ def test_an_empty_output_gives_the_default_of_its_fact() -> None:
     )
     found = dict(answers(questions, [[], ["/a|644 root:root 0"], ["asked"]]))
     assert list(found.values()) == ["", {"/a": "644 root:root 0"}, True]
+
+
+def test_a_command_that_fails_is_not_taken_for_one_without_output():
+    assert run(["sh", "-c", SeveralOutputs().command(("true", "sh -c 'exit 3'", "true"))], check=False).returncode == 3
+
+
+def test_a_greeting_that_pyinfras_own_connector_lets_through_is_named():
+    several = SeveralOutputs()
+    output = run(["sh", "-c", several.command(("echo deb",))]).stdout.splitlines()
+    for fact, lines in ((several, output), (InstalledPackage(), ["deb", "1.0"])):
+        with pytest.raises(ForeignOutputError, match=r'has printed "Welcome" before its answer.*bashrc'):
+            fact.process(["Welcome", *lines])

@@ -67,13 +67,20 @@ def described(compared: Outcome, seen: Mapping[str, Any]) -> dict[str, Any]:
         "datacenter": one_line(str(seen.get("datacenter", ""))),
         "consul": one_line(str(seen.get("consul", ""))),
         "joined": bool(seen.get("joined")),
-        "health": seen.get("health") or ("not installed" if compared.is_good else compared.state.value),
+        "health": seen.get("health") or without_check(compared),
         "drift": list(compared.changed) or (["Consul's version"] if has_other_consul(compared) else []),
         "differences": list(compared.differences),
         "kept": list(compared.kept),
         "warnings": [asdict(each) for each in seen.get("warnings", ())],
         "reason": compared.reason or seen.get("reason", ""),
     }
+
+
+def without_check(compared: Outcome) -> str:
+    """Return the health of a host whose own check has given no answer."""
+    if not compared.is_good:
+        return compared.state.value
+    return "unknown" if compared.before else "not installed"
 
 
 def cells(row: Mapping[str, Any]) -> tuple[str, ...]:

@@ -58,3 +58,8 @@ def test_each_warning_about_applications_and_data_is_shown_once(tmp_path, capsys
     (row,) = json.loads(capsys.readouterr().out)["hosts"]
     assert [each | {"state": "warn"} for each in row["warnings"]] == [KEPT, LEFT]
     assert (row["drift"], row["reason"]) == ([], "application: shop: keeps its own a.db -> rm 'a.db'")
+
+
+def test_a_host_with_the_package_whose_check_is_not_understood_is_unknown(tmp_path, capsys):
+    assert report_status({"@fake/a": fake(tmp_path, as_it_should_be() | {"check.sh": "Killed"})}, as_json=True) == 1
+    assert json.loads(capsys.readouterr().out)["hosts"][0]["health"] == "unknown"
