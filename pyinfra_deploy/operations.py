@@ -134,7 +134,7 @@ def installed(manager: str, package: str = NAME) -> Installed:
 
 def digest_of(text: str) -> str:
     """Return the SHA-256 of a text."""
-    return hashlib.sha256(text.encode()).hexdigest()
+    return hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest()
 
 
 def run_script(name: str, *arguments: str, **options: Any) -> StringCommand:

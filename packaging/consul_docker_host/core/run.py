@@ -14,7 +14,7 @@ import threading
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from consul_docker_host.core.errors import BuildError
 
@@ -239,6 +239,37 @@ def connect_through(command: str) -> socket.socket:
         end = its.fileno()
         subprocess.Popen(["sh", "-c", f"exec {command}"], stdin=end, stdout=end, stderr=subprocess.DEVNULL)
     return own
+
+
+class Pipes(NamedTuple):
+    """Our descriptors for the standard input and the outputs of a program."""
+
+    stdin: int
+    stdout: int
+    stderr: int
+
+
+def start_piped(
+    argv: Sequence[str], *, env: Mapping[str, str], inherited: int
+) -> tuple[subprocess.Popen[bytes], Pipes]:
+    """Start a program with the caller's environment, the descriptor ``inherited``, and no terminal."""
+    its_input, stdin = os.pipe()
+    stdout, its_output = os.pipe()
+    stderr, its_errors = os.pipe()
+    try:
+        process = subprocess.Popen(
+            list(argv),
+            env={**os.environ, "PATH": program_path(), **env},
+            stdin=its_input,
+            stdout=its_output,
+            stderr=its_errors,
+            pass_fds=(inherited,),
+            start_new_session=True,
+        )
+    finally:
+        for descriptor in (its_input, its_output, its_errors):
+            os.close(descriptor)
+    return process, Pipes(stdin, stdout, stderr)
 
 
 def has_terminal() -> bool:

@@ -16,10 +16,11 @@ from pathlib import Path
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import LAUNCHER, Invocation, started_as
 from consul_docker_host.fleet.drive import Asked, drive
-from consul_docker_host.fleet.interruption import end_in_order
+from consul_docker_host.fleet.interruption import end_in_order, end_with_parent
 
 if __name__ == "__main__":
     end_in_order()
+    end_with_parent()
     # As with pyinfra's own command, an inventory may import modules from the working directory.
     sys.path.append(str(Path.cwd()))
     options = json.loads(sys.argv[1])

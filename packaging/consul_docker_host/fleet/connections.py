@@ -5,47 +5,44 @@ A deploy asks each server several times for every wave, and a login takes longer
 
 from __future__ import annotations
 
-from typing import Any
-
 import gevent
-from paramiko import SSHException
 from pyinfra.api.host import Host
+
+from consul_docker_host.fleet.connector import Connector
+from consul_docker_host.fleet.shell import Shell
 
 # A connection that stays silent for longer is replaced, so a crashed host is reported as unreachable.
 ANSWER_SECONDS = 2.0
-_idle: dict[str, Any] = {}
+_idle: dict[str, list[Shell]] = {}
 
 
 def keep(host: Host) -> None:
     """Put aside the connection of a host whose session has ended."""
-    if client := getattr(host.connector, "client", None):
-        _idle[_key(host)] = client
+    if isinstance(host.connector, Connector) and host.connector.shell and host.connector.shell.is_open:
+        _idle.setdefault(_key(host), []).append(host.connector.shell)
 
 
 def resume(host: Host) -> bool:
     """Give a host its former connection; return False if it has none that still answers."""
-    client = _idle.pop(_key(host), None)
-    if client is None:
+    shells = _idle.get(_key(host))
+    if not shells or not isinstance(host.connector, Connector):
         return False
-    if not _answers(client):
-        client.close()
+    shell = shells.pop()
+    try:
+        shell.run("true", seconds=ANSWER_SECONDS)
+    except OSError:
         return False
-    vars(host.connector)["client"], host.connected = client, True
+    host.connector.shell = shell
+    host.connected = True
     return True
+
+
+def close_all() -> None:
+    """End the connections that were put aside."""
+    closing = [gevent.spawn(shell.close) for shells in _idle.values() for shell in shells]
+    _idle.clear()
+    gevent.joinall(closing)
 
 
 def _key(host: Host) -> str:
     return repr((host.name, sorted(item for item in host.data.dict().items() if item[0].startswith("ssh_"))))
-
-
-def _answers(client: Any) -> bool:
-    transport = client.get_transport()
-    if transport is None or not transport.is_active():
-        return False
-    try:
-        with gevent.Timeout(ANSWER_SECONDS, TimeoutError):
-            # Every server answers this request, if only with a refusal (RFC 4254, 4).
-            transport.global_request("keepalive@openssh.com", wait=True)
-    except (OSError, EOFError, SSHException):
-        return False
-    return bool(transport.is_active())

@@ -5,7 +5,6 @@ from __future__ import annotations
 import difflib
 import os
 import sys
-import tempfile
 import traceback
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -27,20 +26,18 @@ from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import is_terminal, say
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.fleet.cluster import add_entries, mixed_mistakes, secure_servers
+from consul_docker_host.fleet.connections import close_all
 from consul_docker_host.fleet.gossip import change_keys, key_mistakes, names_all_keys
-from consul_docker_host.fleet.host_keys import refuse_unknown_keys
 from consul_docker_host.fleet.left import left_lines
 from consul_docker_host.fleet.lock import lock_clusters
 from consul_docker_host.fleet.new_key import make_keys, use_made_keys
 from consul_docker_host.fleet.outcome import as_json, summary
 from consul_docker_host.fleet.placement import multiplied_data
-from consul_docker_host.fleet.proxy import use_sockets
 from consul_docker_host.fleet.rollout import Rollout
 from consul_docker_host.fleet.rotation import Rotation, StoppedError
 from consul_docker_host.fleet.session import ask, silent
-from consul_docker_host.fleet.ssh_config import file_mistakes, resolve
+from consul_docker_host.fleet.ssh_config import file_mistakes
 from consul_docker_host.fleet.status import report_status
-from consul_docker_host.fleet.sudo import hide_passwords
 from consul_docker_host.fleet.waves import by_datacenter, parse_sizes
 from pyinfra_deploy import secret_data
 from pyinfra_deploy.application_secrets import missing_variables, not_supplied
@@ -75,24 +72,21 @@ class Asked:
 
 def drive(asked: Asked) -> int:
     """Run the action and return the exit code: 0 if every host is as the inventory describes it."""
-    refuse_unknown_keys()
-    hide_passwords()
-    use_sockets()
-    with tempfile.TemporaryDirectory(prefix="deploy-") as folder:
-        try:
-            hosts, sizes, everyone = read_request(asked)
-            resolve(everyone, Path(folder))
-            if asked.action == "rotate":
-                return rotate(asked, hosts)
-            if asked.action != "remove":
-                add_entries(hosts, everyone)
-            if asked.action == "status":
-                return report_status(hosts, as_json=asked.json)
-            return deploy(asked, hosts, sizes, everyone)
-        except BuildError as error:
-            if asked.json:
-                say(as_json((), "", mistakes=str(error).splitlines()))
-            raise
+    try:
+        hosts, sizes, everyone = read_request(asked)
+        if asked.action == "rotate":
+            return rotate(asked, hosts)
+        if asked.action != "remove":
+            add_entries(hosts, everyone)
+        if asked.action == "status":
+            return report_status(hosts, as_json=asked.json)
+        return deploy(asked, hosts, sizes, everyone)
+    except BuildError as error:
+        if asked.json:
+            say(as_json((), "", mistakes=str(error).splitlines()))
+        raise
+    finally:
+        close_all()
 
 
 def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) -> int:

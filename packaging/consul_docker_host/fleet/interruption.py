@@ -7,6 +7,7 @@ which ends without a word, and then the deploy waits for its connection forever.
 from __future__ import annotations
 
 import contextlib
+import os
 import signal
 import time
 from collections.abc import Iterator
@@ -34,6 +35,18 @@ def end_in_order() -> None:
         gevent.kill(caller, KeyboardInterrupt)
 
     signal.signal(signal.SIGINT, interrupt)
+
+
+def end_with_parent() -> None:
+    """Interrupt the deploy when the command that has started it is gone, as it is after `kill -9`."""
+    parent = os.getppid()
+
+    def watch() -> None:
+        while os.getppid() == parent:
+            gevent.sleep(SAME_SECONDS)
+        signal.raise_signal(signal.SIGINT)
+
+    gevent.spawn(watch)
 
 
 @contextlib.contextmanager

@@ -29,15 +29,24 @@ UNKNOWN_KEY = (
     "compare it with ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub on the host, then log in once with ssh; "
     'or set ssh_strict_host_key_checking = "accept-new"'
 )
+CREDENTIALS = "set ssh_user, and ssh_key or ssh_password, to values that the host accepts"
+NO_ANSWER = "check that the host is up and that its ssh answers"
+LOST = "the connection was lost: rerun the deploy when the host is back"
 # A text in the reason -> the remedy; the first match counts. These are for a connection that could not be made.
 CONNECTING = (
+    ("connection lost", LOST),
     ("unknown host key", UNKNOWN_KEY),
+    ("host key is known for", UNKNOWN_KEY),
     ("sudo asks for a password", "run the deploy on a terminal, which asks once; or set _sudo_password, from a vault"),
+    ("must have a tty", "add Defaults:USER !requiretty to the host's sudoers, with the user who logs in"),
     ("no root access", SUDO),
-    ("authentication", "set ssh_user, and ssh_key or ssh_password, to values that the host accepts"),
-    ("host key", "the host key has changed: find out why, then update known_hosts"),
+    ("ssh asks", "run the deploy on a terminal; or use a key in ssh-agent, or set ssh_password or ssh_key_password"),
+    ("host key for", "the host key has changed: find out why, then update known_hosts"),
+    ("permission denied (", CREDENTIALS),
+    ("authentication", CREDENTIALS),
     ("could not resolve", "fix the name in the inventory, or set ssh_hostname"),
-    ("could not connect", "check that the host is up and that its ssh answers"),
+    *((sign, NO_ANSWER) for sign in ("could not connect", "connect to host", "connect failed", "timed out")),
+    ("", "make ssh work for this host, with the inventory's ssh_* keys, then rerun the deploy"),
 )
 # And these for a step that failed.
 REMEDIES = (
@@ -60,8 +69,8 @@ REMEDIES = (
     ("unable to find a match", "set cdh_version to a version that the repository contains"),
     ("no provider of", "set cdh_version to a version that the repository contains"),
     ("' not found.", "set cdh_version to a version that the repository contains"),
-    ("connection lost", "the connection was lost: rerun the deploy when the host is back"),
-    ("no answer within", "the connection was lost: rerun the deploy when the host is back"),
+    ("connection lost", LOST),
+    ("no answer within", LOST),
 )
 OTHERWISE = "fix it on the host and rerun the deploy; it resumes where it stopped"
 # The items of a host's check whose warnings say that an update has left something as it was.

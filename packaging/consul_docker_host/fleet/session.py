@@ -7,7 +7,6 @@ hosts at every operation. It is imported in the deploy's own process, after geve
 from __future__ import annotations
 
 import logging
-import socket
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -25,12 +24,15 @@ from pyinfra.api.inventory import Inventory
 from pyinfra.api.operations import run_host_op
 from pyinfra.api.state import State as PyinfraState
 from pyinfra.api.state import StateStage
+from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.fleet import connections
+from consul_docker_host.fleet.connector import Connector
+from consul_docker_host.fleet.openssh import CONNECT_SECONDS
 from consul_docker_host.fleet.outcome import Outcome, State, warnings_of
-from consul_docker_host.fleet.ssh_config import why_unreachable
+from consul_docker_host.fleet.shell import TAIL
 from consul_docker_host.fleet.waves import LARGEST
 from pyinfra_deploy import comparison
 from pyinfra_deploy.applications import LAST_CHECK, STATES
@@ -38,14 +40,11 @@ from pyinfra_deploy.facts import AgentStart, Check, Itself
 from pyinfra_deploy.host import package_name
 from pyinfra_deploy.operations import DIFFERENCES, installed, is_health_check
 from pyinfra_deploy.script import UnusableHostError, one_line, printable
+from pyinfra_deploy.unknown import UnknownAnswerError
 
-CONNECT_SECONDS = 10
-# A host that crashes does not close its connection, so the connection counts as lost after this time without an answer.
-SILENT_SECONDS = 20
 # The limit for all steps of one host, so that no deploy waits forever.
 HOST_SECONDS = 1800.0
 PARALLEL = LARGEST
-TAIL = 6
 KEPT = "cdh_kept"
 # How many hosts are asked a question before it counts as unanswered.
 TRIES = 3
@@ -56,13 +55,26 @@ for _name in ("pyinfra", "paramiko"):
     logging.getLogger(_name).propagate = False
 
 
+class StrictState(PyinfraState):
+    """pyinfra's state, in which a fact whose command has failed is unknown, and not empty."""
+
+    def fail_hosts(self, hosts_to_fail: Any, activated_count: int | None = None) -> None:
+        """Raise UnknownAnswerError; pyinfra calls this for such a fact, and would then return the fact's default."""
+        del activated_count
+        for host in hosts_to_fail:
+            raise UnknownAnswerError(complaint_of(host) or "a command has failed")
+
+
 class Session:
     """One set of hosts, connected."""
 
     def __init__(self, hosts: Mapping[str, Mapping[str, Any]], tell: Tell) -> None:
         names = [(name, dict(data)) for name, data in hosts.items()]
         self.inventory = Inventory((names, {}))
-        self.state = PyinfraState(self.inventory, Config(CONNECT_TIMEOUT=CONNECT_SECONDS, PARALLEL=PARALLEL))
+        for host in self.inventory:
+            if host.connector_cls is SSHConnector:
+                host.connector_cls = Connector
+        self.state = StrictState(self.inventory, Config(CONNECT_TIMEOUT=CONNECT_SECONDS, PARALLEL=PARALLEL))
         self.tell = tell
         self.begin = {name: time.monotonic() for name in hosts}
         self.faults: dict[str, Outcome] = {}
@@ -86,7 +98,13 @@ class Session:
                 except Exception as error:
                     self.fail(host, State.FAILED, step, str(error) or type(error).__name__)
 
-        self.pool.map(guarded, self.alive)
+        try:
+            for host in self.alive:
+                self.pool.spawn(guarded, host)
+            self.pool.join()
+        finally:
+            # After Ctrl-C, no host takes another step.
+            self.pool.kill()
 
     def fail(self, host: Host, state: State, step: str, reason: str) -> None:
         """Record a host's fault; only the first one counts. The reason may be what the host has printed."""
@@ -99,35 +117,14 @@ class Session:
             self.tell(host.name, f"{state.value}: {lines[-1] if lines else step}")
 
     def connect(self, host: Host) -> None:
-        """Connect to a host, and set the socket's options so that a crashed host is noticed."""
+        """Connect to a host, or resume its connection, and make sure that commands run as root."""
         self.tell(host.name, "connect")
-        try:
-            if not connections.resume(host):
-                host.connect(show_errors=False, raise_exceptions=True)
-        except ConnectError as error:
-            data = host.data.dict()
-            reason = "" if host.name.startswith("@") else why_unreachable(host.name, data)
-            raise ConnectError(f"{error}; on the way there: {reason}" if reason else str(error)) from None
+        if not connections.resume(host):
+            host.connect(show_errors=False, raise_exceptions=True)
         self.state.activate_host(host)
-        client = getattr(host.connector, "client", None)
-        transport = client.get_transport() if client else None
-        if transport is not None and getattr(transport.sock, "family", None) in (socket.AF_INET, socket.AF_INET6):
-            for option, value in (
-                # Else each command waits 40 ms for a delayed acknowledgement.
-                ("TCP_NODELAY", 1),
-                ("TCP_USER_TIMEOUT", SILENT_SECONDS * 1000),
-                ("TCP_KEEPIDLE", SILENT_SECONDS // 2),
-                ("TCP_KEEPINTVL", 5),
-                ("TCP_KEEPCNT", 2),
-            ):
-                # Only Linux has them all.
-                if hasattr(socket, option):
-                    transport.sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
-            transport.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        elif transport is not None:
-            # Behind another host the way is a program of OpenSSH's, which watches its own connection.
-            transport.set_keepalive(SILENT_SECONDS // 2)
-        if reason := no_root(self.state, host):
+        with still_connected(host):
+            reason = no_root(self.state, host)
+        if reason:
             self.fail(host, State.FAILED, "connect", f"no root access: {reason}")
 
     def fact(self, host: Host, fact: type[Any], **arguments: Any) -> Any:
@@ -149,7 +146,7 @@ def session(hosts: Mapping[str, Mapping[str, Any]], tell: Tell) -> Iterator[Sess
                 if host.connected:
                     with gevent.Timeout(CONNECT_SECONDS, False):
                         host.disconnect()
-                        connections.keep(host)
+                    connections.keep(host)
     ctx_state.reset()
 
 
@@ -169,9 +166,17 @@ def no_root(state: PyinfraState, host: Host) -> str:
 
 def is_connected(host: Host) -> bool:
     """Return whether the connection to the host is still open."""
-    client = getattr(host.connector, "client", None)
-    transport = client.get_transport() if client else None
-    return client is None or (transport is not None and transport.is_active())
+    return not (isinstance(host.connector, Connector) and host.connector.is_lost)
+
+
+def complaint_of(host: Host) -> str:
+    """Return why the host's last command has failed, or its connection was lost; empty if that is not known."""
+    return host.connector.complaint if isinstance(host.connector, Connector) else ""
+
+
+def lost_connection(host: Host) -> str:
+    """Return the message about a lost connection, with ssh's reason."""
+    return f"connection lost: {complaint_of(host) or 'the host no longer answers'}"
 
 
 @contextmanager
@@ -183,7 +188,7 @@ def still_connected(host: Host) -> Iterator[None]:
         if is_connected(host):
             raise
     if not is_connected(host):
-        raise ConnectError("connection lost")
+        raise ConnectError(lost_connection(host))
 
 
 def note_package(host: Host) -> str:
@@ -191,6 +196,18 @@ def note_package(host: Host) -> str:
     have = installed(str(host.data.get("cdh_manager", "")), package_name(host.data.dict()))
     host.connector_data[KEPT] = tuple(map(one_line, have.kept))
     return one_line(have.version or have.other_version)
+
+
+@contextmanager
+def package_noted(host: Host, versions: dict[str, str]) -> Iterator[None]:
+    """Add the host's version to ``versions`` at the end, also after a fault; after Ctrl-C, nothing more is asked."""
+    try:
+        yield
+    except Exception:
+        with suppress(Exception):
+            versions[host.name] = note_package(host)
+        raise
+    versions[host.name] = note_package(host)
 
 
 def run_steps(
@@ -217,11 +234,8 @@ def run_steps(
             tell(host.name, "compare")
             if not dry and host.name in checks:
                 host.connector_data[comparison.KEPT] = {comparison.key_of(Check, {}): checks.pop(host.name)}
-            with still_connected(host):
-                try:
-                    steps()
-                finally:
-                    before[host.name] = note_package(host)
+            with still_connected(host), package_noted(host, before):
+                steps()
             if dry:
                 checks[host.name] = host.connector_data.get(LAST_CHECK)
 
@@ -282,11 +296,11 @@ def note_failure(opened: Session, host: Host, op_hash: str, step: str) -> None:
     meta = opened.state.get_op_data_for_host(host, op_hash).operation_meta
     lines = [line for line in (meta.stderr_lines or meta.stdout_lines) if line.strip()][-TAIL:]
     if not is_connected(host):
-        opened.fail(host, State.FAILED, step, "connection lost: the host no longer answers")
+        opened.fail(host, State.FAILED, step, lost_connection(host))
     elif is_health_check(meta):
         opened.fail(host, State.UNHEALTHY, step, "\n".join(lines) or "gave no answer in time")
     else:
-        opened.fail(host, State.FAILED, step, "\n".join(lines) or "no answer within its time")
+        opened.fail(host, State.FAILED, step, "\n".join(lines) or complaint_of(host) or "no answer within its time")
 
 
 def changes_of(opened: Session, host: Host, *, dry: bool) -> tuple[str, ...]:

@@ -16,8 +16,8 @@ from pyinfra.connectors import ssh
 from pyinfra.connectors.base import DataMeta
 from pyinfra.connectors.sshuserclient import client
 
-from consul_docker_host.fleet.host_keys import SETTING, fingerprint, refuse_unknown_keys
 from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.paramiko_login import SETTING, fingerprint, refuse_unknown_keys
 
 
 class Everybody(paramiko.ServerInterface):

@@ -15,7 +15,7 @@ from gevent import monkey
 monkey.patch_all()
 import os, threading
 from pyinfra.connectors.sshuserclient import client
-from consul_docker_host.fleet.proxy import use_sockets
+from consul_docker_host.fleet.paramiko_login import use_sockets
 
 use_sockets()
 way = client.ProxyCommand("cat")

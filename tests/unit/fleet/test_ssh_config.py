@@ -1,4 +1,4 @@
-"""How hosts are reached: OpenSSH reads the operator's files, and pyinfra gets the result."""
+"""How hosts are reached: OpenSSH reads the operator's files and the inventory's keys; paramiko gets the result."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from typing import Any
 import pytest
 from pyinfra.connectors.sshuserclient.client import SSHClient
 
-from consul_docker_host.fleet.ssh_config import file_mistakes, resolve, why_unreachable
+from consul_docker_host.fleet import paramiko_login
+from consul_docker_host.fleet.paramiko_login import is_needed, resolve, why_unreachable
+from consul_docker_host.fleet.ssh_config import decision_of, file_mistakes
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMQMmqvgkrEcbZbcWxlkpYcAZaJxzmLWDNvq6hLNHOZk"
 
@@ -78,3 +80,47 @@ def test_a_file_that_is_missing_is_a_mistake_of_the_inventory(tmp_path: Path) ->
     assert list(file_mistakes("web", accepting)) == []
     accepting["ssh_known_hosts_file"] = "/nowhere/known"
     assert list(file_mistakes("web", accepting)) == ["web: ssh_known_hosts_file: /nowhere/known: no such directory"]
+
+
+@pytest.mark.parametrize(
+    ("data", "option", "value"),
+    [
+        ({}, "forwardagent", "yes"),
+        ({"ssh_forward_agent": False}, "forwardagent", "no"),
+        ({"ssh_hostname": "192.0.2.7"}, "hostname", "192.0.2.7"),
+        ({"ssh_user": "deploy"}, "user", "deploy"),
+        ({"ssh_port": 2222}, "port", "2222"),
+        ({"ssh_key": "/my keys/a"}, "identityfile", "/my keys/a"),
+        ({"ssh_key": "/a"}, "identitiesonly", "yes"),
+        ({"ssh_look_for_keys": False}, "identityfile", "none"),
+        ({"ssh_allow_agent": False}, "identityagent", "none"),
+        ({"ssh_password": "x"}, "passwordauthentication", "yes"),
+        ({"ssh_known_hosts_file": "/100%/known hosts"}, "userknownhostsfile", "/100%/known hosts"),
+        ({"ssh_strict_host_key_checking": "accept-new"}, "stricthostkeychecking", "accept-new"),
+    ],
+)
+def test_a_key_of_the_inventory_overrides_ssh_config(tmp_path, data, option, value):
+    (tmp_path / "config").write_text("User ops\nPort 1\nForwardAgent yes\nPasswordAuthentication no\n")
+    assert decision_of("@ssh/web", {"ssh_config_file": str(tmp_path / "config"), **data})[option] == [value]
+
+
+@pytest.mark.parametrize(
+    ("text", "mode", "is_expected"),
+    [
+        ("PRIVATE KEY\n", 0o600, False),
+        (KEY, 0o644, False),
+        ("PRIVATE KEY\n", 0o644, True),
+        ("PRIVATE KEY\r\n", 0o600, True),
+        ("PRIVATE KEY", 0o600, True),
+    ],
+)
+def test_paramiko_serves_only_for_a_key_that_openssh_refuses(tmp_path, text, mode, is_expected):
+    (tmp_path / "key").write_text(text)
+    (tmp_path / "key").chmod(mode)
+    assert is_needed({"ssh_key": str(tmp_path / "key")}) is is_expected
+
+
+def test_paramiko_serves_without_openssh(monkeypatch):
+    assert not is_needed({})
+    monkeypatch.setattr(paramiko_login, "find_program", lambda _: None)
+    assert is_needed({})

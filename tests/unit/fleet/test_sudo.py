@@ -10,9 +10,10 @@ from typing import Any
 import pytest
 from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import PyinfraError
-from pyinfra.connectors import ssh, util
 
 from consul_docker_host.fleet import sudo
+from consul_docker_host.fleet.connector import NOT_RUN, needs_password
+from consul_docker_host.fleet.shell import Reply
 from pyinfra_deploy import script
 
 
@@ -74,20 +75,9 @@ def test_the_operator_is_asked_once_for_all_hosts(monkeypatch: pytest.MonkeyPatc
     ],
     ids=["sudo", "sudo-rs 0.2.10", "sudo-rs 0.2.11"],
 )
-def test_the_password_is_asked_for_when_sudo_needs_it(monkeypatch, line):
-    monkeypatch.setattr(sudo, "_typed", [])
-    monkeypatch.setattr(getpass, "getpass", lambda _: "secret")
-    for module, name in (
-        (util, "getpass"),
-        (util, "SUDO_PASSWORD_REQUIRED_LINES"),
-        (ssh, "make_unix_command_for_host"),
-    ):
-        monkeypatch.setattr(module, name, getattr(module, name))
-    sudo.hide_passwords()
-    host = SimpleNamespace(connector_data={}, print_prefix="")
-    results = iter([(1, util.CommandOutput([util.OutputLine("stderr", line)])), (0, util.CommandOutput([]))])
-    code, _ = util.execute_command_with_sudo_retry(host, {}, lambda: next(results))
-    assert (code, host.connector_data) == (0, {"prompted_sudo_password": "secret"})
+def test_the_password_is_asked_for_when_sudo_needs_it(line):
+    assert needs_password(Reply(code=NOT_RUN, stdout=b"", stderr=f"unable to resolve host\n{line}".encode()))
+    assert not needs_password(Reply(code=1, stdout=b"", stderr=line.encode())), "the command itself has printed that"
 
 
 def test_without_a_terminal_it_is_said(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,4 +1,4 @@
-"""The names that ``fleet.session`` had in 0.2.0 and before."""
+"""The names that ``fleet.session`` had in earlier releases."""
 
 from __future__ import annotations
 
@@ -6,8 +6,11 @@ from typing import Any
 
 from pyinfra.api.host import Host
 
+from consul_docker_host.fleet.paramiko_login import SILENT_SECONDS
 from consul_docker_host.fleet.session import Session, note_package
 from pyinfra_deploy.facts import InstalledPackage
+
+__all__ = ["SILENT_SECONDS", "version_of"]
 
 
 def _version_in_session(opened: Session, host: Host) -> str:
