@@ -25,8 +25,9 @@ WORK_SECONDS = 900.0
 # How long a container has to run, and how long if it has crashed before.
 UP_SECONDS, UP_AGAIN_SECONDS = 15.0, 30.0
 LOG_LINES = 5
-# What `check` says if Docker is too busy for it. The application's state is then unknown, and is awaited for longer.
+# What `check` says if Docker, systemd or the unit is slow. The application is then awaited for longer.
 UNANSWERED = "the container engine does not answer"
+OF_A_BUSY_HOST = (UNANSWERED, "has not been started", "its unit is about to finish")
 UNANSWERED_SECONDS = 150.0
 
 
@@ -106,25 +107,30 @@ def await_units(host: InstalledHost) -> None:
 def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> dict[str, Start]:
     """Wait until `check` finds that each application serves, or until its time is over.
 
-    That time is counted from ``since``, or from the end of its unit's work.
+    That time is counted from ``since``, or from the first `check` after its unit's work. On a busy host, one `check`
+    can take longer than the whole time.
     """
     begins, starts, failed = dict.fromkeys(names, since), {}, set()
     # A busy machine gets more time, but a mistake must not cost many minutes.
     factor = min(speed.slowness(), 2.0)
     first = last = time.monotonic()
+    working: set[str] = set()
     while begins:
         # An application's last line has its state.
         lines = {each["text"].partition(": ")[0]: each for each in findings(host) if each["name"] == "application"}
         now = time.monotonic()
+        begins |= dict.fromkeys((working - failed).intersection(begins), now)
+        working.clear()
         for name, begin in begins.items():
             unlisted = {"name": "application", "state": "broken", "text": f"{PROJECT} check does not list it"}
             line, waited = lines.get(name, unlisted), (now - begin) / factor
             text = line["text"].removeprefix(f"{name}: ")
-            if line["state"] == "broken":
+            if line["state"] == "broken" and not text.endswith(OF_A_BUSY_HOST):
                 failed.add(name)
             if line["state"] in {"ok", "warn"}:
                 starts[name] = Start("", containers(host, name))
             elif _is_at_work(line):
+                working.add(name)
                 # A unit repeats a failed start without end, so a further attempt only stops the clock.
                 begins[name] = begin + now - last if name in failed else now
                 if now - first > WORK_SECONDS:
@@ -144,7 +150,7 @@ def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> di
 
 def _timeout(item: dict[str, str]) -> float:
     """Return for how many seconds an application may have this item of `check`."""
-    if item["text"].endswith(UNANSWERED):
+    if item["text"].endswith(OF_A_BUSY_HOST):
         return UNANSWERED_SECONDS
     return BROKEN_SECONDS if item["state"] == "broken" else STARTING_SECONDS
 

@@ -11,6 +11,8 @@ JOB = ("starting", "its unit waits for the job shop-migrate-1")
 DEAF = ("starting", "shop-web-1 does not listen")
 CRASHED = ("broken", "shop-web-1 has stopped")
 BUSY = ("broken", "the container engine does not answer")
+UNSEEN = ("broken", "has not been started")
+FINISHING = ("starting", "its containers are ready, and its unit is about to finish")
 SERVES = ("ok", "serves")
 
 
@@ -75,6 +77,18 @@ def test_a_busy_engine_delays_the_verdict_and_does_not_change_it(clock, then, fa
     host = host_with(clock, (60, BUSY), (1, then))
     assert applications.await_serving(host, ["shop"], 0.0)["shop"].fault == fault
     assert clock.now == pytest.approx(seconds, abs=2)
+
+
+@pytest.mark.parametrize("line", [UNSEEN, FINISHING])
+def test_a_unit_that_is_slow_to_begin_or_to_finish_is_no_fault_of_the_application(clock, line):
+    host = host_with(clock, (100, line), (5, JOB), (10, DEAF), (1, SERVES))
+    assert applications.await_serving(host, ["shop"], 0.0)["shop"].fault == ""
+
+
+def test_the_first_look_after_the_work_of_the_unit_is_no_verdict_however_late_it_comes(clock, monkeypatch):
+    monkeypatch.setattr(clock, "sleep", lambda _: Clock.sleep(clock, 40))
+    host = host_with(clock, (30, JOB), (30, CRASHED), (1, SERVES))
+    assert applications.await_serving(host, ["shop"], 0.0)["shop"].fault == ""
 
 
 @pytest.mark.parametrize(("phases", "seconds"), [([(100, JOB), (1, CRASHED)], 100), ([(1, JOB)], 900)])
