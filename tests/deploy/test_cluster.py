@@ -80,7 +80,7 @@ def test_one_deploy_makes_a_secure_cluster_and_keeps_no_secret(fleet):
         assert host.output(f"curl -s -o /dev/null -w '%{{http_code}}' {API}/{path}") == "403", (host.name, path)
     assert fleet.server.output(f"{NAME} token --list").splitlines()[1:] == []
     kept = {path.name for path in fleet.folder.rglob("*") if path.is_file()}
-    assert kept == {"fleet.py", "all.py", "key", "key.pub", "known_hosts"}
+    assert kept == {".gitignore", "fleet.py", "all.py", "key", "key.pub", "known_hosts"}
     for host in fleet.hosts:
         # sudo logs every command line.
         journal = host.output("journalctl --no-pager --all")
