@@ -152,7 +152,8 @@ def test_a_dollar_sign_in_a_secret_gets_its_line_and_no_part_of_the_value_is_pri
 def test_beside_another_instance_a_slow_version_is_not_in_dns_until_it_listens(site):
     site.host.run(["curl", "-sf", "-X", "PUT", "-d", json.dumps(ELSEWHERE), "169.254.1.1:8500/v1/catalog/register"])
     site.secrets("DELAY=12\n")
-    site.host.run(f"systemd-run --unit=applying --remain-after-exit {NAME} apply")
+    # On a busy machine the update outlasts the minute for which `apply` waits by default.
+    site.host.run(f"systemd-run --unit=applying --remain-after-exit -E CONSUL_DOCKER_HOST_PATIENCE=5 {NAME} apply")
     site.wait_for("starting", "does not listen at its published port 80")
     assert not site.in_dns()
     site.wait_for("ok")
