@@ -110,11 +110,13 @@ def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> di
     That time is counted from ``since``, or from the first `check` after its unit's work. On a busy host, one `check`
     can take longer than the whole time.
     """
-    begins, starts, failed = dict.fromkeys(names, since), {}, set()
+    begins = dict.fromkeys(names, since)
+    starts: dict[str, Start] = {}
+    failed: set[str] = set()
+    working: set[str] = set()
     # A busy machine gets more time, but a mistake must not cost many minutes.
     factor = min(speed.slowness(), 2.0)
     first = last = time.monotonic()
-    working: set[str] = set()
     while begins:
         # An application's last line has its state.
         lines = {each["text"].partition(": ")[0]: each for each in findings(host) if each["name"] == "application"}
