@@ -215,15 +215,33 @@ def test_a_server_that_is_gone_is_removed(hosts):
     assert voters(one) == {"one", "two"}
 
 
+def move(host, number):
+    """Give a host another address in its network, and return the former one."""
+    old = host.address()
+    route = host.output("ip -4 route show default")
+    prefix = re.findall(r"/\d+", host.output("ip -4 -o address show dev eth0"))[0]
+    host.run(f"ip -4 address flush dev eth0 && ip address add {old.rpartition('.')[0]}.{number}{prefix} dev eth0")
+    if route:
+        host.run(f"ip route add {route}")
+    return old
+
+
 def test_check_reports_a_changed_address(hosts):
     client = hosts[3]
-    old = client.address()
-    route = client.output("ip -4 route show default")
-    prefix = re.findall(r"/\d+", client.output("ip -4 -o address show dev eth0"))[0]
-    client.run(f"ip -4 address flush dev eth0 && ip address add {old.rpartition('.')[0]}.249{prefix} dev eth0")
-    if route:
-        client.run(f"ip route add {route}")
+    # Otherwise the client may have repaired itself, as in the next test, before a slow check has ended.
+    client.run(f"systemctl stop {NAME}-watch.service {NAME}-upkeep.timer {NAME}-upkeep.service")
+    old = move(client, 249)
     line = fault(client, "consul", f"advertises {old}, which this host no longer has")
     assert line["state"] == "broken"
     client.run(line["remedy"], seconds=SECONDS)
+    client.run(f"systemctl start {NAME}-watch.service {NAME}-upkeep.timer")
+    wait_until_green(client)
+
+
+def test_a_client_with_a_changed_address_restarts_its_agent_by_itself(hosts):
+    client = hosts[3]
+    since = client.output("date +@%s")
+    move(client, 248)
+    log = f"journalctl --unit {NAME}-upkeep.service --since {since}"
+    client.wait_until(f"{log} | grep 'consul reaches no server'", 2 * SECONDS)
     wait_until_green(client)
