@@ -5,7 +5,7 @@
 LOCK_SECONDS=300
 ARCHIVE_KEY=/etc/pki/rpm-gpg/RPM-GPG-KEY-consul-docker-host
 # What dpkg, apt, dnf 4, dnf 5, zypper and rpm print if another process has one of their locks.
-LOCKED='locked by another process|Could not get lock|already locked by|Another transaction is in'
+LOCKED='locked by [^ ]+ process|Could not get lock|already locked by|Another transaction is in'
 LOCKED="$LOCKED|System management is locked|transaction lock on .*temporarily unavailable"
 deadline=
 

@@ -88,6 +88,7 @@ def test_a_removal_leaves_what_the_package_depends_on(tmp_path: Path, family: st
 # What each prints at a lock; tests/deploy/test_managers.py has the real programs, except for dnf 5.
 LOCKS = [
     ("deb", "dpkg", "dpkg: error: dpkg frontend lock was locked by another process with pid 7"),
+    ("deb", "dpkg", "dpkg: error: dpkg frontend lock was locked by /usr/bin/apt-get process with pid 7"),
     ("deb", "apt-get", "E: Could not get lock /var/cache/apt/archives/lock. It is held by process 7 (apt-get)"),
     ("rpm", "dnf", "RPMDB already locked by 7"),
     ("rpm", "dnf", "Failed to obtain rpm transaction lock. Another transaction is in progress."),
