@@ -13,7 +13,8 @@ from host_program.system.output import Failure
 from host_program.system.process import run
 
 SUBJECT = "application"
-PAUSE = 0.1
+# Asking systemd starts two programs, which slow the update down. So the unit's step is read for so many pauses between.
+PAUSE, PAUSES = 0.1, 10
 
 
 def outdated(host: Host) -> list[Application]:
@@ -69,5 +70,14 @@ def _result(application: Application, end: float) -> systemd.Unit | None:
         unit = systemd.show(application.unit, seconds=30).get(application.unit)
         if unit and not is_queued and (unit.sub == "exited" or unit.is_failing or unit.is_stopped):
             return unit
-        time.sleep(PAUSE)
+        _pause(application)
     return None
+
+
+def _pause(application: Application) -> None:
+    from host_program.applications import progress  # noqa: PLC0415 - most runs update no application
+
+    for _ in range(PAUSES):
+        time.sleep(PAUSE)
+        if progress.last_step(application) == progress.DONE:
+            return
