@@ -25,6 +25,7 @@ MODULES = (
     "dns.options",
     "firewall.rules",
     "health.checks",
+    "health.codes",
     "health.items",
     "settings.membership",
     "settings.parser",
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
     from host_program.dns import options as options
     from host_program.firewall import rules as rules
     from host_program.health import checks as checks
+    from host_program.health import codes as codes
     from host_program.health import items as items
     from host_program.settings import membership as membership
     from host_program.settings import parser as parser

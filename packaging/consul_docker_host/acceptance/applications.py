@@ -14,6 +14,8 @@ from consul_docker_host.acceptance.host import WORK, InstalledHost, findings, in
 from consul_docker_host.acceptance.subject import Application
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.testbed import speed
+from pyinfra_deploy import host_code
+from pyinfra_deploy.check_report import with_code
 
 Container = dict[str, Any]
 # Why an application does not run, by its name: the outcome of its checks ("fail" or "skip"), and the reason.
@@ -25,9 +27,7 @@ WORK_SECONDS = 900.0
 # How long a container has to run, and how long if it has crashed before.
 UP_SECONDS, UP_AGAIN_SECONDS = 15.0, 30.0
 LOG_LINES = 5
-# What `check` says if Docker, systemd or the unit is slow. The application is then awaited for longer.
-UNANSWERED = "the container engine does not answer"
-OF_A_BUSY_HOST = (UNANSWERED, "has not been started", "its unit is about to finish")
+# So long is an application awaited if Docker, systemd or its unit is slow.
 UNANSWERED_SECONDS = 150.0
 
 
@@ -93,8 +93,14 @@ def containers(host: InstalledHost, name: str) -> list[Container]:
 
 def _is_at_work(item: dict[str, str]) -> bool:
     """Return whether an item of `check` is an application whose unit has not started all containers yet."""
-    is_starting = (item["name"], item["state"]) == ("application", "starting")
-    return is_starting and item["text"].partition(": ")[2].startswith("its unit ")
+    return bool(with_code(item)["code"] == host_code.codes.APPLICATION_WORKING)
+
+
+def _is_of_busy_host(item: dict[str, str]) -> bool:
+    """Return whether an item of `check` says no more than that Docker, systemd or the application's unit is slow."""
+    codes = host_code.codes
+    slow = (codes.APPLICATION_UNANSWERED, codes.APPLICATION_NOT_STARTED, codes.APPLICATION_FINISHING)
+    return with_code(item)["code"] in slow
 
 
 def await_units(host: InstalledHost) -> None:
@@ -127,7 +133,7 @@ def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> di
             unlisted = {"name": "application", "state": "broken", "text": f"{PROJECT} check does not list it"}
             line, waited = lines.get(name, unlisted), (now - begin) / factor
             text = line["text"].removeprefix(f"{name}: ")
-            if line["state"] == "broken" and not text.endswith(OF_A_BUSY_HOST):
+            if line["state"] == "broken" and not _is_of_busy_host(line):
                 failed.add(name)
             if line["state"] in {"ok", "warn"}:
                 starts[name] = Start("", containers(host, name))
@@ -152,7 +158,7 @@ def await_serving(host: InstalledHost, names: Iterable[str], since: float) -> di
 
 def _timeout(item: dict[str, str]) -> float:
     """Return for how many seconds an application may have this item of `check`."""
-    if item["text"].endswith(OF_A_BUSY_HOST):
+    if _is_of_busy_host(item):
         return UNANSWERED_SECONDS
     return BROKEN_SECONDS if item["state"] == "broken" else STARTING_SECONDS
 

@@ -51,7 +51,7 @@ class Fault(NamedTuple):
         lines = every[-LOG_LINES:]
         if not any(map(CAUSE.search, lines)):
             lines[:0] = list(filter(CAUSE.search, every))[-1:]
-        log = " | ".join(shorten(hide(line)) for line in lines)
+        log = " | ".join(shorten(hide(line)) for line in dict.fromkeys(lines))
         return f"{hide(self.text)}; its log: {log}" if lines and done.is_ok else hide(self.text)
 
 

@@ -20,6 +20,26 @@ class Finding(NamedTuple):
     remedy: str = ""
 
 
+class CodedFinding(Finding):
+    """A finding with one of codes.py, and the application that it is about. It remains a tuple of three."""
+
+    code = ""
+    application = ""
+
+
+def coded(finding: Finding, code: str, application: str = "") -> CodedFinding:
+    """Return the finding with what programs read in place of its text."""
+    result = CodedFinding(*finding)
+    result.code = code
+    result.application = application
+    return result
+
+
+def with_code(finding: Finding) -> CodedFinding:
+    """Return any finding as one that has a code, which may be empty."""
+    return finding if isinstance(finding, CodedFinding) else coded(finding, "")
+
+
 def ok(text: str) -> Finding:
     """Return the finding that an item works."""
     return Finding(OK, text)

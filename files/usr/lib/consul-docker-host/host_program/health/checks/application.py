@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.applications import project
-from host_program.health.finding import OK, Finding, broken, ok, starting, warn
+from host_program.health import codes
+from host_program.health.finding import OK, Finding, broken, coded, ok, starting, warn, with_code
 from host_program.health.probes import Facts
-from host_program.health.probes.applications import Seen
+from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, Seen
 from host_program.settings import APPLY, SET
+
+CODES = {NOT_STARTED: codes.APPLICATION_NOT_STARTED, UNANSWERED: codes.APPLICATION_UNANSWERED}
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -20,7 +23,7 @@ def check(facts: Facts) -> Iterator[Finding]:
         serves = "serves, but " if finding.state == OK else ""
         lines = [warn(f"{serves}{each.text}", each.remedy) for each in seen.differences]
         for each in lines if lines and serves else (*lines, finding):
-            yield each._replace(text=f"{seen.name}: {each.text}")
+            yield coded(each._replace(text=f"{seen.name}: {each.text}"), with_code(each).code, seen.name)
 
 
 def _evaluate(facts: Facts, seen: Seen) -> Finding:
@@ -36,7 +39,8 @@ def _evaluate(facts: Facts, seen: Seen) -> Finding:
         also = "the former version still serves" if is_former else seen.fault if is_new else ""
         return broken("; ".join(filter(None, (seen.error, also))), seen.remedy)
     if seen.is_queued or seen.awaited:
-        return starting(seen.awaited or "its unit gets the images and starts the containers")
+        awaited = seen.awaited or "its unit gets the images and starts the containers"
+        return coded(starting(awaited), codes.APPLICATION_WORKING)
     return _of_containers(facts, seen)
 
 
@@ -47,11 +51,11 @@ def _of_containers(facts: Facts, seen: Seen) -> Finding:
     if seen.container:
         return broken(seen.fault, f"docker logs {seen.container}; after a fix: docker restart {seen.container}")
     if seen.fault:
-        return broken(
-            seen.fault, f"systemctl restart {unit.name}" if facts.docker.is_answering else 'fix "docker" first'
-        )
+        remedy = f"systemctl restart {unit.name}" if facts.docker.is_answering else 'fix "docker" first'
+        return coded(broken(seen.fault, remedy), CODES.get(seen.fault, ""))
     if unit.is_running or unit.is_failing:
-        return starting("its containers are ready, and its unit is about to finish")
+        return coded(starting("its containers are ready, and its unit is about to finish"), codes.APPLICATION_FINISHING)
     if not seen.is_current:
-        return warn("serves, but its files or secrets have changed since its start", APPLY)
+        changed = warn("serves, but its files or secrets have changed since its start", APPLY)
+        return coded(changed, codes.APPLICATION_OUTDATED)
     return ok("serves")

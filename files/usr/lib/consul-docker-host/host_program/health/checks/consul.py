@@ -10,8 +10,9 @@ from host_program.consul.admin import blocked_units, subcommands
 from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.stored import identity
+from host_program.health import codes
 from host_program.health.checks import reasons
-from host_program.health.finding import BROKEN, OK, STARTING, WARN, Finding, broken, ok, starting, stopping, warn
+from host_program.health.finding import BROKEN, OK, STARTING, WARN, Finding, broken, coded, ok, starting, stopping, warn
 from host_program.health.probes import Facts, join
 from host_program.health.probes.join import JoinError
 from host_program.settings import APPLY, SET, membership
@@ -129,7 +130,7 @@ def _running(facts: Facts) -> Finding:
         _lost_writes(facts)
         or _lost_by_version(facts)
         or _unlisted(facts)
-        or ok(f"runs; {untested}" if untested else "runs")
+        or coded(ok(f"runs; {untested}" if untested else "runs"), codes.CONSUL_CURRENT)
     )
 
 

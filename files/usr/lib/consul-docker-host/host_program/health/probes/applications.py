@@ -11,6 +11,9 @@ from host_program.settings import Host
 from host_program.system import docker, systemd
 from host_program.system.systemd import Unit
 
+NOT_STARTED = "has not been started"
+UNANSWERED = "the container engine does not answer"
+
 
 class Seen(NamedTuple):
     """An application: its unit, and whether that waits for another one; then what only root can see.
@@ -62,11 +65,11 @@ def _inside(application: Application, seen: Seen) -> Seen:
     is_current = bool(record and record.fingerprint == application.fingerprint())
     seen = seen._replace(error=error, remedy=remedy, is_current=is_current)
     if not docker.may_ask():
-        return seen._replace(fault="Docker is stopped" if record else "has not been started")
+        return seen._replace(fault="Docker is stopped" if record else NOT_STARTED)
     try:
         seen = seen._replace(awaited=progress.awaited(application, seen.unit))
         if record is None:
-            return seen._replace(fault="has not been started")
+            return seen._replace(fault=NOT_STARTED)
         faults = serving.faults(application, record.services)
         if is_current and not seen.awaited:
             seen = seen._replace(differences=tuple(differences.current(application, is_serving=not faults)))
