@@ -44,11 +44,15 @@ def own_settings() -> str:
     return operations.with_block(known(HostSettings), ())
 
 
+def selection(data: Mapping[str, Any], settings: str) -> Any:
+    """Return the value of cdh_applications, or else that in the host's own ``settings``; None if neither has one."""
+    lines = map(host_code.parser.parse_line, settings.splitlines())
+    return data[APPLICATIONS] or {line.key: line.value for line in lines}.get(SETTINGS[APPLICATIONS])
+
+
 def runs(name: str, data: Mapping[str, Any], settings: str) -> bool:
     """Return whether a host may run an application: by the inventory, its own ``settings``, or else the project."""
-    lines = map(host_code.parser.parse_line, settings.splitlines())
-    own = {line.key: line.value for line in lines}.get(SETTINGS[APPLICATIONS])
-    names = applications_of({**data, APPLICATIONS: data[APPLICATIONS] or own})
+    names = applications_of({**data, APPLICATIONS: selection(data, settings)})
     return names is None or name in names
 
 

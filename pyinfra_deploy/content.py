@@ -1,4 +1,4 @@
-"""Read a package file: one of its files, or the digest that scripts/content.sh computes for the package on a host.
+"""Read a package file: its files, or the digest that scripts/content.sh computes for the package on a host.
 
 dpkg and rpm keep the digest's bytes in their databases, so it does not matter who installed the package. Signing an rpm
 does not change them.
@@ -10,9 +10,11 @@ import gzip
 import hashlib
 import io
 import lzma
+import stat
 import struct
 import tarfile
-from collections.abc import Callable
+import zlib
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +30,17 @@ RPM_LEAD = 96
 AR_HEADER, CPIO_HEADER = 60, 110
 # By their first bytes; the others have xz.
 RPM_PAYLOADS: dict[bytes, Callable[[io.BytesIO], Any]] = {b"\x1f\x8b": gzip.open, b"\x28\xb5": zstandard.open}
+# What reading a damaged package raises.
+DAMAGED = (
+    OSError,
+    ValueError,
+    EOFError,
+    struct.error,
+    tarfile.TarError,
+    lzma.LZMAError,
+    zlib.error,
+    zstandard.ZstdError,
+)
 
 
 def content_digest(package: Path, family: str) -> str:
@@ -41,31 +54,36 @@ def content_digest(package: Path, family: str) -> str:
 
 def file_in(package: Path, family: str, path: str) -> bytes | None:
     """Return the content of the file that the package installs at ``path``; None if it has none."""
+    return next((content for name, content in files_in(package, family) if name == path), None)
+
+
+def files_in(package: Path, family: str) -> Iterator[tuple[str, bytes]]:
+    """Yield the path and the content of each regular file that the package installs."""
     data = package.read_bytes()
-    return _rpm_file(data, path) if family == "rpm" else _deb_file(data, path)
+    return _rpm_files(data) if family == "rpm" else _deb_files(data)
 
 
-def _deb_file(deb: bytes, path: str) -> bytes | None:
+def _deb_files(deb: bytes) -> Iterator[tuple[str, bytes]]:
     size = int(struct.unpack_from("48x10s", deb, CONTROL_HEADER)[0])
     with tarfile.open(fileobj=io.BytesIO(deb[CONTROL_START + size + size % 2 + AR_HEADER :])) as archive:
-        files = (archive.extractfile(member) for member in archive if member.name.removeprefix(".") == path)
-        return next((file.read() for file in files if file), None)
+        for member in archive:
+            if member.isreg() and (file := archive.extractfile(member)):
+                yield member.name.removeprefix("."), file.read()
 
 
-def _rpm_file(rpm: bytes, path: str) -> bytes | None:
+def _rpm_files(rpm: bytes) -> Iterator[tuple[str, bytes]]:
     payload = rpm[_header_end(rpm, _header_start(rpm)) :]
     opened = RPM_PAYLOADS.get(payload[:2], lzma.open)
-    # cpio(5), "new ASCII format": hexadecimal sizes; the name and the content are each padded to four bytes.
+    # cpio(5), "new ASCII format": hexadecimal numbers; the name and the content are each padded to four bytes.
     with opened(io.BytesIO(payload)) as archive:
         while header := archive.read(CPIO_HEADER):
-            size, length = int(header[54:62], 16), int(header[94:102], 16)
+            mode, size, length = (int(header[start : start + 8], 16) for start in (14, 54, 94))
             name = archive.read(length + -(CPIO_HEADER + length) % 4).rstrip(b"\0")
-            if name.removeprefix(b".") == path.encode():
-                return bytes(archive.read(size))
             if name == b"TRAILER!!!":
                 break
-            archive.seek(size + -size % 4, io.SEEK_CUR)
-    return None
+            content = archive.read(size + -size % 4)[:size]
+            if stat.S_ISREG(mode):
+                yield name.removeprefix(b".").decode(errors="surrogateescape"), bytes(content)
 
 
 def _control_files(deb: bytes) -> bytes:

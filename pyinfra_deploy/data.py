@@ -41,6 +41,7 @@ PUBLIC = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == 
 OPEN_GOSSIP = "cdh_open_gossip"
 GOSSIP_KEYS = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == "gossip-key-file")
 SECURE = "cdh_secure_cluster"
+PROTECT = "cdh_protect"
 APPLICATIONS = "cdh_applications"
 APPLICATION_SECRETS, SECRET_FILES, LOGINS = "cdh_application_secrets", "cdh_secret_files", "cdh_registry_logins"
 # Not a key of an inventory: the deploy adds the Project to a host's data.
@@ -55,6 +56,10 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
     SECURE: (
         False,
         "True: a cluster with encrypted gossip, TLS and ACLs, by init on one server and join on all other hosts.",
+    ),
+    PROTECT: (
+        False,
+        "True: a risk in the deploy's plan, such as a downgrade, stops the deploy. False: it is a warning.",
     ),
     "cdh_package_name": ("", "The package to deploy; empty: package.name of cdh.toml, or else consul-docker-host."),
     "cdh_packages": (
@@ -95,7 +100,7 @@ CHOICES = {
     "cdh_channel": CHANNELS,
 }
 LINKS: tuple[str, ...] = host_code.items.NAMES
-SWITCHES = (SECURE, OPEN_GOSSIP, "cdh_purge")
+SWITCHES = (SECURE, PROTECT, OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")
 
 

@@ -128,7 +128,7 @@ class OtherLogins(_Lines):
 
     def command(self) -> str:
         """Compare on the host, so that no login is printed."""
-        return script.command("logins.sh", script.text_of("logins.py"))
+        return script.command("if-python.sh", script.text_of("logins.py"), "compare")
 
 
 class UnsetVariables(_Lines):

@@ -108,7 +108,7 @@ def consul_docker_host(**arguments: object) -> None:
         raise InvalidDataError("\n".join(faults))
     data = host_data(**arguments)
     placed = {secret_target(name): str(data[name]) for name in SECRETS if data[name]}
-    applied = (SETTINGS_FILE, *placed, *application_secrets.files_of(data), *([cluster.RECORD] if data[SECURE] else []))
+    applied = applied_paths(data)
     ask_at_once(tuple(questions(data, applied)))
     applications.note_states()
     if not data["cdh_role"] and known(RunsServer):
@@ -140,6 +140,12 @@ def consul_docker_host(**arguments: object) -> None:
         name=WAIT,
     )
     operations.mark_as_health_check(health)
+
+
+def applied_paths(data: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the files after whose change the host has to apply its settings."""
+    placed = (secret_target(name) for name in SECRETS if data[name])
+    return SETTINGS_FILE, *placed, *application_secrets.files_of(data), *([cluster.RECORD] if data[SECURE] else [])
 
 
 def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Question]:
@@ -202,7 +208,8 @@ def install(data: dict[str, Any]) -> OperationMeta:
 
 def must_be_ok(data: dict[str, Any]) -> tuple[str, ...]:
     """Return the items where a warning is not enough: a host with a cluster must have joined it."""
-    return ("joined",) if data["cdh_join"] or data["cdh_role"] == "server" or has_membership(data) else ()
+    has_cluster = data["cdh_join"] or data["cdh_role"] == "server" or has_membership(data)
+    return ("joined",) if has_cluster and "joined" not in data.get("cdh_may_break", ()) else ()
 
 
 @deploy("Consul Docker host, removed", data_defaults=DEFAULTS)

@@ -4,18 +4,12 @@ from __future__ import annotations
 
 import functools
 import json
-import lzma
-import struct
-import tarfile
-import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from zstandard import ZstdError
-
-from pyinfra_deploy.content import file_in
+from pyinfra_deploy.content import DAMAGED, file_in
 from pyinfra_deploy.data import with_defaults
 from pyinfra_deploy.operations import local_packages
 from pyinfra_deploy.repository import NAME
@@ -53,7 +47,7 @@ def applications_index(data: Mapping[str, Any]) -> tuple[Indexed, ...] | None:
 def _read(package: Path, family: str, _modified: int) -> tuple[Indexed, ...] | None:
     try:
         text = file_in(package, family, INDEX)
-    except (OSError, ValueError, EOFError, struct.error, tarfile.TarError, lzma.LZMAError, zlib.error, ZstdError):
+    except DAMAGED:
         # The installation reports a damaged package.
         return None
     if text is None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import difflib
 import hashlib
 import json
-import re
 import shlex
 from collections.abc import Generator, Iterable, Mapping
 from pathlib import Path
@@ -21,6 +20,7 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import host_code, script
+from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.content import content_digest
 from pyinfra_deploy.data import (
@@ -35,6 +35,7 @@ from pyinfra_deploy.data import (
 )
 from pyinfra_deploy.deprecated import warn_deprecated
 from pyinfra_deploy.facts import (
+    APPLIED,
     SETTINGS_FILE,
     Check,
     ConsulPin,
@@ -55,6 +56,8 @@ from pyinfra_deploy.versions import is_within, newest_within, version_key
 
 CACHE = f"/var/cache/{NAME}"
 SPARE_KIB = 64
+# Not a key of an inventory: `cdh deploy` adds the path of the package that it has uploaded before the first wave.
+UPLOADED = "consul_docker_host_uploaded"
 OWN_KEYS = frozenset((*SETTINGS.values(), *SECRETS.values()))
 BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy", "# END deploy"
 INSTALL_SECONDS = 900
@@ -109,8 +112,19 @@ def is_fine(check: Mapping[str, Any] | None, may_break: Iterable[str], must_be_o
 
 def application_states(check: Mapping[str, Any] | None) -> dict[str, str]:
     """Return the state of each application that a host runs, by its check; its last line has that state."""
-    lines = (item for item in (check or {}).get("links", ()) if item["name"] == "application")
-    return {found[1]: item["state"] for item in lines if (found := re.match(r"([a-z0-9_-]+): ", item["text"]))}
+    return {line["application"]: line["state"] for line in lines_of(check, "application") if line["application"]}
+
+
+def outdated_applications(check: Mapping[str, Any] | None) -> list[str]:
+    """Return the applications that run with former files or secrets."""
+    # Other warnings, such as that of a kept file, outlast `apply`, and would make every deploy change the host.
+    lines = lines_of(check, "application")
+    return [line["application"] for line in lines if line["code"] == host_code.codes.APPLICATION_OUTDATED]
+
+
+def is_consul_current(check: Mapping[str, Any] | None) -> bool:
+    """Return whether the check has no line about Consul that may call for a restart."""
+    return all(line["code"] == host_code.codes.CONSUL_CURRENT for line in lines_of(check, "consul"))
 
 
 def note_difference(subject: str, *lines: str) -> None:
@@ -228,8 +242,9 @@ def installing_file(package: str, family: str, extra: tuple[str, ...] = (), opti
     """Yield the commands that install a local package file, with its dependencies."""
     target = f"{CACHE}/{Path(package).name}"
     digest = hashlib.sha256(Path(package).read_bytes()).hexdigest()
-    yield run_script("free-space.sh", CACHE, str(Path(package).stat().st_size // 1024 + SPARE_KIB))
-    yield FileUploadCommand(package, target)
+    if host.data.get(UPLOADED) != target:
+        yield run_script("free-space.sh", CACHE, str(Path(package).stat().st_size // 1024 + SPARE_KIB))
+        yield FileUploadCommand(package, target)
     yield run_script("received.sh", target, digest)
     yield run_script("install.sh", family, *options, target, *extra, _timeout=INSTALL_SECONDS)
     yield StringCommand("rm", "-f", target)
@@ -395,23 +410,16 @@ def settings_block(lines: tuple[str, ...], kept: tuple[str, ...] = ()) -> Comman
 
 def restart_reasons() -> list[str]:
     """Return why the running agent needs a restart although no setting has changed."""
-    # A comparison needs the check anyway, and that says just "runs" only if there is no such reason.
-    if not host.state.is_executing:
-        links = (known(Check) or {}).get("links", ())
-        if all(item.get("text") == "runs" for item in links if item["name"] == "consul"):
-            return []
+    # A comparison needs the check anyway.
+    if not host.state.is_executing and is_consul_current(known(Check)):
+        return []
     reasons: list[str] = known(OutdatedAgent)
     return reasons
 
 
 def has_outdated_application() -> bool:
     """Return whether an application runs with former files or secrets, and report it."""
-    # Other warnings, such as that of a kept file, outlast `apply`, and would make every deploy change the host.
-    check = known(Check) or {}
-    outdated = [
-        item for item in check.get("links", ()) if item["state"] == "warn" and item.get("remedy") == f"{NAME} apply"
-    ]
-    names = list(application_states({"links": outdated}))
+    names = outdated_applications(known(Check))
     if names:
         note_difference("applications with changed files or secrets", *names)
     return bool(names)
@@ -430,8 +438,7 @@ def apply(paths: tuple[str, ...], after: tuple[OperationMeta, ...] = ()) -> Comm
     if outdated:
         note_difference("consul needs a restart", *outdated)
     if has_written or outdated or not known(IsApplied, paths=paths) or has_outdated_application():
-        # The next step judges the applications: it knows cdh_patience and cdh_may_break, and prints the cause.
-        yield StringCommand(f"CONSUL_DOCKER_HOST_CHECK_FOLLOWS=1 {NAME} apply", _timeout=APPLY_SECONDS)
+        yield run_script("apply.sh", APPLIED, _timeout=APPLY_SECONDS)
     else:
         host.noop("the settings are applied")
 
@@ -474,5 +481,6 @@ def remove(purge: bool = False, manager: str = "", package_name: str = NAME) -> 
     if not have.version and not have.other:
         host.noop(f"{package_name} is not installed")
         return
+    note_difference("package", f"{have.version or have.other_version} -> not installed")
     action = "purge" if purge else "remove"
     yield run_script("remove.sh", have.family, action, have.other or package_name, _timeout=INSTALL_SECONDS)

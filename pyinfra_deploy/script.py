@@ -13,7 +13,7 @@ HOST_PROGRAM = ROOT / "files/usr/lib/consul-docker-host/host_program"
 FOLDER = Path(__file__).resolve().parent / "scripts"
 LAUNCHER = "python.sh"
 UNUSABLE = "unusable "
-INCLUDE = re.compile(r"^\. \./([a-z]+\.sh)$", re.MULTILINE)
+INCLUDE = re.compile(r"^\. \./([a-z-]+\.sh)$", re.MULTILINE)
 
 
 class UnusableHostError(Exception):

@@ -46,6 +46,9 @@ def _faults(key: str, data: Mapping[str, Any], check_modes: bool) -> Iterator[st
             yield f"{path}: is not a text; save it as UTF-8"
         elif key == APPLICATION_SECRETS:
             yield from _application_faults(name, Path(path), data)
+        elif not secret_text(Path(path)).strip():
+            # A pipeline writes such a file if its variable is not set.
+            yield f"{path}: has only an empty line; write the secret into it"
 
 
 def _password_file(login: object) -> object:

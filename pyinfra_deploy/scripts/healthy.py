@@ -7,7 +7,8 @@
 
 The package does not wait for restarts, which are systemd jobs, so this waits until none is left: until then the check
 may report the former state. A program that keeps crashing is well in between, so the same ones must still run at a
-second look, unless they have run for a while. The check that has found the host healthy is printed.
+second look, unless they have run for a while. The check that has found the host healthy is printed. Before it, a line
+that begins with "awaiting" is printed whenever something else is awaited.
 """
 
 from __future__ import annotations
@@ -23,7 +24,8 @@ CHECK_SECONDS = 60.0
 LOOK_SECONDS = 5.0
 # Programs that have run for so long have shown more than a second look would.
 STEADY_SECONDS = 5.0
-# How the check begins the line of a starting application until its containers are started.
+WORKING = "application-working"
+# Releases up to 0.5 have no codes, and begin that line with these words.
 AT_WORK = re.compile(r"([a-z0-9_-]+: )(its unit .*)", re.DOTALL)
 UNITS = (
     "consul.service",
@@ -49,15 +51,30 @@ class Bad(NamedTuple):
     text: str
     remedy: str = "consul-docker-host check"
     state: str = ""
+    code: str | None = None
 
     @property
     def is_at_work(self) -> bool:
         """Whether it is an application whose unit has not started all containers yet."""
+        if self.code is not None:
+            return self.code == WORKING
         return (self.name, self.state) == ("application", "starting") and bool(AT_WORK.match(self.text))
+
+    @property
+    def application(self) -> str:
+        """The application that it is about, if the item is that one."""
+        return self.text.partition(": ")[0]
+
+    @property
+    def brief(self) -> str:
+        """What is awaited, without the text of a fault, which the report has."""
+        if self.is_at_work:
+            return self.text
+        return f"{self.application if self.name == 'application' else self.name} is {self.state or 'unknown'}"
 
     def line(self, waited: float) -> str:
         """Return its line in the report of a failure."""
-        text = AT_WORK.sub(rf"\1after {waited:.0f} s, \2", self.text) if self.is_at_work else self.text
+        text = self.text.replace(": ", f": after {waited:.0f} s, ", 1) if self.is_at_work else self.text
         return f"{self.name}: {text} -> {self.remedy}"
 
 
@@ -74,7 +91,7 @@ def bad_items(may: list[str], must: list[str], check: str | None = None) -> list
     try:
         links = json.loads(check)["links"]
         bad = [
-            Bad(item["name"], str(item["text"]), item["remedy"], item["state"])
+            Bad(item["name"], str(item["text"]), item["remedy"], item["state"], item.get("code"))
             for item in links
             if (item["state"] not in {"ok", "warn"} and item["name"] not in may)
             or (item["state"] != "ok" and item["name"] in must)
@@ -106,20 +123,30 @@ def has_restart() -> bool:
     return "stop" in jobs or "restart" in jobs
 
 
+def announce(bad: list[Bad], announced: str) -> str:
+    """Print what is awaited, unless that is what was ``announced`` last; return it."""
+    awaited = ", ".join(dict.fromkeys(each.brief for each in bad))
+    if awaited != announced:
+        sys.stdout.buffer.write(f"awaiting {awaited}\n".encode())
+        sys.stdout.flush()
+    return awaited
+
+
 def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
     """Wait until the host is healthy, and print the remaining lines when ``timeout`` is over."""
     begin = last = time.monotonic()
     end = begin + int(timeout)
     latest = end + int(pull)
     former, failed = "", set()
+    announced = ""
     while True:
         before = running_programs()
         is_restarting = has_restart()
         check = run_check()
         bad = bad_items(json.loads(may), json.loads(must), check)
         now = time.monotonic()
-        failed |= {each.text.partition(": ")[0] for each in bad if (each.name, each.state) == ("application", "broken")}
-        if working := {each.text.partition(": ")[0] for each in bad if each.is_at_work}:
+        failed |= {each.application for each in bad if (each.name, each.state) == ("application", "broken")}
+        if working := {each.application for each in bad if each.is_at_work}:
             # A unit repeats a failed start without end, so a further attempt only stops the clock.
             end = min(end + now - last if working <= failed else now + int(timeout), latest)
         last = now
@@ -128,6 +155,7 @@ def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
             sys.stdout.buffer.write(check.encode())
             return 0
         former = before if is_well else ""
+        announced = announce(bad, announced)
         # A host that has just become well gets its second look.
         if time.monotonic() >= end + (LOOK_SECONDS if is_well else 0):
             lines = [each.line(now - begin) for each in bad]

@@ -1,0 +1,159 @@
+"""applications.py ENV_FILE: prints as JSON what the host's applications have; ENV_FILE is the source of env_file.py.
+
+Standard input has, by application, the SHA-256 of each variable in the secrets file that it is to get. The answer has
+neither a secret nor a digest of one. It reads only Docker and files, so that it works with every release.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+ROOT = os.environ.get("CONSUL_DOCKER_HOST_ROOT", "")
+SHIPPED = Path(f"{ROOT}/usr/share/consul-docker-host/applications")
+STATE = Path(f"{ROOT}/var/lib/consul-docker-host-applications")
+SECRETS = Path(f"{ROOT}/etc/consul-docker-host/applications")
+BUILT_IN = Path(f"{ROOT}/usr/lib/consul-docker-host/defaults.json")
+PROJECT = "com.docker.compose.project"
+DOCKER_SECONDS = 30.0
+# Volumes of these types are in memory, or on a server that all hosts share.
+NOT_ON_DISK = ("tmpfs", "nfs", "nfs4", "cifs")
+# Containers often mount the host's own state without :ro.
+NO_DATA = ("/dev/", "/etc/", "/proc/", "/run/", "/sys/", "/var/run/")
+
+
+def read(path: Path) -> str:
+    """Return the text of a file; empty if it is missing."""
+    return path.read_text(encoding="utf-8", errors="surrogateescape") if path.is_file() else ""
+
+
+def ask_docker(path: str) -> Any:
+    """Return an answer of Docker's API; None if it gives none."""
+    try:
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(DOCKER_SECONDS)
+            connection.connect(f"{ROOT}/run/docker.sock")
+            connection.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
+            head, _, body = connection.makefile("rb").read().partition(b"\r\n\r\n")
+        return json.loads(body) if head.split()[1:2] == [b"200"] else None
+    except (OSError, ValueError):
+        return None
+
+
+def is_docker_running() -> bool:
+    """Return whether Docker can be asked; a request would start one that is stopped."""
+    argv = ["systemctl", "is-active", "--quiet", "docker.service", "snap.docker.dockerd.service"]
+    try:
+        return subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode == 0
+    except OSError:
+        return False
+
+
+class Storage:
+    """The volumes and paths in which Compose projects have written."""
+
+    def __init__(self, declared: dict[str, list[str]]) -> None:
+        """Ask Docker; ``declared`` is where each application of the package keeps data by its Compose file."""
+        self.declared = declared
+        is_running = is_docker_running()
+        volumes = ask_docker("/volumes") if is_running else None
+        containers = ask_docker("/containers/json?all=1") if is_running else None
+        self.is_known = volumes is not None and containers is not None
+        self.containers = containers or []
+        self.volumes = {each["Name"]: each for each in (volumes or {}).get("Volumes") or ()}
+        self.left = json.loads(read(STATE / "left.json") or "{}")
+
+    def projects(self) -> set[str]:
+        """Return the applications that have run here, and other projects that have a volume."""
+        return {path.stem for path in STATE.glob("*.files")} | set(filter(None, map(project_of, self.volumes.values())))
+
+    def data_of(self, name: str) -> list[str]:
+        """Return what holds data of a project, as messages call it."""
+        if not self.is_known:
+            return self.declared.get(name, [])
+        sources = [source for source in dict.fromkeys(self.sources_of(name)) if self.holds_data(name, source)]
+        return [source if source.startswith("/") else f"volume {source}" for source in sources]
+
+    def sources_of(self, name: str) -> Iterator[str]:
+        """Yield the volumes and paths that a project uses or has used."""
+        yield from (volume for volume, each in self.volumes.items() if project_of(each) == name)
+        yield from (source for source, each in self.left.items() if each[0] == name)
+        mounts = (mount for each in self.containers if project_of(each) == name for mount in each.get("Mounts") or ())
+        for mount in (each for each in mounts if each.get("RW")):
+            if mount["Type"] == "volume":
+                yield mount["Name"]
+            elif mount["Type"] == "bind" and not f"{mount['Source']}/".startswith(NO_DATA):
+                yield mount["Source"]
+        yield from (os.path.normpath(STATE / name / each) for each in self.declared.get(name, ()) if is_path(each))
+
+    def holds_data(self, name: str, source: str) -> bool:
+        """Return whether a volume or a path has a file that is not the package's."""
+        if source.startswith("/"):
+            listed = (line.split(" ", 2)[-1] for line in read(STATE / f"{name}.files").splitlines())
+            shipped = {STATE / name / path for path in (*listed, ".env")}
+            return any(path not in shipped for path in files_below(Path(source)))
+        volume = self.volumes.get(source)
+        if volume is None or (volume.get("Options") or {}).get("type") in NOT_ON_DISK:
+            return False
+        # The files of a driver or of a mount are not always there to be seen.
+        is_plain = volume["Driver"] == "local" and not volume.get("Options")
+        return not is_plain or any(files_below(Path(volume["Mountpoint"])))
+
+
+def is_path(declared: str) -> bool:
+    """Return whether an entry of the package's index is a path that may have data."""
+    return declared.startswith((".", "/")) and not f"{declared}/".startswith(NO_DATA)
+
+
+def project_of(described: dict[str, Any]) -> str:
+    """Return the Compose project of a volume or a container."""
+    return str((described.get("Labels") or {}).get(PROJECT, ""))
+
+
+def files_below(top: Path) -> Iterator[Path]:
+    """Yield the files in a directory and below it, or the file itself."""
+    if top.is_file():
+        yield top
+    for parent, _, names in os.walk(top):
+        yield from (Path(parent, name) for name in names)
+
+
+def compare_secrets(env_file: ModuleType, name: str, wanted: dict[str, str]) -> dict[str, list[str]]:
+    """Return the names of the variables that would change, and of those that have a value now."""
+    values = {each.name: each.value for each in env_file.entries(read(SECRETS / f"{name}.env"))}
+    digests = {key: hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest() for key, text in values.items()}
+    return {
+        "changed": sorted(key for key in {*digests, *wanted} if digests.get(key) != wanted.get(key)),
+        "filled": sorted(key for key, text in values.items() if text.strip()),
+    }
+
+
+def main(source: str) -> None:
+    """Print the answer."""
+    env_file = sys.modules["env_file"] = ModuleType("env_file")
+    exec(source, vars(env_file))  # noqa: S102 - the deploy's own source
+    wanted = json.load(sys.stdin)
+    index = json.loads(read(SHIPPED / "index.json") or "[]")
+    storage = Storage({each["name"]: each["data"] for each in index})
+    answer = {
+        "started": sorted(path.stem for path in STATE.glob("*.started")),
+        "data": {name: data for name in sorted(storage.projects()) if (data := storage.data_of(name))},
+        "secrets": {name: compare_secrets(env_file, name, digests) for name, digests in wanted.items()},
+        "watched": {path.stem: read(path).splitlines() for path in STATE.glob("*.watched")},
+        "variables": {path.stem: read(path) for path in SHIPPED.glob("*.variables")},
+        "index": index,
+        "built_in": json.loads(read(BUILT_IN) or "{}"),
+    }
+    json.dump(answer, sys.stdout)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])
