@@ -3,24 +3,33 @@
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from consul_docker_host.build import last
+from consul_docker_host.commands.options import repeated
 from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import Given, project_file
 
 
 def deploy(
-    *, inventory: str = "", limit: str = "", waves: str = "1,10%", dry: bool = False, json: bool = False
+    *,
+    inventory: str = "",
+    limit: str = "",
+    waves: str = "1,10%",
+    dry: bool = False,
+    json: bool = False,
+    allow: Sequence[str] | str | None = None,
 ) -> None:
     """Deploy to the hosts of an inventory, in waves.
 
-    Servers go one by one, the leader last; the first wave that is not healthy stops the deploy.
+    It prints its plan first. Servers go one by one, the leader last; a wave that is not healthy stops the deploy.
     """
     from consul_docker_host import fleet
 
-    fleet.start(
-        _project(uses_packages=True), "deploy", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json
-    )
+    allowed = [name.strip() for value in repeated(allow) for name in value.split(",") if name.strip()]
+    work = _project(uses_packages=True)
+    fleet.start(work, "deploy", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, allow=allowed)
 
 
 def deploy_remove(

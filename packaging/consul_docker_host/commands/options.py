@@ -73,7 +73,8 @@ HELP = {
     "limit": "only these hosts or groups, separated by commas",
     "expel": "nodes to remove, separated by commas; first cut them off the network, and take them out of the inventory",
     "deploy.rotate.force": "go on without members that are down or do not take the new secrets",
-    "waves": "number or percentage of clients for each wave, separated by commas; the last wave has all others",
+    "waves": "number or percentage of clients for each wave, separated by commas; then up to 50 at once",
+    "allow": "accept the risks of this application or package; no-leader: go on without one; may be repeated",
     "dry": "change nothing; print what would be done",
     "json": "print only the report, as JSON",
     "suite": "Debian suite: bookworm or trixie (default: trixie)",
@@ -110,7 +111,7 @@ HELP = {
 
 # The options that stand for a command's parameter ``settings``; of the first two there may be several.
 SETTINGS = ("settings", "set", "version")
-REPEATED = frozenset({"settings", "set", "host", "files", "script", "tags", "share_with"})
+REPEATED = frozenset({"settings", "set", "host", "files", "script", "tags", "share_with", "allow"})
 LETTERS = {"settings": "s"}
 
 # The group of pyproject.toml that a task adds to .venv before it runs, by the name of the task or its collection. All

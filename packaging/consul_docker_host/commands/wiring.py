@@ -18,7 +18,7 @@ from invoke.exceptions import Exit
 from consul_docker_host.commands.options import OptionTask, arguments_of, help_of, options_of
 from consul_docker_host.commands.short_flags import accept_deprecated
 from consul_docker_host.commands.systems import refuse_other_system
-from consul_docker_host.core.errors import BuildError, describe, was_interrupted
+from consul_docker_host.core.errors import BuildError, ReportedError, ReportedInterrupt, describe, was_interrupted
 from consul_docker_host.core.invocation import Invocation, command, invocation, started_as
 
 Command = Callable[..., None]
@@ -80,6 +80,10 @@ def _reported() -> Iterator[None]:
             signal.signal(number, signal.default_int_handler)
     try:
         yield
+    except ReportedError:
+        raise Exit(code=1) from None
+    except ReportedInterrupt:
+        raise Exit(code=130) from None
     except (KeyboardInterrupt, BuildError, OSError, MemoryError) as error:
         if was_interrupted(error):
             raise Exit("interrupted: dist/ contains only finished artefacts", code=130) from None

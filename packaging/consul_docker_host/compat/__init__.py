@@ -4,6 +4,7 @@
 - ``names/`` mirrors the former modules. A file there holds what its module has lost, and is loaded when a program asks
   for such a name. If the module itself is gone, the file takes its place.
 - ``calls/`` has a file for each subpackage in which a function or class takes other arguments than it did.
+- ``former_*.py`` have behaviour that such a file adds to a module of today.
 """
 
 from __future__ import annotations

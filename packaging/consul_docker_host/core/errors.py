@@ -32,6 +32,14 @@ class BuildError(Exception):
         return f"{self.message}\n  {self.hint}" if self.hint else self.message
 
 
+class ReportedError(BuildError):
+    """A failure that another process has explained; a task ends with its exit code, and prints nothing more."""
+
+
+class ReportedInterrupt(KeyboardInterrupt):
+    """An interruption after which the task has said what is left, or has nothing to say."""
+
+
 class Mistakes:
     """Collects the errors of independent checks, so that all of them are reported at once."""
 

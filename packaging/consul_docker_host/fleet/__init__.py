@@ -6,7 +6,7 @@ import json
 import sys
 from pathlib import Path
 
-from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.errors import BuildError, Mistakes, ReportedError, ReportedInterrupt
 from consul_docker_host.core.invocation import IS_INSTALLED, command
 from consul_docker_host.core.run import follow
 from consul_docker_host.core.workspace import Workspace
@@ -35,9 +35,15 @@ def start(
     # With -P, no file in the working directory can take the place of a module that the deploy imports.
     argv = [sys.executable, "-P", "-m", "consul_docker_host.fleet", json.dumps(asked | more | way)]
     # Relative paths in the inventory start at the user's working directory, which may not be the project.
-    code = follow(argv, cwd=Path.cwd(), env={**paths, **work.bytecode}, timeout=DEPLOY_SECONDS)
+    try:
+        code = follow(argv, cwd=Path.cwd(), env={**paths, **work.bytecode}, timeout=DEPLOY_SECONDS)
+    except KeyboardInterrupt:
+        code = 130
     if code == 130:
-        raise KeyboardInterrupt
+        raise ReportedInterrupt
+    # These two end with their counts and the next step.
+    if code == 1 and action in {"deploy", "remove"}:
+        raise ReportedError(f"{action} failed", hint="see the messages above")
     if code:
         raise BuildError(f"{action} failed", hint="see the messages above")
 

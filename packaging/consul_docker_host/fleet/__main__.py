@@ -15,8 +15,9 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import LAUNCHER, Invocation, started_as
-from consul_docker_host.fleet.drive import Asked, drive
+from consul_docker_host.fleet.drive import drive
 from consul_docker_host.fleet.interruption import end_in_order, end_with_parent
+from consul_docker_host.fleet.inventory import Asked
 
 if __name__ == "__main__":
     end_in_order()
@@ -32,4 +33,5 @@ if __name__ == "__main__":
         print(error, file=sys.stderr)
         sys.exit(1)
     except KeyboardInterrupt:
+        print(f"{options['action']} interrupted; to continue, repeat the command", file=sys.stderr)
         sys.exit(130)

@@ -116,6 +116,10 @@ class Connector(BaseConnector):
             self.complaint = last_lines(reply.stderr) or f"exit code {reply.code}"
         return reply
 
+    def printed_so_far(self) -> list[str]:
+        """Return the lines that the running command has printed."""
+        return bytes(self.shell.output.unread).decode(errors="replace").splitlines() if self.shell else []
+
     def send(self, text: str, source: IO[bytes] | None = None, seconds: float | None = None) -> Reply:
         """Run a text in the host's shell. A timeout or Ctrl-C has closed that shell, so the next command logs in."""
         if self.is_lost:

@@ -23,7 +23,7 @@ QUESTIONS = {
 }
 TEXT = '''"""The hosts of {command} deploy --inventory {name}; {command} deploy.keys lists every key."""
 
-SHARED = {{"ssh_user": {user}, {sudo}"cdh_secure_cluster": True}}
+SHARED = {{"ssh_user": {user}, {sudo}"cdh_secure_cluster": True, "cdh_protect": True}}
 
 # cdh_applications names the applications of cdh.toml that a group runs; without the key, its hosts run all of them.
 # For one host, write ("ADDRESS", {{"cdh_applications": ["db", "shop"]}}) in place of its address.

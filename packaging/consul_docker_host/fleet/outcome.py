@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from enum import StrEnum
 from typing import Any
@@ -21,6 +21,7 @@ class State(StrEnum):
     FAILED = "failed"
     UNHEALTHY = "unhealthy"
     WAITING = "not tried"
+    INTERRUPTED = "interrupted"
 
 
 KEY_REMEDY = "set cdh_repository_key to the key of the archive at cdh_repository_url"
@@ -145,7 +146,7 @@ class Outcome:
     @property
     def remedy(self) -> str:
         """The remedy, empty if none is needed."""
-        if self.is_good or self.state is State.WAITING:
+        if self.is_good or self.state in {State.WAITING, State.INTERRUPTED}:
             return ""
         text = self.reason.lower()
         if self.state is State.UNHEALTHY:
@@ -164,8 +165,8 @@ class Outcome:
         return self.host, version or "-", changed, healthy, f"{self.seconds:.1f}", state
 
 
-def summary(outcomes: Sequence[Outcome]) -> tuple[str, ...]:
-    """Return the table of all hosts, and below it the warnings and the faults with their remedies."""
+def summary(outcomes: Sequence[Outcome], *, with_steps: bool = True) -> tuple[str, ...]:
+    """Return the table of all hosts, and below it the warnings, the planned steps, and the faults with remedies."""
     headers = ("host", "version", "changed", "healthy", "seconds", "state")
     if any(outcome.applications for outcome in outcomes):
         lines = table(
@@ -173,19 +174,35 @@ def summary(outcomes: Sequence[Outcome]) -> tuple[str, ...]:
         )
     else:
         lines = table(headers, [outcome.row() for outcome in outcomes])
-    faults = []
+    warnings = (line for outcome in outcomes for each in outcome.warnings for line in each.lines(outcome.host))
+    return (
+        *lines,
+        *kept_files(outcomes),
+        *warnings,
+        *(planned_steps(outcomes) if with_steps else ()),
+        *faults(outcomes),
+    )
+
+
+def planned_steps(outcomes: Sequence[Outcome]) -> Iterator[str]:
+    """Yield the steps that would change each host, and how it differs."""
     for outcome in outcomes:
         if outcome.state is State.PLANNED and outcome.changed:
-            faults.append(f"{outcome.host}: {', '.join(outcome.changed)}")
-            faults += (f"  {line}" for line in outcome.differences)
-        if outcome.remedy:
-            step = f' at "{outcome.step}"' if outcome.step else ""
-            # Without the mark, a host could print lines that look like the deploy's own.
-            reason = outcome.reason.replace("\n", "\n  | ")
-            faults.append(f"{outcome.host}: {outcome.state.value}{step}: {reason}")
-            faults.append(f"  {outcome.remedy}")
-    warnings = (line for outcome in outcomes for each in outcome.warnings for line in each.lines(outcome.host))
-    return (*lines, *kept_files(outcomes), *warnings, *faults)
+            yield f"{outcome.host}: {', '.join(outcome.changed)}"
+            yield from (f"  {line}" for line in outcome.differences)
+
+
+def faults(outcomes: Sequence[Outcome]) -> Iterator[str]:
+    """Yield each fault once, with the hosts that have it, and the remedy for the first of them."""
+    groups: dict[str, list[Outcome]] = {}
+    for outcome in (each for each in outcomes if each.remedy):
+        step = f' at "{outcome.step}"' if outcome.step else ""
+        # Without the mark, a host could print lines that look like the deploy's own.
+        reason = outcome.reason.replace("\n", "\n  | ")
+        groups.setdefault(f"{outcome.state.value}{step}: {reason}", []).append(outcome)
+    for text, group in groups.items():
+        yield f"{', '.join(outcome.host for outcome in group)}: {text}"
+        yield f"  {group[0].remedy}"
 
 
 def kept_files(outcomes: Sequence[Outcome]) -> list[str]:
@@ -195,7 +212,11 @@ def kept_files(outcomes: Sequence[Outcome]) -> list[str]:
 
 
 def as_json(
-    outcomes: Sequence[Outcome], stopped: str, messages: Sequence[str] = (), mistakes: Sequence[str] = ()
+    outcomes: Sequence[Outcome],
+    stopped: str,
+    messages: Sequence[str] = (),
+    mistakes: Sequence[str] = (),
+    plan: Mapping[str, Any] | None = None,
 ) -> str:
     """Return the report for programs, version 1; ``messages`` are the lines that a person sees during the deploy.
 
@@ -207,4 +228,5 @@ def as_json(
     is_ok = not stopped and not mistakes and all(outcome.is_good for outcome in outcomes)
     report = {"version": 1, "ok": is_ok, "stopped": stopped, "messages": list(messages), "hosts": hosts}
     report |= {"mistakes": list(mistakes)} if mistakes else {}
+    report |= {"plan": plan} if plan else {}
     return json.dumps(report, indent=2)

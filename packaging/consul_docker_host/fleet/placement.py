@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import takewhile
 from typing import Any
 
@@ -29,13 +29,19 @@ class Placement:
         self.ranks: dict[str, tuple[str, list[int]]] = {}
         for host, data in hosts.items():
             states = compared[host].applications_before if host in compared else {}
-            datacenter, names = datacenter_of(data), applications_of(data)
-            self.wanted[host] = {(datacenter, name) for name in (states if names is None else names)}
-            self.running[host] = {(datacenter, name) for name in states}
-            self.affected[host] = self.wanted[host] | self.running[host]
-            self.failing[host] = {(datacenter, name) for name, state in states.items() if state not in FINE}
-            order = enumerate(order_of(data))
-            self.ranks[host] = datacenter, [rank for rank, name in order if (datacenter, name) in self.wanted[host]]
+            names = applications_of(data)
+            self.add(host, datacenter_of(data), states if names is None else names, order_of(data), states)
+
+    def add(
+        self, host: str, datacenter: str, wanted: Iterable[str], order: Sequence[str], states: Mapping[str, str]
+    ) -> None:
+        """Add a host with the applications that it is to run, their ``order`` in cdh.toml, and their present states."""
+        self.wanted[host] = {(datacenter, name) for name in wanted}
+        self.running[host] = {(datacenter, name) for name in states}
+        self.affected[host] = self.wanted[host] | self.running[host]
+        self.failing[host] = {(datacenter, name) for name, state in states.items() if state not in FINE}
+        ranks = [rank for rank, name in enumerate(order) if (datacenter, name) in self.wanted[host]]
+        self.ranks[host] = datacenter, ranks
 
     def in_order(self, hosts: Iterable[str]) -> list[str]:
         """Return the hosts with a failing application first, and those that give one up last."""
@@ -81,15 +87,24 @@ class Placement:
         has_new = any(self.wanted[host] - serving for host in overtaken)
         return overtaken if has_new and not any(self.affected[host] & at_risk for host in overtaken) else []
 
-    def next_wave(self, left: Sequence[str], size: int, done: Mapping[str, Outcome]) -> list[str]:
-        """Return up to ``size`` hosts: one of an application's until one has succeeded, then at most half of them."""
+    def next_wave(
+        self,
+        left: Sequence[str],
+        size: int,
+        done: Mapping[str, Outcome],
+        admits: Callable[[str, Sequence[str]], bool] = lambda _host, _wave: True,
+    ) -> list[str]:
+        """Return up to ``size`` hosts: one of an application's until one has succeeded, then at most half of them.
+
+        ``admits`` says whether a host may join the hosts so far.
+        """
         good = [host for host, outcome in done.items() if outcome.is_good]
         proven = {each for host in good for each in self.wanted[host]}
         count = Counter(each for host in (*good, *left) for each in self.affected[host])
         room = {each: max(number // 2, 1) if each in proven else 1 for each, number in count.items()}
         wave: list[str] = []
         for host in self.ready(left):
-            if len(wave) < size and all(room[each] for each in self.affected[host]):
+            if len(wave) < size and all(room[each] for each in self.affected[host]) and admits(host, wave):
                 wave.append(host)
                 room |= {each: room[each] - 1 for each in self.affected[host]}
         return wave

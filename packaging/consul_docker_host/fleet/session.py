@@ -36,6 +36,7 @@ from consul_docker_host.fleet.shell import TAIL
 from consul_docker_host.fleet.waves import LARGEST
 from pyinfra_deploy import comparison
 from pyinfra_deploy.applications import LAST_CHECK, STATES
+from pyinfra_deploy.data import with_defaults
 from pyinfra_deploy.facts import AgentStart, Check, Itself
 from pyinfra_deploy.host import package_name
 from pyinfra_deploy.operations import DIFFERENCES, installed, is_health_check
@@ -46,6 +47,8 @@ from pyinfra_deploy.unknown import UnknownAnswerError
 HOST_SECONDS = 1800.0
 PARALLEL = LARGEST
 KEPT = "cdh_kept"
+# How scripts/healthy.py begins a line about what it waits for.
+AWAITING = "awaiting "
 # How many hosts are asked a question before it counts as unanswered.
 TRIES = 3
 Tell = Callable[[str, str], None]  # host, step
@@ -109,7 +112,7 @@ class Session:
     def fail(self, host: Host, state: State, step: str, reason: str) -> None:
         """Record a host's fault; only the first one counts. The reason may be what the host has printed."""
         if host.name not in self.faults:
-            lines = [line for line in map(printable, reason.splitlines()) if line.strip()]
+            lines = [line for line in dict.fromkeys(map(printable, reason.splitlines())) if line.strip()]
             seconds = time.monotonic() - self.begin[host.name]
             self.faults[host.name] = Outcome(
                 host=host.name, state=state, step=step, reason="\n".join(lines), seconds=seconds
@@ -150,14 +153,18 @@ def session(hosts: Mapping[str, Mapping[str, Any]], tell: Tell) -> Iterator[Sess
     ctx_state.reset()
 
 
+def connector_arguments(state: PyinfraState, host: Host) -> dict[str, Any]:
+    """Return the arguments, such as _sudo, with which the steps would run a command on the host."""
+    arguments, _ = pop_global_arguments(state, host, {})
+    return {key: value for key, value in arguments.items() if key in CONNECTOR_ARGUMENT_KEYS}
+
+
 def no_root(state: PyinfraState, host: Host) -> str:
     """Return why commands on the host do not run as root; empty if they do.
 
     Without root a fact looks as empty as on a host without the package.
     """
-    arguments, _ = pop_global_arguments(state, host, {})
-    chosen = {key: value for key, value in arguments.items() if key in CONNECTOR_ARGUMENT_KEYS}
-    is_ok, output = host.run_shell_command(StringCommand("id -u"), **chosen)
+    is_ok, output = host.run_shell_command(StringCommand("id -u"), **connector_arguments(state, host))
     lines = [line for line in output.stdout_lines if line.strip()]
     if not is_ok:
         return next(iter(output.stderr_lines[-1:]), "no answer")
@@ -242,10 +249,8 @@ def run_steps(
         def execute(host: Host) -> None:
             agent = opened.fact(host, AgentStart) if before[host.name] else ""
             for op_hash in list(host.op_hash_order):
-                step = step_of(state, host, op_hash)
-                tell(host.name, step)
-                if not run_host_op(state, host, op_hash):
-                    note_failure(opened, host, op_hash, step)
+                if not run_shown(opened, host, op_hash):
+                    note_failure(opened, host, op_hash, step_of(state, host, op_hash))
                     # The host may have the new package by now; one that does not answer is shown with the former.
                     with suppress(Exception), gevent.Timeout(CONNECT_SECONDS, False), still_connected(host):
                         after[host.name] = note_package(host)
@@ -257,6 +262,7 @@ def run_steps(
                 host.connector_data[LAST_CHECK] = awaited_check(opened, host) or opened.fact(host, Check)
                 if agent and agent == opened.fact(host, AgentStart):
                     steady.add(host.name)
+            tell(host.name, "")
 
         state.set_stage(StateStage.Prepare)
         opened.each(prepare, step="compare")
@@ -274,10 +280,36 @@ def run_steps(
         )
 
 
+def run_shown(opened: Session, host: Host, op_hash: str) -> bool:
+    """Run a step, and return whether it has succeeded. One that was found to have nothing to do is not shown."""
+    meta = opened.state.ops[host][op_hash].operation_meta
+    step = step_of(opened.state, host, op_hash)
+    if not is_health_check(meta):
+        if meta.will_change:
+            opened.tell(host.name, step)
+        return run_host_op(opened.state, host, op_hash)
+    seconds = with_defaults(host.data.dict())["cdh_patience"]
+    showing = gevent.spawn(show_awaited, opened, host, f"{step}, for up to {seconds} s")
+    try:
+        return run_host_op(opened.state, host, op_hash)
+    finally:
+        showing.kill()
+
+
+def show_awaited(opened: Session, host: Host, step: str) -> None:
+    """Show what scripts/healthy.py awaits, until this is killed."""
+    while True:
+        printed = host.connector.printed_so_far() if isinstance(host.connector, Connector) else []
+        awaited = [line.removeprefix(AWAITING) for line in printed if line.startswith(AWAITING)]
+        opened.tell(host.name, ": ".join(filter(None, (step, *map(one_line, awaited[-1:])))))
+        gevent.sleep(1)
+
+
 def awaited_check(opened: Session, host: Host) -> dict[str, Any] | None:
     """Return the check by which the steps have found a host healthy; None if they did not wait for one."""
     metas = (opened.state.ops[host][step].operation_meta for step in steps_with_commands(opened, host, dry=False))
-    return next((Check().process(meta.stdout_lines) for meta in metas if is_health_check(meta)), None)
+    lines = next((meta.stdout_lines for meta in metas if is_health_check(meta)), [])
+    return Check().process([line for line in lines if not line.startswith(AWAITING)])
 
 
 def step_of(state: PyinfraState, host: Host, op_hash: str) -> str:

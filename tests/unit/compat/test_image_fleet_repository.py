@@ -17,7 +17,8 @@ from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.fleet import lock, rollout, session
+from consul_docker_host.fleet import connections, lock, rollout, session
+from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.image import ami, base, disk, hold, machine, proof, request, root
 from consul_docker_host.repository import intake, page
 from consul_docker_host.testbed import consul_binary
@@ -166,6 +167,42 @@ def test_servers_of_all_datacenters_are_deployed():
     assert [call.args[0] for call in deploy.wave.call_args_list] == [["a"], ["b"]]
     deploy.stop(why=deploy.quorum_fault(hosts))
     assert deploy.stopped == "no quorum; 2 hosts were not tried"
+
+
+def test_the_parts_of_a_rollout_can_be_run_one_by_one(monkeypatch):
+    def run_steps(hosts, *_, dry, **__):
+        waves.extend(() if dry else [list(hosts)])
+        return [Outcome(host=name, state=State.PLANNED if dry else State.OK, changed=("Install",)) for name in hosts]
+
+    waves, hosts = [], {"s": {"cdh_role": "server"}, "a": {}, "b": {}, "c": {}}
+    monkeypatch.setattr(rollout, "run_steps", run_steps)
+    monkeypatch.setattr(rollout, "ask", lambda *_: ({}, ()))
+    deploy = rollout.Rollout(hosts=hosts, steps=str, sizes=("1",), dry=False, tell=print, say=print)
+    deploy.compare()
+    assert (deploy.repair_clients(), deploy.roll_awaited(), deploy.start_cluster(["s"]), waves) == (
+        True,
+        True,
+        False,
+        [],
+    )
+    assert (deploy.roll_servers(hosts), deploy.roll_waves(["c"]), deploy.left("client")) == (True, True, ["a", "b"])
+    deploy.roll_clients()
+    deploy.roll()
+    assert (waves, set(deploy.finished()), deploy.placement.wanted["a"]) == (
+        [["s"], ["c"], ["a", "b"]],
+        {*hosts},
+        set(),
+    )
+
+
+def test_a_connection_of_the_connector_of_pyinfra_is_kept_and_resumed():
+    first, second = (Mock(data=Mock(dict=dict), connected=False) for _ in range(2))
+    first.name = second.name = "a"
+    connections.keep(first)
+    assert (connections.resume(second), second.connector.client) == (True, first.connector.client)
+    assert session.is_connected(second)
+    second.connector.client.get_transport().is_active.return_value = False
+    assert (session.is_connected(second), connections.resume(second)) == (False, False)
 
 
 def test_a_lock_is_taken():

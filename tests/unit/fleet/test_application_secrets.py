@@ -220,7 +220,7 @@ from pyinfra_deploy import application_secrets, index, secret_data
 for module in (application_secrets, secret_data):
     module.applications_index = lambda _: (index.Indexed(name="shop", variables=("PASSWORD",)),)
 drive.guarded = lambda *_: nullcontext(str)
-drive.change_keys = lambda *_, **__: sys.exit("the cluster was changed")
+drive.change_keys = lambda *_, dry, say, **__: say("is due") if dry else sys.exit("the cluster was changed")
 hosts, dry = json.loads(sys.argv[1])
 assert drive.deploy_mistakes({"a": hosts["@fake/b"] | {"cdh_application_secrets": "shop.env"}})
 asked = drive.Asked(action="deploy", inventory="fleet.py", limit="", waves="1", dry=dry, json=True)

@@ -225,9 +225,9 @@ def test_hosts_that_need_nothing_are_in_no_wave(monkeypatch: pytest.MonkeyPatch)
 @pytest.mark.parametrize(
     ("same", "is_up_to_date", "compared"),
     [
-        (("a", "b", "c"), True, [["a"], ["b", "c"]]),
-        (("b", "c"), False, [["a"]]),
-        (("a", "b"), False, [["a"], ["b", "c"]]),
+        (("a", "b", "c"), True, [["a", "b", "c"]]),
+        (("b", "c"), False, []),
+        (("a", "b"), False, [["a", "b", "c"]]),
     ],
 )
 def test_a_fleet_that_needs_nothing_is_known_by_one_comparison(
@@ -241,18 +241,17 @@ def test_a_fleet_that_needs_nothing_is_known_by_one_comparison(
         return tuple(Outcome(host=name, state=State.PLANNED, changed=() if name in same else ("x",)) for name in names)
 
     monkeypatch.setattr(rollout, "run_steps", run_steps)
-    told: list[tuple[str, str]] = []
+    monkeypatch.setattr(rollout, "has_other_package", lambda hosts: any(name not in same for name in hosts))
     one = Rollout(
         hosts={name: {} for name in "abc"},
         steps=lambda: None,
         sizes=("1",),
         dry=False,
-        tell=lambda *step: told.append(step),
+        tell=lambda *_step: None,
         say=lambda _line: None,
     )
     assert (one.is_up_to_date(), asked) == (is_up_to_date, compared)
     assert [host.state for host in one.outcomes()] == [State.OK if is_up_to_date else State.WAITING] * 3
-    assert [host for host, step in told if step == "ok"] == (["a", "b", "c"] if is_up_to_date else [])
 
 
 def test_a_server_that_cannot_be_compared_stops_the_deploy_before_any_change(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,4 +1,4 @@
-"""Let the functions and classes of ``fleet`` take the calls of 0.1.0."""
+"""Let the functions and classes of ``fleet`` take the calls of earlier releases."""
 
 from __future__ import annotations
 
@@ -6,6 +6,36 @@ import functools
 from typing import Any
 
 from consul_docker_host.compat.calls import widened
+
+
+def _connections(module: Any) -> None:
+    from consul_docker_host.compat import former_connections  # noqa: PLC0415 - only a deploy needs it
+
+    today_keep, today_resume = module.keep, module.resume
+
+    def keep(host: Any) -> None:
+        """Put aside the connection of a host whose session has ended."""
+        today_keep(host)
+        former_connections.keep(module._key(host), host)
+
+    def resume(host: Any) -> bool:
+        """Give a host its former connection; return False if it has none that still answers."""
+        return bool(today_resume(host)) or former_connections.resume(module._key(host), host, module.ANSWER_SECONDS)
+
+    module.keep, module.resume = keep, resume
+
+
+def _session(module: Any) -> None:
+    from consul_docker_host.compat.former_connections import is_active  # noqa: PLC0415 - only a deploy needs it
+
+    today = module.is_connected
+
+    def is_connected(host: Any) -> bool:
+        """Return whether the connection to the host is still open."""
+        client = getattr(host.connector, "client", None)
+        return is_active(client) if client else bool(today(host))
+
+    module.is_connected = is_connected
 
 
 def _drive(module: Any) -> None:
@@ -26,19 +56,19 @@ def _lock(module: Any) -> None:
 
 
 def _rollout(module: Any) -> None:
-    cls, today = module.Rollout, module.Rollout.roll_servers
+    from consul_docker_host.compat.former_rollout import METHODS  # noqa: PLC0415 - only a deploy needs it
 
-    def roll_servers(self: Any, datacenter: Any = None, **options: Any) -> bool:
-        """Deploy to the servers of one datacenter, or else of all, and return whether clients may follow."""
-        datacenters = module.by_datacenter(self.hosts).values() if datacenter is None else [datacenter]
-        return all(today(self, each, **options) for each in datacenters)
-
-    def quorum_fault(self: Any, servers: Any) -> str:
-        """Wait until these servers are a healthy quorum; return why they are not, empty if they are."""
-        return str(self.settled_quorum(servers)[0])
-
-    cls.roll_servers, cls.quorum_fault = roll_servers, quorum_fault
+    cls = module.Rollout
+    for method in METHODS:
+        setattr(cls, method.__name__, method)
+    cls.placement = property(lambda self: self.fleet.placement)
     cls.stop = widened(cls.stop, renamed={"why": "reason"})
 
 
-ADAPTERS = {"fleet.drive": _drive, "fleet.lock": _lock, "fleet.rollout": _rollout}
+ADAPTERS = {
+    "fleet.connections": _connections,
+    "fleet.drive": _drive,
+    "fleet.lock": _lock,
+    "fleet.rollout": _rollout,
+    "fleet.session": _session,
+}

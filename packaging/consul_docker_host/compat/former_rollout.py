@@ -1,0 +1,112 @@
+"""The methods by which a program could run a part of a Rollout up to 0.5.0. Each runs that part of today's plan."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from itertools import takewhile
+from typing import Any
+
+from consul_docker_host.fleet.hosts import Observed
+from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.schedule import Kind, Wave, waves_of
+from consul_docker_host.fleet.session import names_of
+from consul_docker_host.fleet.waves import by_datacenter
+from pyinfra_deploy.cluster import INIT
+from pyinfra_deploy.host import INSTALL
+
+
+def _complete(rollout: Any) -> None:
+    """Take each host that was not compared for one that has to change."""
+    steps = {name: () if name in rollout.done else rollout.planned.get(name, (INSTALL,)) for name in rollout.hosts}
+    assumed = {name: Observed(compared=Outcome(host=name, state=State.PLANNED, changed=steps[name])) for name in steps}
+    rollout.fleet = replace(rollout.fleet, observed=assumed | dict(rollout.fleet.observed))
+
+
+def _roll(rollout: Any, names: Iterable[str]) -> bool:
+    """Deploy to these hosts alone; return False if the deploy has stopped."""
+    from consul_docker_host.fleet.rollout import HaltError  # noqa: PLC0415 - that module is still being loaded
+
+    _complete(rollout)
+    targets, chosen = rollout.fleet.targets, set(names)
+    rollout.fleet = replace(
+        rollout.fleet, targets={name: replace(each, is_chosen=name in chosen) for name, each in targets.items()}
+    )
+    try:
+        rollout.observe_cluster()
+        rollout.make_plan()
+        rollout.check_plan()
+        rollout.run_waves()
+    except HaltError as halt:
+        return bool(rollout.stop(str(halt)))
+    finally:
+        rollout.fleet = replace(rollout.fleet, targets=targets)
+    return True
+
+
+def _before_servers(rollout: Any) -> list[Wave]:
+    _complete(rollout)
+    return list(takewhile(lambda wave: wave.kind is not Kind.SERVERS, waves_of(rollout.fleet, rollout.sizes)))
+
+
+def left(self: Any, role: str) -> list[str]:
+    """Return the hosts of a role that are still to be dealt with."""
+    return [name for name in names_of(self.hosts, role) if name not in self.done]
+
+
+def finished(self: Any) -> dict[str, Outcome]:
+    """Return the results of the hosts that have no postponed application."""
+    return {name: outcome for name, outcome in self.done.items() if name not in self.postponed}
+
+
+def roll(self: Any) -> None:
+    """Deploy to servers and clients in their order."""
+    _roll(self, self.hosts)
+
+
+def repair_clients(self: Any) -> bool:
+    """Deploy to the clients with a failing application whose last instance may be on a server that is to change."""
+    return _roll(self, (name for wave in _before_servers(self) if wave.kind is Kind.REPAIR for name in wave.hosts))
+
+
+def roll_awaited(self: Any) -> bool:
+    """Deploy to the clients that a server's applications wait for."""
+    waves = _before_servers(self) if left(self, "server") else []
+    return _roll(self, (name for wave in waves for name in wave.hosts if name in left(self, "client")))
+
+
+def start_cluster(self: Any, servers: Sequence[str]) -> bool:
+    """Deploy to the server that is to run `init`, and return whether there is one."""
+    from consul_docker_host.fleet.rollout import HaltError  # noqa: PLC0415 - that module is still being loaded
+
+    first = [name for name in servers if INIT in self.planned.get(name, ())]
+    if first and not _roll(self, first):
+        raise HaltError(f"stopped at server {first[0]}")
+    return bool(first)
+
+
+def roll_servers(self: Any, datacenter: Any = None, **_options: Any) -> bool:
+    """Deploy to the servers of one datacenter, or else of all, and return whether clients may follow."""
+    datacenters = by_datacenter(self.hosts).values() if datacenter is None else [datacenter]
+    return all(_roll(self, names_of(each, "server")) for each in datacenters)
+
+
+def roll_clients(self: Any) -> None:
+    """Deploy to the clients, and start the applications that servers have postponed."""
+    _roll(self, [*self.postponed, *left(self, "client")])
+
+
+def roll_waves(self: Any, left: list[str]) -> bool:
+    """Deploy to these hosts in waves; return False after the first wave that is not healthy."""
+    return _roll(self, left)
+
+
+def quorum_fault(self: Any, servers: Any) -> str:
+    """Wait until these servers are a healthy quorum; return why they are not, empty if they are."""
+    return str(self.settled_quorum(servers)[0])
+
+
+METHODS = (
+    *(left, finished, roll, repair_clients, roll_awaited),
+    *(start_cluster, roll_servers, roll_clients, roll_waves, quorum_fault),
+)

@@ -1,0 +1,60 @@
+"""The last lines of a deploy: how many hosts have ended in which state, and what to do next."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Sequence
+
+from consul_docker_host.core.invocation import command
+from consul_docker_host.fleet.inventory import Asked
+from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.plan import Plan
+from consul_docker_host.fleet.risks import Verdict
+from consul_docker_host.fleet.waves import DEFAULT
+
+INTERRUPTED = "interrupted"
+
+
+def closing_lines(asked: Asked, plan: Plan, outcomes: Sequence[Outcome], stopped: str) -> tuple[str, str]:
+    """Return the counts and the next step; ``stopped`` is why the deploy has ended early."""
+    is_ok = not stopped and all(outcome.is_good for outcome in outcomes)
+    result = INTERRUPTED if stopped.startswith(INTERRUPTED) else "finished" if is_ok else "failed"
+    counts = ", ".join(f"{count} {word}" for word, count in Counter(map(word_of, outcomes)).items())
+    title = "dry run" if asked.dry else asked.action
+    return f"{title} {result}: {counts}", f"next: {next_step(asked, plan, result)}"
+
+
+def word_of(outcome: Outcome) -> str:
+    """Return what a host is counted as."""
+    if not outcome.is_good:
+        return outcome.state.value
+    if not outcome.changed:
+        return "unchanged"
+    return "to change" if outcome.state is State.PLANNED else "changed"
+
+
+def next_step(asked: Asked, plan: Plan, result: str) -> str:
+    """Return what the user should do now."""
+    again = command_line(asked, asked.allow)
+    if result == INTERRUPTED:
+        return f"to continue with the hosts that still differ, run: {again}"
+    if plan.refusal:
+        return plan.refusal.remedy
+    if refused := plan.with_verdict(Verdict.REFUSED):
+        allowing = command_line(asked, [*asked.allow, *(risk.subject for risk in refused)])
+        return f"correct the cause; or to accept the risk, run: {allowing}"
+    if result == "failed":
+        return f"correct the cause; to continue with the hosts that still differ, run: {again}"
+    if asked.dry and plan.waves:
+        return f"to carry out this plan, run: {again}"
+    return "nothing is left to do"
+
+
+def command_line(asked: Asked, allowed: Sequence[str]) -> str:
+    """Return the command for the same hosts, without --dry and --json."""
+    words = ["deploy" if asked.action == "deploy" else f"deploy.{asked.action}", "--inventory", asked.inventory]
+    words += ["--limit", asked.limit] if asked.limit else []
+    words += ["--waves", asked.waves] if asked.waves != DEFAULT else []
+    words += [word for name in dict.fromkeys(allowed) for word in ("--allow", name)]
+    return f"{command()} {shlex.join(words)}"

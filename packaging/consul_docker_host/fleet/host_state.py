@@ -1,0 +1,170 @@
+"""Read what a plan needs of the host whose steps pyinfra has just compared. Nothing is changed here."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from pyinfra.context import host
+
+from consul_docker_host.fleet.hosts import Names, Observed, PackageChange
+from consul_docker_host.fleet.new_package import APPLICATIONS, NewPackage, application_at, new_package
+from consul_docker_host.fleet.outcome import Outcome, State
+from pyinfra_deploy import application_secrets, host_code, operations
+from pyinfra_deploy.check_report import lines_of
+from pyinfra_deploy.comparison import known
+from pyinfra_deploy.data import APPLICATIONS as KEY
+from pyinfra_deploy.data import applications_of, secret_text, text_of
+from pyinfra_deploy.facts import Check, Installed, IsApplied
+from pyinfra_deploy.host import applied_paths, host_data, must_be_ok, package_name
+from pyinfra_deploy.index import applications_index
+from pyinfra_deploy.plan_facts import FileDigests, Stored, StoredApplications
+from pyinfra_deploy.script import one_line
+from pyinfra_deploy.secret_owners import ENV_FILE
+
+# By application, the value of each variable.
+Values = dict[str, dict[str, str]]
+
+
+class HostState:
+    """The answers of the current host. ``differences`` has the subjects in which the steps have found one."""
+
+    def __init__(self, *, is_chosen: bool) -> None:
+        self.data = host_data()
+        self.check = known(Check)
+        self.differences: Mapping[str, Any] = host.connector_data.get(operations.DIFFERENCES, {})
+        self.installed: Installed = operations.installed(self.data["cdh_manager"], package_name(self.data))
+        self.package: NewPackage | None = new_package(self.data, self.installed.family)
+        self.states = operations.application_states(self.check)
+        # The data of a host that --limit leaves out were not validated, so its secrets may be missing.
+        self.secrets = new_secrets(self.data) if is_chosen else {}
+        has_none = self.package is not None and not self.package.applications and not self.states
+        self.stored = Stored() if has_none else known(StoredApplications, _stdin=digests_of(self.secrets))
+
+    def as_found(self) -> Observed:
+        """Return what the host runs and has stored."""
+        # The check lists an application only while it is chosen, and nothing at all if the package is damaged.
+        unlisted = dict.fromkeys(self.stored.started, "ok" if self.check else "broken")
+        return Observed(
+            compared=Outcome(host=host.name, state=State.PLANNED, applications_before=unlisted | self.states),
+            applications=self.wanted(),
+            started=tuple(self.stored.started),
+            restarts=(),
+            data={name: tuple(map(one_line, places)) for name, places in self.stored.data.items()},
+            sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
+        )
+
+    def with_changes(self) -> Observed:
+        """Return also what the steps would change."""
+        files = self.changed_files()
+        variables = {name: self.changed_variables(name) for name in self.stored.started}
+        return replace(
+            self.as_found(),
+            restarts=None if files is None else self.restarts(files),
+            variables={name: names for name, names in variables.items() if names},
+            emptied={name: names for name in self.secrets if (names := self.emptied(name))},
+            lacking=tuple(application_secrets.missing_variables(self.data)),
+            packages=tuple(self.packages()),
+            keeps_programs=files is not None and self.keeps_programs(files),
+        )
+
+    def wanted(self) -> Names | None:
+        """Return the applications that the host is to run, as it will choose them itself."""
+        chosen = application_secrets.selection(self.data, application_secrets.own_settings())
+        if self.package is None:
+            return applications_of({**self.data, KEY: chosen})
+        words = text_of(chosen or self.package.selection).lower().replace(",", " ").split()
+        shipped = self.package.applications
+        # A name that the package lacks stops no application.
+        kept = self.stored.started if set(words).difference(shipped, ("all", "none")) else ()
+        return tuple(name for name in shipped if "all" in words or name in words or name in kept)
+
+    def changed_files(self) -> set[str] | None:
+        """Return the paths that differ between the installed and the new package; None if that is unknown."""
+        if "package" not in self.differences:
+            return set()
+        if self.package is None:
+            return None
+        name = self.installed.other or package_name(self.data)
+        return self.package.differing(known(FileDigests, family=self.installed.family, package=name))
+
+    def restarts(self, files: set[str]) -> Names:
+        """Return the applications whose files, variables or secrets change."""
+        names = {application_at(path) for path in files if path.startswith(APPLICATIONS)}
+        names |= {name for name, secrets in self.stored.secrets.items() if secrets["changed"]}
+        names |= {name for name, paths in self.stored.watched.items() if {*self.differences, *files} & {*paths}}
+        return tuple(sorted(names.union(operations.outdated_applications(self.check))))
+
+    def changed_variables(self, name: str) -> Names:
+        """Return the names of an application's variables that change, in its secrets or in the package."""
+        names = set(self.stored.secrets.get(name, {}).get("changed", ()))
+        if self.package:
+            before = values_in(self.stored.variables.get(name, ""))
+            after = values_in(self.package.variables_of(name))
+            names |= {key for key in {*before, *after} if before.get(key) != after.get(key)}
+        return tuple(sorted(map(one_line, names)))
+
+    def emptied(self, name: str) -> Names:
+        """Return the variables that an application needs, and that would lose their value."""
+        index = applications_index(self.data)
+        # With a repository, the installed version is all that can tell what the application needs.
+        installed = {each["name"]: each["variables"] for each in self.stored.index}
+        required = installed if index is None else {each.name: each.variables for each in index}
+        filled = self.stored.secrets.get(name, {}).get("filled", ())
+        values = self.secrets[name]
+        return tuple(key for key in required.get(name, ()) if key in filled and not values.get(key, "").strip())
+
+    def packages(self) -> Iterator[PackageChange]:
+        """Yield the change of our package, and that of Consul's if the inventory names its version."""
+        name, have = package_name(self.data), self.installed
+        if "package" in self.differences:
+            before = one_line(have.version or have.other_version)
+            yield PackageChange(name=name, before=before, after=self.new_version(), replaces=one_line(have.other))
+        source = str(self.data["cdh_consul"])
+        if "consul" in self.differences and source:
+            version = operations.file_version(source) if source.endswith((".deb", ".rpm")) else source
+            before = one_line(operations.installed(self.data["cdh_manager"], "consul").version)
+            yield PackageChange(name="consul", before=before, after=version)
+
+    def new_version(self) -> str:
+        """Return the version that the host is to get."""
+        family, name = self.installed.family, package_name(self.data)
+        if not self.data["cdh_repository_url"]:
+            return operations.package_version(
+                operations.local_package(self.data["cdh_packages"], family, name), family, name
+            )
+        is_same = operations.is_version(self.installed, self.data["cdh_version"])
+        return self.installed.version if is_same else str(self.data["cdh_version"])
+
+    def keeps_programs(self, files: set[str]) -> bool:
+        """Return whether the host is healthy, and nothing changes on it but what belongs to applications."""
+        harmless = {"package", "registry logins", *map(ENV_FILE.format, self.secrets)}
+        is_healthy = operations.is_fine(self.check, self.data["cdh_may_break"], must_be_ok(self.data))
+        is_settled = operations.is_consul_current(self.check) and known(IsApplied, paths=applied_paths(self.data))
+        has_same_settings = self.package is not None and self.package.has_settings(self.stored.built_in)
+        has_same_files = all(path.startswith(APPLICATIONS) for path in files) and not self.installed.other
+        return (
+            is_healthy and is_settled and has_same_settings and has_same_files and harmless.issuperset(self.differences)
+        )
+
+
+def new_secrets(data: Mapping[str, Any]) -> Values:
+    """Return the variables in the local files that the host is to get for its applications."""
+    files = application_secrets.files_of(data, application_secrets.own_settings())
+    names = (Path(path).stem for path in files)
+    paths = {name: files[ENV_FILE.format(name)] for name in names if ENV_FILE.format(name) in files}
+    return {name: values_in(secret_text(Path(path))) for name, path in paths.items()}
+
+
+def values_in(text: str) -> dict[str, str]:
+    """Return the variables of an env file."""
+    return {each.name: each.value for each in host_code.env_file.entries(text)}
+
+
+def digests_of(secrets: Values) -> str:
+    """Return the input of StoredApplications."""
+    digests = {name: {key: operations.digest_of(text) for key, text in own.items()} for name, own in secrets.items()}
+    return json.dumps(digests)
