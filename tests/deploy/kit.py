@@ -25,6 +25,7 @@ from consul_docker_host.testbed.speed import scaled
 from tests.support.containers.settled import ready_image
 from tests.support.inventory import new_key, write_inventory
 from tests.support.packages import NAME, Installer, built_package
+from tests.support.plans import NEXT_PLAN, assert_empty
 from tests.support.tested import DIST
 from tests.support.variants import build_variant
 
@@ -105,7 +106,11 @@ class Fleet:
         if is_project:
             environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode, **(environment or {})}
         cwd = self.folder if is_project else ROOT
-        return run(argv, cwd=cwd, timeout=scaled(DEPLOY_SECONDS), check=check, env=environment)
+        result = run(argv, cwd=cwd, timeout=scaled(DEPLOY_SECONDS), check=check, env=environment)
+        if words[0] == "deploy" and "--dry" not in words and result.returncode == 0:
+            same = [word for word in words if word not in NEXT_PLAN]
+            assert_empty(self.inv(*same, *NEXT_PLAN, environment=environment))
+        return result
 
     def report(self, *words: str) -> dict[str, Any]:
         """Run a task with --json and return its report."""

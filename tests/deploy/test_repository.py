@@ -68,8 +68,8 @@ def test_a_repository_that_another_key_signed_is_refused(fleet: Fleet, site: Sit
     wrong.write_text(site.keys.public("wrong"))
     serve(fleet, site.trees["old"])
     fleet.write(wanted(wrong, OLD_VERSION))
-    for group in ("servers", "clients"):
-        report = fleet.report("deploy", f"--limit={group}")
+    for options in (["--limit=servers"], ["--limit=clients", "--allow=no-leader"]):
+        report = fleet.report("deploy", *options)
         failed = report["hosts"][0]
         assert (failed["state"], failed["step"], failed["after"]) == ("failed", "Install the package", ""), failed
         assert "cdh_repository_key" in failed["remedy"], failed

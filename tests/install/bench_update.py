@@ -1,7 +1,8 @@
 """How long a new version of an application takes with `cdh deploy` and by hand; `./inv bench.update` runs this file.
 
-One server runs no application, and two clients run a small one whose images they have. By hand, the steps of
-docs/operate/application.md update a second project with the same file, over ssh and on one client after the other.
+One server runs no application, and two clients run a small one. They have its images, or else pull each from a
+registry that takes some seconds. By hand, the steps of docs/operate/application.md update a second project with the
+same file, over ssh and on one client after the other.
 """
 
 from __future__ import annotations
@@ -22,17 +23,22 @@ from tests.support.figures import OWN, compare, in_turn, tell
 from tests.support.inventory import new_key, write_ssh_config
 from tests.support.packages import NAME
 
-GOAL, BY_HAND = 2.5, "by hand over ssh"
+BY_HAND = "by hand over ssh"
+PULL_SECONDS = 15
+PRESENT, PULLED = "a new version", f"a new version whose image takes {PULL_SECONDS} s to pull"
+GOALS = {PRESENT: 2.2, PULLED: 1.1}
+REGISTRY = ROOT / "tests/support/programs/slow_registry.py"
 PROJECT = '[package]\nversion = "1.{0}.0"\n\n[[applications]]\nname = "shop"\ndirectory = "shop"\n'
 COMPOSE = """services:
   web:
-    image: app:{version}
+    image: {image}
     command: [/bin/sh, /bin/ordinary, "0"]
     restart: always
     ports: ["80"]
     labels:
       SERVICE_NAME: {name}
 """
+PULL = "docker compose --project-directory /root/hand pull --quiet"
 UP = "docker compose --project-directory /root/hand up --detach --wait"
 
 
@@ -43,6 +49,11 @@ class Site:
     directory: Path
     clients: list
     version: int = 0
+    is_pulled: bool = False
+
+    def image(self, project):
+        """Return the image of a project's present version."""
+        return f"localhost:5000/{project}:{self.version}" if self.is_pulled else f"app:{self.version}"
 
     def cdh(self, *arguments):
         """Run the builder in the project."""
@@ -50,13 +61,14 @@ class Site:
         return run([sys.executable, *CDH, *arguments], cwd=self.directory, env=environment, timeout=900)
 
     def build(self):
-        """Build the next version, and give the clients its image."""
+        """Build the next version, and give the clients its image unless they are to pull it."""
         self.version += 1
         (self.directory / "cdh.toml").write_text(PROJECT.format(self.version))
-        (self.directory / "shop/compose.yaml").write_text(COMPOSE.format(version=self.version, name="shop"))
+        (self.directory / "shop/compose.yaml").write_text(COMPOSE.format(image=self.image("shop"), name="shop"))
         for host in self.clients:
-            application.load_application(host, tag=f"app:{self.version}", version=str(self.version))
-            host.put("/root/hand/compose.yaml", COMPOSE.format(version=self.version, name="hand"))
+            if not self.is_pulled:
+                application.load_application(host, tag=f"app:{self.version}", version=str(self.version))
+            host.put("/root/hand/compose.yaml", COMPOSE.format(image=self.image("hand"), name="hand"))
         self.cdh("build")
 
     def deploy(self):
@@ -68,18 +80,18 @@ class Site:
 
     def by_hand(self):
         """Bring the second project to the same version, and return the seconds."""
+        steps = [PULL] if self.is_pulled else []
+        steps += [f"{NAME} drain hand-web-1", UP]
         begin = time.monotonic()
         for host in self.clients:
-            run(["ssh", "-F", "ssh_config", host.address(), f"{NAME} drain hand-web-1 && {UP}"], cwd=self.directory)
+            run(["ssh", "-F", "ssh_config", host.address(), " && ".join(steps)], cwd=self.directory)
         return self.seconds_since(begin, "hand")
 
     def seconds_since(self, begin, project):
         """Return the seconds of an update, which must have reached both clients."""
         seconds = time.monotonic() - begin
         for host in self.clients:
-            assert (
-                host.output(f"docker inspect --format {{{{.Config.Image}}}} {project}-web-1") == f"app:{self.version}"
-            )
+            assert host.output(f"docker inspect --format {{{{.Config.Image}}}} {project}-web-1") == self.image(project)
         return seconds
 
 
@@ -104,11 +116,15 @@ def site(lab, upstream, installer, tmp_path):
         print(made.cdh("deploy", "--inventory=fleet.py").stdout)
         for host in clients:
             host.run(UP)
+            host.put("/root/registry.py", REGISTRY.read_bytes())
+            host.run(["systemd-run", "python3", "/root/registry.py", "/var/tmp/app.tar", str(PULL_SECONDS)])
         yield made
 
 
 @pytest.mark.timeout(3600)
 def test_a_new_version_beside_the_steps_by_hand(site, rounds):
-    seconds = in_turn(rounds, "update", {OWN: site.deploy, BY_HAND: site.by_hand})
-    compare("Seconds for a new version on one server and two clients", seconds)
-    tell(f"a new version: `cdh deploy` / {BY_HAND}", f"{seconds[OWN] / seconds[BY_HAND]:.2f}", f"<= {GOAL}")
+    for case, goal in GOALS.items():
+        site.is_pulled = case == PULLED
+        seconds = in_turn(rounds, case, {OWN: site.deploy, BY_HAND: site.by_hand})
+        compare(f"Seconds for {case}", seconds)
+        tell(f"{case}: `cdh deploy` / {BY_HAND}", f"{seconds[OWN] / seconds[BY_HAND]:.2f}", f"<= {goal}")

@@ -27,6 +27,7 @@ from tests.support.documented import is_shown, replaced, steps
 from tests.support.inventory import new_key, write_ssh_config
 from tests.support.machines.hosts import image_tar
 from tests.support.packages import NAME
+from tests.support.plans import NEXT_PLAN, assert_empty, deploys_in
 
 pytestmark = [
     pytest.mark.only_on("debian-13"),
@@ -183,6 +184,8 @@ def workstation(hosts, changes, tmp_path_factory):
         done = run(argv, cwd=directory, env=environment, timeout=scaled(900), check=False)
         print(done.output)
         assert not check or done.returncode == 0, done.output
+        for line in deploys_in(block)[-1:] if done.returncode == 0 else ():
+            assert_empty(shell(" ".join((line, *NEXT_PLAN)), check=False))
         return done
 
     shell("for host in 10.0.0.1 10.0.0.2; do ssh -F ssh_config $host true; done")
@@ -232,7 +235,6 @@ def test_a_deploy_of_a_new_version_loses_no_request(hosts, workstation):
         workstation(guide("1.1.0"))
     assert lost == []
     assert containers(hosts) == ["nginx:1.30"] * 2
-    assert workstation(DEPLOY + " --dry").stdout.count(" unchanged") == 2
 
 
 @pytest.mark.long

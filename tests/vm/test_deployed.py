@@ -34,6 +34,7 @@ from tests.support.machines.hosts import (
     wait_for_registrator,
 )
 from tests.support.packages import ADDRESS
+from tests.support.plans import assert_empty
 from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.sequence]
@@ -59,6 +60,7 @@ class Fleet:
         assert result.stdout.startswith("{"), result.output
         report: dict[str, Any] = json.loads(result.stdout)
         assert report["ok"], result.output
+        assert_empty(run([*argv, "--dry"], cwd=ROOT, timeout=scaled(DEPLOY_SECONDS), check=False))
         return report
 
 
