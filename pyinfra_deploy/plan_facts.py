@@ -38,7 +38,7 @@ class StoredApplications(FactBase[Stored]):
 
     @staticmethod
     def default() -> Stored:
-        """Return the value for a host without Python, on which the package has never run."""
+        """Return the value for a host without Python."""
         return Stored()
 
 

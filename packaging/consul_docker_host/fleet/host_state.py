@@ -43,6 +43,7 @@ class HostState:
         self.secrets = new_secrets(self.data) if is_chosen else {}
         has_none = self.package is not None and not self.package.applications and not self.states
         self.stored = Stored() if has_none else known(StoredApplications, _stdin=digests_of(self.secrets))
+        self.is_unread = bool(self.installed.version) and not has_none and self.stored == Stored()
 
     def as_found(self) -> Observed:
         """Return what the host runs and has stored."""
@@ -54,6 +55,7 @@ class HostState:
             started=tuple(self.stored.started),
             restarts=(),
             data={name: tuple(map(one_line, places)) for name, places in self.stored.data.items()},
+            is_unread=self.is_unread,
             sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
         )
 

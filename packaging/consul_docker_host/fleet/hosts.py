@@ -73,12 +73,13 @@ class Observed:
     packages: tuple[PackageChange, ...] = ()
     keeps_programs: bool = False  # Consul, dnsmasq and the registrar keep running
     sees_leader: bool = False
+    is_unread: bool = False  # it has the package, but has not told what its applications have
     is_postponed: bool = False  # a server that is done, but for applications that start or stop in a later wave
 
     @property
     def is_known(self) -> bool:
         """Whether it is known what the host runs."""
-        if self.compared.state is State.UNREACHABLE:
+        if self.compared.state is State.UNREACHABLE or self.is_unread:
             return False
         return self.compared.is_good or self.started is not None or bool(self.compared.applications_before)
 

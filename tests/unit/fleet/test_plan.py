@@ -187,3 +187,9 @@ def test_only_a_line_without_a_code_is_read_as_english():
     line = {"name": "application", "state": "starting", "text": "shop: its unit waits for the job a"}
     assert with_code(line) == line | {"code": "application-working", "application": "shop"}
     assert with_code(line | {"code": "", "application": "shop"})["code"] == ""
+
+
+def test_a_host_that_has_the_package_but_no_python_is_unknown(host):
+    hosts = {"a": host(["db"]), "b": host([], cdh_applications=["db"])}
+    hosts["a"]["fake_responses"] |= {"applications.py": [], "check.sh": []}
+    assert planned(hosts)[1][-1] == "unknown: which applications and data are on a, because there was no answer"
