@@ -180,6 +180,9 @@ def test_a_failed_server_is_a_warning_everywhere(hosts):
 
 def test_a_lost_quorum_is_broken_everywhere(hosts):
     one, two, _, client = hosts
+    # The first backup is due five minutes after the start. On a slow machine that is now, and it would fail.
+    for server in (one, two):
+        server.run(f"systemctl stop {NAME}-backup.timer {NAME}-backup.service")
     two.run(CRASH)
     for host in (one, client):
         line = fault(host, "joined", "no quorum: a leader needs 2 servers; 1 of 3 alive")
