@@ -172,7 +172,7 @@ def test_the_database_moves_without_losing_a_write(site):
     with site.requests("move") as failed:
         site.follow("--allow db")
         site.follow("docker volume create")
-        site.follow('["db", "shop"]/')
+        site.follow(f"sed -i '/{WEB}/")
         site.web, site.database = site.database, site.web
         end = time.monotonic()
     assert failed

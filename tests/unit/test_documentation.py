@@ -39,7 +39,7 @@ OTHER_VARIABLES = re.compile(
 # Files that a host has from the installation or later, and not from the package.
 MADE = re.compile(
     r"/etc/default/consul-docker-host|/etc/apt/.*|/usr/share/keyrings/.*|/var/lib/node_exporter/.*"
-    r"|/(run|var/lib)/consul-docker-host(/.*)?|/etc/consul-docker-host/secrets"
+    r"|/(run|var/lib|var/cache)/consul-docker-host(/.*)?|/etc/consul-docker-host/secrets"
     r"|/etc/consul-docker-host/(cluster.*|left-TIME|restored)|/var/backups/consul-docker-host.*"
     r"|/var/lib/consul-docker-host-applications/.*|/etc/consul-docker-host/applications/.*"
     r"|/var/lib/prometheus/.*|/usr/share/consul-docker-host/policies/NAME\.hcl"

@@ -12,13 +12,19 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
 
 
-@pytest.mark.parametrize(("task", "action"), [(deploy.deploy, "deploy"), (deploy.deploy_remove, "remove")])
-def test_every_option_reaches_the_fleet(monkeypatch: pytest.MonkeyPatch, task: Any, action: str) -> None:
+@pytest.mark.parametrize(
+    ("task", "action", "given", "passed"),
+    [
+        (deploy.deploy, "deploy", {"allow": ["db, shop", "acme"]}, {"allow": ["db", "shop", "acme"]}),
+        (deploy.deploy_remove, "remove", {}, {}),
+    ],
+)
+def test_every_option_reaches_the_fleet(monkeypatch: pytest.MonkeyPatch, task: Any, action: str, given, passed) -> None:
     calls: list[tuple[str, dict[str, object]]] = []
     monkeypatch.setattr(fleet, "start", lambda _, action, **options: calls.append((action, options)))
-    task(inventory="a.py", limit="b", waves="2", dry=True, json=True)
+    task(inventory="a.py", limit="b", waves="2", dry=True, json=True, **given)
     options = {"inventory": "a.py", "limit": "b", "waves": "2", "dry": True, "as_json": True}
-    assert calls == [(action, options)]
+    assert calls == [(action, options | passed)]
 
 
 def test_a_mistake_in_the_project_s_settings_stops_the_deploy(tmp_path):
