@@ -306,6 +306,8 @@ def test_a_docker_that_stops_answering_is_not_a_host_without_containers(
         "state": "warn",
         "text": "Docker stopped answering, so no container was tested",
         "remedy": "run the check again; if it still fails: journalctl -u docker",
+        "code": "",
+        "application": "",
     }
 
 
