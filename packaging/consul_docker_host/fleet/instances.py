@@ -14,8 +14,9 @@ class Harm(IntEnum):
     """What a host's turn does that waiting for another host would avoid."""
 
     NONE = 0
-    FEWER = 1  # the instances that remain are themselves about to restart or stop
-    OUTAGE = 2
+    EARLY = 1  # an application's only instance restarts before a second one has started
+    FEWER = 2  # the instances that remain are themselves about to restart or stop
+    OUTAGE = 3
 
 
 class Instances:
@@ -37,17 +38,20 @@ class Instances:
 
     def harm(self, host: str, wave: Collection[str] = ()) -> Harm:
         """Return the worst that a host's turn does to an application, if the hosts of ``wave`` have theirs with it."""
-        stopping = (self.harm_of_stop(host, name, wave) for name in self.fleet.stopping(host))
-        return max((self.harm_of_restarts(host, wave), *stopping))
+        restarts = (self.harm_of_restart(host, name, wave) for name in self.fleet.restarting(host))
+        stops = (self.harm_of_stop(host, name, wave) for name in self.fleet.stopping(host))
+        return max((*restarts, *stops), default=Harm.NONE)
 
-    def harm_of_restarts(self, host: str, wave: Collection[str] = ()) -> Harm:
-        """Return the worst that the restarts on a host do."""
-        for name in self.fleet.restarting(host) & self.fleet.serving(host):
-            application = self.fleet.targets[host].datacenter, name
-            others = self.serving[application] - {host}
-            if others.issubset(wave) and (others or self.coming[application]):
-                return Harm.OUTAGE
-        return Harm.NONE
+    def harm_of_restart(self, host: str, name: str, wave: Collection[str] = ()) -> Harm:
+        """Return what restarting an application on a host does."""
+        application = self.fleet.targets[host].datacenter, name
+        others = self.serving[application] - {host}
+        coming = self.coming[application]
+        if host not in self.serving[application] or not others.issubset(wave):
+            return Harm.NONE
+        if others or any(name in self.fleet.failing(each) for each in coming):
+            return Harm.OUTAGE
+        return Harm.EARLY if coming else Harm.NONE
 
     def harm_of_stop(self, host: str, name: str, wave: Collection[str] = ()) -> Harm:
         """Return what taking an application off a host does."""

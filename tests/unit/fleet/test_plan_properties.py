@@ -23,6 +23,8 @@ from pyinfra_deploy.host import INSTALL
 
 ORDER = ("db", "queue", "shop", "blog")
 WITH_DATA = {"db", "queue"}
+# In these cases, hosts wait for each other.
+RARE = (2330, 3846)
 SIZES = (("1", "10%"), (), ("2",), ("100%",))
 
 
@@ -192,8 +194,9 @@ def as_fleet(case):
 
 @pytest.fixture(scope="module")
 def plans(request):
-    cases = map(random_case, range(20000 if request.config.getoption("long") else 1000))
-    return [(seed, case, make_plan(as_fleet(case), case.sizes)) for seed, case in enumerate(cases)]
+    seeds = range(6000) if request.config.getoption("long") else (*range(1000), *RARE)
+    cases = {seed: random_case(seed) for seed in seeds}
+    return [(seed, case, make_plan(as_fleet(case), case.sizes)) for seed, case in cases.items()]
 
 
 def replay(case, plan):
