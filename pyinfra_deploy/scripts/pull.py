@@ -47,7 +47,8 @@ def unpack(name: str, project: dict[str, Any], directory: Path) -> None:
     for path, content in project["files"].items():
         (directory / path).parent.mkdir(parents=True, exist_ok=True)
         (directory / path).write_bytes(base64.b64decode(content))
-    secrets, own = project["secrets"], SECRETS / f"{name}.env"
+    secrets = project["secrets"]
+    own = SECRETS / f"{name}.env"
     if secrets is None:
         secrets = own.read_text(encoding="utf-8-sig", errors="surrogateescape") if own.is_file() else ""
     (directory / ".env").write_text(project["variables"] + secrets, encoding="utf-8", errors="surrogateescape")

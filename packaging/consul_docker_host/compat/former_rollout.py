@@ -28,7 +28,8 @@ def _roll(rollout: Any, names: Iterable[str]) -> bool:
     from consul_docker_host.fleet.rollout import HaltError  # noqa: PLC0415 - that module is still being loaded
 
     _complete(rollout)
-    targets, chosen = rollout.fleet.targets, set(names)
+    targets = rollout.fleet.targets
+    chosen = set(names)
     rollout.fleet = replace(
         rollout.fleet, targets={name: replace(each, is_chosen=name in chosen) for name, each in targets.items()}
     )

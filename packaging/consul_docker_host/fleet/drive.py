@@ -100,7 +100,8 @@ def run_rollout(rollout: Rollout, asked: Asked) -> None:
 
 def report(asked: Asked, rollout: Rollout, messages: Sequence[str], left: Sequence[str]) -> int:
     """Print the result, and return the exit code."""
-    outcomes, risks = rollout.outcomes(), rollout.plan.risks
+    outcomes = rollout.outcomes()
+    risks = rollout.plan.risks
     stopped = [*risk_lines(risks, Verdict.REFUSED), *filter(None, [rollout.stopped])]
     closing = closing_lines(asked, rollout.plan, outcomes, rollout.stopped)
     if asked.json:

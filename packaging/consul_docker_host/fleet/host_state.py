@@ -121,7 +121,8 @@ class HostState:
 
     def packages(self) -> Iterator[PackageChange]:
         """Yield the change of our package, and that of Consul's if the inventory names its version."""
-        name, have = package_name(self.data), self.installed
+        name = package_name(self.data)
+        have = self.installed
         if "package" in self.differences:
             before = one_line(have.version or have.other_version)
             yield PackageChange(name=name, before=before, after=self.new_version(), replaces=one_line(have.other))
@@ -133,7 +134,8 @@ class HostState:
 
     def new_version(self) -> str:
         """Return the version that the host is to get."""
-        family, name = self.installed.family, package_name(self.data)
+        family = self.installed.family
+        name = package_name(self.data)
         if not self.data["cdh_repository_url"]:
             return operations.package_version(
                 operations.local_package(self.data["cdh_packages"], family, name), family, name

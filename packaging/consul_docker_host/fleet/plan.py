@@ -103,7 +103,8 @@ def changes_of(fleet: Fleet, waves: Sequence[Wave]) -> Iterator[tuple[HostChange
 
 def change_of(fleet: Fleet, host: str, staying: Collection[str]) -> HostChange:
     """Return the change of a host that runs these applications afterwards."""
-    seen, target = fleet.observed[host], fleet.targets[host]
+    seen = fleet.observed[host]
+    target = fleet.targets[host]
     restart = Action.MAY_RESTART if seen.restarts is None else Action.RESTARTS
     actions = dict.fromkeys(sorted(fleet.running(host).difference(staying)), Action.STOPS)
     actions |= dict.fromkeys(sorted(fleet.restarting(host, staying)), restart)

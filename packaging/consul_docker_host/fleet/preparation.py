@@ -24,7 +24,8 @@ from pyinfra_deploy.host import host_data, package_name
 from pyinfra_deploy.plan_facts import MissingImages
 from pyinfra_deploy.secret_owners import ENV_FILE
 
-UPLOAD, PULL = "Upload the package", "Pull the images"
+UPLOAD = "Upload the package"
+PULL = "Pull the images"
 # A larger file is none that Compose reads to find the images.
 COMPOSE_FILE_BYTES = 256 * 1024
 

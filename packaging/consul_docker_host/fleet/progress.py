@@ -116,7 +116,8 @@ def last_line(host: str, step: str) -> str:
 @contextmanager
 def live_table(steps: dict[str, str]) -> Iterator[Functions]:
     """Show the hosts at work as a table that moves, and yield the functions of ``shown``."""
-    console, clock = Console(file=sys.stdout), Clock()
+    console = Console(file=sys.stdout)
+    clock = Clock()
 
     def step_table() -> Table:
         grid = Table("host", "step", box=None)

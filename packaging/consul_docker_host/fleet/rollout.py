@@ -214,7 +214,8 @@ class Rollout:
             self.done[name] = outcome.following(self.done[name]) if name in self.done else outcome
             self.postponed.pop(name, None)
             if name in narrowed and outcome.is_good:
-                self.postponed[name], self.planned[name] = outcome, ()
+                self.postponed[name] = outcome
+                self.planned[name] = ()
         return outcomes
 
     def change(self, chosen: Hosts) -> list[Outcome]:

@@ -143,7 +143,8 @@ def interim_applications(fleet: Fleet, server: str, turns: Sequence[str]) -> Nam
     """
     is_waiting = fleet.starting(server) and fleet.placement.awaited(server, turns)
     names = fleet.wanted(server) & fleet.running(server) if is_waiting else fleet.wanted(server)
-    instances, shipped = Instances(fleet), fleet.targets[server].order
+    instances = Instances(fleet)
+    shipped = fleet.targets[server].order
     leaving = (name for name in fleet.stopping(server) if name in shipped or not shipped)
     return tuple(sorted({*names, *(name for name in leaving if instances.harm_of_stop(server, name))}))
 
