@@ -165,6 +165,15 @@ class Fleet:
         """Return the servers of a datacenter that --limit does not leave out."""
         return tuple(name for name, each in self.datacenters[datacenter].items() if each.is_server and each.is_chosen)
 
+    def views_of(self, hosts: Iterable[str]) -> dict[str, View]:
+        """Return the views of those hosts that have given one."""
+        return {name: self.views[name] for name in hosts if name in self.views}
+
+    @property
+    def client_count(self) -> int:
+        """The number of clients that --limit does not leave out."""
+        return sum(target.is_chosen and not target.is_server for target in self.targets.values())
+
     @cached_property
     def placement(self) -> Placement:
         """The order that the applications give the hosts."""

@@ -165,6 +165,11 @@ class Outcome:
         return self.host, version or "-", changed, healthy, f"{self.seconds:.1f}", state
 
 
+def bad_names(outcomes: Sequence[Outcome]) -> str:
+    """Return the hosts that failed, with their states."""
+    return ", ".join(f"{outcome.host} is {outcome.state.value}" for outcome in outcomes if not outcome.is_good)
+
+
 def summary(outcomes: Sequence[Outcome], *, with_steps: bool = True) -> tuple[str, ...]:
     """Return the table of all hosts, and below it the warnings, the planned steps, and the faults with remedies."""
     headers = ("host", "version", "changed", "healthy", "seconds", "state")

@@ -8,7 +8,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from consul_docker_host.fleet.hosts import Fleet, Names, PackageChange
-from consul_docker_host.fleet.outcome import State
+from consul_docker_host.fleet.outcome import State, bad_names
 from consul_docker_host.fleet.quorum import leaderless_servers
 from consul_docker_host.fleet.risks import Risk, Verdict, data_on, listed, risks_of
 from consul_docker_host.fleet.schedule import REPAIRS, Wave, after, removal_waves, waves_of
@@ -151,14 +151,13 @@ def refusals(fleet: Fleet) -> Iterator[Refusal]:
             "stopped before the first host: " + "\n".join(lacking), "add the variables, and repeat the deploy"
         )
     ill = [seen.compared for name, seen in chosen.items() if fleet.targets[name].is_server]
-    if states := [f"{each.host} is {each.state.value}" for each in ill if not each.is_good]:
+    if states := bad_names(ill):
         is_down = any(each.state is State.UNREACHABLE for each in ill)
         remedy = BRING_BACK if is_down else "correct the cause, and repeat the deploy"
-        yield Refusal(f"stopped before the first host: {', '.join(states)}", remedy)
+        yield Refusal(f"stopped before the first host: {states}", remedy)
     for datacenter in fleet.datacenters:
         servers = fleet.servers(datacenter)
-        views = {name: fleet.views[name] for name in servers if name in fleet.views}
-        if lost := leaderless_servers(views):
+        if lost := leaderless_servers(fleet.views_of(servers)):
             reason = "the cluster has lost its leader; bring back enough servers for it to elect one"
             yield Refusal(f"stopped before the servers: {', '.join(lost)}: {reason}", BRING_BACK)
         elif not servers and has_no_leader(fleet, datacenter):
@@ -169,7 +168,7 @@ def refusals(fleet: Fleet) -> Iterator[Refusal]:
 def has_no_leader(fleet: Fleet, datacenter: str) -> bool:
     """Return whether clients that are to change need a leader, and nothing that the deploy does would give them one."""
     hosts = fleet.datacenters[datacenter]
-    views = [fleet.views[name] for name in hosts if name in fleet.views]
+    views = fleet.views_of(hosts).values()
     if any(view.leader for view in views) or any(
         fleet.observed[name].sees_leader for name in hosts if name in fleet.observed
     ):

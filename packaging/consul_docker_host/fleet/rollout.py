@@ -13,7 +13,7 @@ from typing import Any
 from consul_docker_host.fleet.cluster import NoTokenError, invited
 from consul_docker_host.fleet.hosts import Fleet, Names, Observed, target_of
 from consul_docker_host.fleet.observation import Observer, has_other_package, with_catalog, with_other_hosts
-from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.outcome import Outcome, State, bad_names
 from consul_docker_host.fleet.placement import names_on
 from consul_docker_host.fleet.plan import Plan, make_plan, removal_plan
 from consul_docker_host.fleet.plan_report import plan_lines, risk_lines
@@ -188,7 +188,7 @@ class Rollout:
         leaders = leaders_of(self.fleet)
         for servers in self.pending[0].quorums_before:
             is_fresh = time.monotonic() < self.fresh_until
-            views = {name: self.fleet.views[name] for name in servers if is_fresh and name in self.fleet.views}
+            views = self.fleet.views_of(servers) if is_fresh else {}
             reason, _ = self.settled_quorum({name: self.hosts[name] for name in servers}, views)
             halt_before(self.pending[0].name, reason)
         if leaders != leaders_of(self.fleet):
@@ -378,8 +378,3 @@ def leaders_of(fleet: Fleet) -> set[str]:
 def needs_nothing(outcome: Outcome) -> bool:
     """Return whether a comparison found a host that is healthy and as the inventory describes it."""
     return outcome.state is State.PLANNED and not outcome.changed
-
-
-def bad_names(outcomes: Sequence[Outcome]) -> str:
-    """Return the hosts that failed, with their states."""
-    return ", ".join(f"{outcome.host} is {outcome.state.value}" for outcome in outcomes if not outcome.is_good)

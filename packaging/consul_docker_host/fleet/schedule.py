@@ -111,7 +111,7 @@ def servers_wave(fleet: Fleet, waiting: Sequence[str], turns: Sequence[str]) -> 
     datacenter = fleet.targets[waiting[0]].datacenter
     servers = fleet.servers(datacenter)
     left = [name for name in servers if name in waiting]
-    views = {name: fleet.views[name] for name in servers if name in fleet.views}
+    views = fleet.views_of(servers)
     if first := next((name for name in left if INIT in fleet.steps(name)), ""):
         wave = single_server(first, f"server {first}, to start the cluster")
     elif not any(view.leader for view in views.values()):
@@ -154,7 +154,7 @@ def clients_wave(fleet: Fleet, sizes: Sequence[str], left: Sequence[str]) -> Wav
     if not left:
         return None
     instances = Instances(fleet)
-    clients = sum(target.is_chosen and not target.is_server for target in fleet.targets.values())
+    clients = fleet.client_count
     size = wave_size(sizes, fleet.passed_waves, max(clients, len(left)))
     done = {name: seen.compared for name, seen in fleet.observed.items() if is_current(fleet, name)}
     hosts = fleet.placement.next_wave(left, size, done, admits=lambda host, wave: not instances.harm(host, wave))
@@ -200,7 +200,7 @@ def with_quorums_of_quiet_servers(fleet: Fleet, wave: Wave, waiting: Sequence[st
 def removal_waves(fleet: Fleet, sizes: Sequence[str]) -> Iterator[Wave]:
     """Yield the waves of a removal. Clients go first, so that the remaining ones always find their servers."""
     left = [name for name, target in fleet.changing.items() if not target.is_server]
-    clients = sum(target.is_chosen and not target.is_server for target in fleet.targets.values())
+    clients = fleet.client_count
     number = fleet.passed_waves
     while left:
         size = wave_size(sizes, number, clients)

@@ -294,9 +294,9 @@ def test_an_outage_while_another_host_is_down_is_named_and_no_other_one(plans):
 def test_data_that_is_left_behind_or_goes_offline_is_named(plans):
     for seed, case, plan in plans:
         for datacenter, name in applications(case):
-            living = [each for each in case.machines.values() if each.datacenter == datacenter and not each.is_dead]
-            holders = [each for each in living if name in each.running & each.data]
-            starts = any(each.is_chosen and name in each.wanted - each.running for each in living)
+            reachable = [each for each in case.machines.values() if each.datacenter == datacenter and not each.is_dead]
+            holders = [each for each in reachable if name in each.running & each.data]
+            starts = any(each.is_chosen and name in each.wanted - each.running for each in reachable)
             is_left = starts and (len(holders) == 1 or any(name not in each.wanted for each in holders))
             goes_offline = holders and all(each.is_chosen and name not in each.wanted for each in holders)
             if holders:
