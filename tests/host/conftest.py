@@ -20,6 +20,7 @@ from consul_docker_host.package.render import render_files
 from consul_docker_host.settings.load import load_settings
 from consul_docker_host.testbed.machine import COMMAND_SECONDS, File, Machine
 from consul_docker_host.testbed.speed import scaled
+from host_program.system import queries
 from tests.host.questions import fake_program, unknown_questions
 from tests.support.needs import need
 
@@ -182,6 +183,12 @@ class FakeHost(Machine):
 def real_waits_for_programs(monkeypatch):
     """Keep a test's fake clock from `subprocess`, which polls for the end of a program as often as the load has it."""
     monkeypatch.setattr(subprocess, "time", SimpleNamespace(sleep=time.sleep))
+
+
+@pytest.fixture(autouse=True)
+def no_failed_questions():
+    """Forget what has failed in earlier tests, which have run the host's program in this process."""
+    queries.forget()
 
 
 @pytest.fixture(scope="session")

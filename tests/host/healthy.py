@@ -45,7 +45,7 @@ FAKES = {
     "ip": """case "$*" in
         "-o link show dev dummy0"*) cat "$D/link" ;;
         "-4 -o address show to"*) cat "$D/address" ;;
-        "-4 -o address show dev dummy0"*) grep dummy0 "$D/address" ;;
+        "-4 -o address show dev dummy0"*) grep dummy0 "$D/address" || : ;;
         "-o link show type bridge") cat "$D/bridges" ;;
         "-d -o link show") sed 's|$| \\\\ link/ether \\\\ bridge|' "$D/bridges"; cat "$D/ports" ;;
         "-o address show up" | "-4 -o address show up") cat "$D/addresses" ;;

@@ -22,7 +22,7 @@ from host_program.dns import plan as dns_plan
 from host_program.firewall import firewall_block
 from host_program.firewall import plan as firewall_plan
 from host_program.settings import Host, load_host, shell
-from host_program.system import changes, process_table, scripts, systemd, unit_files
+from host_program.system import changes, process_table, queries, scripts, systemd, unit_files
 from host_program.system.changes import Change
 from host_program.system.files import locked, read_text
 from host_program.system.output import PROGRAM, say
@@ -75,7 +75,8 @@ class Reconciliation:
 
     def changes(self) -> Iterator[Change]:
         """Yield the changes in their order."""
-        for change in self._configure():
+        queries.forget()
+        for change in queries.if_answered(self._configure()):
             # No unit depends on the guard's rules.
             if change.subject != firewall_plan.SUBJECT:
                 self._yielded.append(change)

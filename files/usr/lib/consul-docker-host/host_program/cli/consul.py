@@ -12,7 +12,7 @@ from host_program.consul.rendering.render import plan
 from host_program.consul.stored import data, identity, keyring
 from host_program.containers.registrar import last_boot
 from host_program.settings import APPLY, Host, load_host, shell
-from host_program.system import systemd
+from host_program.system import queries, systemd
 from host_program.system.changes import REPORTED, execute, optional
 from host_program.system.files import locked
 from host_program.system.output import report, warn
@@ -35,7 +35,7 @@ def render(host: Host, arguments: list[str]) -> int:
             change._replace(done=os.path.basename(change.path))
             if os.path.dirname(change.path) in storage.DIRECTORIES
             else change
-            for change in planned.changes
+            for change in queries.if_answered(planned.changes)
         )
         if mode != "start":
             return 0 if planned.is_ok and is_written else REPORTED

@@ -8,7 +8,7 @@ import time
 from host_program import restarts, state
 from host_program.dns import hosts, plan, port53, resolv_conf
 from host_program.settings import Host, load_host
-from host_program.system import systemd
+from host_program.system import queries, systemd
 from host_program.system.changes import REPORTED, execute
 from host_program.system.files import locked, read_text
 from host_program.system.output import report, say
@@ -57,7 +57,7 @@ def resolver(host: Host, arguments: list[str]) -> int:
             before = _watched(host)
             planned = plan.follow(host)
             planned, is_ok = (planned, execute(planned.changes)) if planned else _update(host)
-        is_ok &= execute(plan.resolver(host, planned).changes)
+        is_ok &= execute(queries.if_answered(plan.resolver(host, planned).changes))
         execute(plan.restart(host))
         if not is_ok or _watched(host) == before:
             break
@@ -82,7 +82,7 @@ def _load_guard(host: Host, *, local_networks_only: bool) -> None:
     from host_program.firewall import plan as firewall  # noqa: PLC0415 - few starts need it
 
     with locked(host.path(state.GUARD_LOCK)):
-        execute(firewall.make(host, local_networks_only=local_networks_only).changes)
+        execute(firewall.make_if_answered(host, local_networks_only=local_networks_only).changes)
 
 
 def _wait_for_address(host: Host) -> None:

@@ -138,8 +138,11 @@ def _service(service: dict[str, Any]) -> str:
 def address(host: Host) -> Rows:
     """Yield whether the address is on the interface."""
     built_in = host.built_in
-    shown = run("ip", "-4", "-o", "address", "show", "dev", built_in.interface, "up").out
-    is_there = f" {built_in.address}/" in shown
+    done = run("ip", "-4", "-o", "address", "show", "dev", built_in.interface, "up")
+    if not done.is_ok and "does not exist" not in done.err:
+        yield "address", f"{MISSING}: ip does not answer"
+        return
+    is_there = f" {built_in.address}/" in done.out
     yield "address", f"{built_in.address} is {'' if is_there else 'not '}on {built_in.interface}"
 
 

@@ -14,7 +14,7 @@ from host_program.consul.private_network import INNER, PRIVATE
 from host_program.settings import Host, is_address
 from host_program.system.files import read_text
 from host_program.system.output import Failure
-from host_program.system.process import run
+from host_program.system.queries import ask
 
 # A Consul that is bound to every IPv4 address still looks for the one at which other hosts reach it.
 ANY_IPV4 = "0.0.0.0"  # noqa: S104 - nothing is bound
@@ -66,7 +66,7 @@ class Network:
 def listed(*family: str) -> list[tuple[str, str]]:
     """Return the interfaces that are up with their addresses: of the family "-4" or "-6", else of both."""
     # Not by an ioctl: the sandbox of our units allows no IPv4 socket.
-    rows = (line.split() for line in run("ip", *family, "-o", "address", "show", "up").out.splitlines())
+    rows = (line.split() for line in ask("ip", *family, "-o", "address", "show", "up").out.splitlines())
     return [(fields[1], fields[3].partition("/")[0]) for fields in rows if len(fields) > 3 and "inet" in fields[2]]
 
 
@@ -183,7 +183,7 @@ def _address_to(servers: Iterable[str]) -> str:
 
 
 def _source(family: str, target: str = "2001:db8::1") -> str:
-    match = re.search(r" src (\S+)", run("ip", family, "-o", "route", "get", target).out)
+    match = re.search(r" src (\S+)", ask("ip", family, "-o", "route", "get", target, may_refuse=True).out)
     return match[1] if match and not match[1].startswith("fe80:") else ""
 
 

@@ -19,7 +19,7 @@ from host_program.dns.port53 import LOOPBACK, STUBS, Port53
 from host_program.settings import Host
 from host_program.system import systemd, unit_files
 from host_program.system.files import read_text
-from host_program.system.process import run
+from host_program.system.queries import ask
 
 RESOLVED = "systemd-resolved.service"
 NETWORK_MANAGER = "NetworkManager.service"
@@ -159,7 +159,7 @@ def owner_of(text: str | None, target: str) -> Owner:
 
 def has_delegates() -> bool:
     """Return whether systemd-resolved reads the files of systemd.dns-delegate(5)."""
-    version = run("systemctl", "--version", seconds=30).out.removeprefix("systemd ")[:3]
+    version = ask("systemctl", "--version", seconds=30).out.removeprefix("systemd ")[:3]
     return version.isdigit() and int(version) >= DELEGATES_SINCE
 
 
@@ -244,5 +244,5 @@ def _running(host: Host) -> set[str]:
     ]
     if not units or not systemd.is_booted(host):
         return set()
-    states = run("systemctl", "is-active", *units, seconds=30).out.split()
+    states = ask("systemctl", "is-active", *units, seconds=30).out.split()
     return {name for name, active in zip(units, states) if active in {"active", "reloading"}}

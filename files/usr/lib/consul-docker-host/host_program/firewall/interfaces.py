@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from host_program.system.process import run
+from host_program.system.queries import ask
 
 SECONDS = 20
 # `ip -d -o link` joins the lines of an interface with backslashes; the third one begins with its kind.
@@ -96,4 +96,5 @@ def parse_routes(lines: list[str]) -> tuple[Route, ...]:
 
 
 def _ip(words: str) -> list[str]:
-    return run("ip", *words.split(), seconds=SECONDS).out.split("\n")
+    # A table of routes that has none may not exist, which is an error.
+    return ask("ip", *words.split(), seconds=SECONDS, may_refuse="route" in words).out.split("\n")

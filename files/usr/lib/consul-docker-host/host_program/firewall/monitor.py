@@ -31,7 +31,7 @@ MAX_PAUSE = 3
 def reconcile(host: Host, *, retry_missing: bool = False) -> tuple[plan.Plan, bool]:
     """Give the host the wanted rules; return the plan, and whether it succeeded."""
     with locked(host.path(state.GUARD_LOCK)):
-        made = plan.make(host, retry_missing=retry_missing)
+        made = plan.make_if_answered(host, retry_missing=retry_missing)
         is_ok = changes.execute(made.changes)
         if is_ok:
             plan.confirm_saved(host)

@@ -16,7 +16,7 @@ from host_program.firewall import bridges, nft, rules
 from host_program.firewall.facts import Facts, observe, uptime
 from host_program.firewall.policy import Policy, decide
 from host_program.settings import FILE, LIBRARY, Host
-from host_program.system import changes
+from host_program.system import changes, queries
 from host_program.system.changes import Change
 
 SUBJECT = "guard"
@@ -78,6 +78,16 @@ def make(host: Host, *, local_networks_only: bool | None = None, retry_missing: 
         planned.append(Change(SUBJECT, "save the guard's rules", lambda: _save(host, policy, missing)))
     # To drop in place of rejecting leaves nothing open.
     return Plan(tuple(planned), facts, policy, comparison, tuple(each for each in missing if each != "reject"), summary)
+
+
+def make_if_answered(host: Host, *, local_networks_only: bool | None = None, retry_missing: bool = False) -> Plan:
+    """Do the same, but keep the loaded rules while the bridges are unknown: new ones would cut off every container."""
+    queries.forget()
+    made = make(host, local_networks_only=local_networks_only, retry_missing=retry_missing)
+    # Without any rules, the network could reach the address.
+    if not state.GUARD_RULES.exists(host):
+        queries.forget()
+    return made._replace(changes=tuple(queries.if_answered(made.changes)))
 
 
 def confirm_saved(host: Host) -> None:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from host_program.system.files import Prefixed
 from host_program.system.process import TIMED_OUT, Done, have, run
+from host_program.system.queries import ask
 
 DNSMASQ = "dnsmasq.service"
 DOCKER = "docker.service"
@@ -124,24 +125,24 @@ def is_up(name: str) -> bool:
 
     A unit about which systemd gives no answer counts as well, so that no restart is left out in silence.
     """
-    done = run("systemctl", "is-active", name, seconds=30)
+    done = ask("systemctl", "is-active", name, seconds=30)
     state = done.out.strip()
     return state in UP or done.code == TIMED_OUT or bool(done.err and not state)
 
 
 def is_active(name: str) -> bool:
     """Return whether a unit has completed its start."""
-    return run("systemctl", "--quiet", "is-active", name, seconds=30).is_ok
+    return ask("systemctl", "--quiet", "is-active", name, seconds=30, may_refuse=True).is_ok
 
 
 def is_enabled(name: str) -> bool:
     """Return whether a boot starts a unit."""
-    return run("systemctl", "--quiet", "is-enabled", name, seconds=30).is_ok
+    return ask("systemctl", "--quiet", "is-enabled", name, seconds=30, may_refuse=True).is_ok
 
 
 def has_job(name: str) -> bool:
     """Return whether systemd has yet to start, stop or restart a unit."""
-    return run("systemctl", "show", "--property=Job", "--value", name).out.strip() not in {"", "0"}
+    return ask("systemctl", "show", "--property=Job", "--value", name).out.strip() not in {"", "0"}
 
 
 def request_restart(name: str) -> Done:
@@ -179,7 +180,7 @@ def extend_stop(name: str, seconds: int) -> None:
 
 def show(*names: str, seconds: float = 5.0) -> dict[str, Unit]:
     """Return the units by name, in systemd's order; empty if systemd does not answer."""
-    output = run("systemctl", "show", *(f"--property={name}" for name in PROPERTIES), *names, seconds=seconds).out
+    output = ask("systemctl", "show", *(f"--property={name}" for name in PROPERTIES), *names, seconds=seconds).out
     units = {}
     for block in output.split("\n\n"):
         values = dict(line.partition("=")[::2] for line in block.splitlines())
