@@ -84,5 +84,6 @@ def test_the_guard_keeps_its_bridges_while_ip_fails_but_is_never_left_out(host):
 
 
 def test_the_status_does_not_call_the_address_missing_while_ip_fails(healthy):
+    healthy.host.replace("ss", "")
     healthy.host.replace("ip", BROKEN_IP)
     assert "not available: ip does not answer" in healthy.host.call(COMMAND, "status", code=None).stdout
