@@ -1,4 +1,4 @@
-"""Single functions of releases 0.1 and 0.2; names.py gives them to their modules."""
+"""Single functions of earlier releases; names.py gives them to their modules."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from host_program.consul.admin.leave import leave as leave_cluster
 from host_program.consul.client import Client
 from host_program.consul.rendering import storage
 from host_program.consul.version import observe
+from host_program.containers.docker_dns import address_users
 from host_program.settings import Host
 from host_program.system import docker
 from host_program.system.changes import execute
@@ -47,6 +48,16 @@ def knows(host: Host, version: tuple[int, int]) -> bool:
 def is_refusing(host: Host) -> bool:
     """Return whether the guard rejects the DNS queries of containers."""
     return state.REFUSED_CONTAINERS.exists(host)
+
+
+def inspect_running() -> list[dict[str, Any]]:
+    """Return Docker's description of each running container; empty if it does not answer in time."""
+    return docker.describe_running() or []
+
+
+def users(host: Host) -> list[str]:
+    """Return the running containers that use our address."""
+    return address_users(host, inspect_running())
 
 
 def print_bridges(host: Host, arguments: list[str]) -> int:

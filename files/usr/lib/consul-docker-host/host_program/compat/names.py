@@ -16,6 +16,9 @@ _CHECKS = _from(
 )
 # Where each name is now: the module, and the new name if it differs.
 LEFT = {
+    # Release 0.5.
+    "containers.docker_dns": _from("compat.functions", "users"),
+    "system.docker": _from("compat.functions", "inspect_running"),
     # Release 0.2.
     "cli": _from("compat.functions", "usage"),
     "cli.consul": _from("consul.rendering.reserved_ports", "LOCAL_PORTS RESERVED_PORTS"),

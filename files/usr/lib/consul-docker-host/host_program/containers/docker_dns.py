@@ -63,7 +63,7 @@ def main(host: Host, arguments: list[str]) -> int:
         running = docker.describe_running()
         if running is None:
             warn(f"Docker does not list its containers; some may {consequence}")
-        elif names := users(host, running):
+        elif names := address_users(host, running):
             warn(f"these containers {consequence}: {' '.join(names)}")
     return 0
 
@@ -193,9 +193,8 @@ def _note(host: Host, file: str) -> str:
     return f"takes effect when Docker is restarted: {RESTARTS[file]}"
 
 
-def users(host: Host, running: list[dict[str, Any]] | None = None) -> list[str]:
-    """Return the running containers that use our address: by --dns, by the variable, or by Docker's file."""
-    containers = docker.inspect_running() if running is None else running
+def address_users(host: Host, containers: list[dict[str, Any]]) -> list[str]:
+    """Return the containers that use our address: by --dns, by the variable, or by Docker's file."""
     names = [str(each.get("Name", ""))[1:] for each in containers if _asks(host, each)]
     return [clean(name) for name in names if name != docker.REGISTRATOR_CONTAINER]
 

@@ -38,11 +38,6 @@ def choose_unit(states: dict[str, Unit]) -> Unit:
     return snap if unit.load in {"", "not-found"} and snap.load == "loaded" else unit
 
 
-def inspect_running() -> list[dict[str, Any]]:
-    """Return Docker's description of each running container; empty if it does not answer in time."""
-    return describe_running() or []
-
-
 def describe_running() -> list[dict[str, Any]] | None:
     """Return Docker's description of each running container; None if it does not answer in time."""
     if os.environ.get("DPKG_ROOT") or not may_ask():
