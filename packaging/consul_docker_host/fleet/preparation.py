@@ -49,8 +49,9 @@ class Prepared:
 
 def prepare_hosts(hosts: Mapping[str, Mapping[str, Any]], fleet: Fleet, tell: Tell) -> Prepared:
     """Prepare the hosts that get a package, or whose applications start or restart."""
-    prepared = Prepared()
     chosen = {name: hosts[name] for name in fleet.changing if fleet.observed[name].packages or to_pull(fleet, name)}
+    # A refusal names the hosts in the order of the inventory, whichever answers first.
+    prepared = Prepared(missing={name: [] for name in chosen})
     with session(chosen, tell) as opened:
 
         def upload(host: Host) -> None:
