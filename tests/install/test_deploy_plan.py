@@ -12,6 +12,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from pyinfra_deploy import releases
 from tests.deploy.kit import CDH, pids
 from tests.install.shop_site import DEPLOY, GUIDE, site
 from tests.support.containers.database import REGISTRY
@@ -72,6 +73,9 @@ def has(site, result, text):
 def test_the_shop_runs_on_hosts_of_the_last_release(site, tmp_path):
     site.shell("rm -r dist; cdh build", source=export_release(SIXTH, tmp_path / "source"))
     site.shell(DEPLOY)
+    # The deploy of that release kept no package.
+    for host in (site.server, *site.clients):
+        host.run(["rm", "-r", releases.DIRECTORY])
     assert "code" not in json.loads(site.web.output([NAME, "check", "--json"]))["links"][0]
     site.open_shop()
 
