@@ -14,6 +14,8 @@ from host_program.system.process import NOT_FOUND, TIMED_OUT, Done, run
 SUBJECT = "host"
 # What systemctl says in a container or an image under construction, where no unit runs.
 NOT_BOOTED = "has not been booted with systemd"
+# What all errors of systemctl have in common if it cannot reach systemd.
+NO_CONNECTION = "connect"
 # By program, why it has not answered.
 _unanswered: dict[str, str] = {}
 
@@ -22,7 +24,8 @@ def ask(*argv: str, seconds: float = 5.0, may_refuse: bool = False) -> Done:
     """Run a program that describes the host. With ``may_refuse``, an error is its way to say that there is nothing."""
     done = run(*argv, seconds=seconds)
     has_ended = done.code >= 0 and done.code != TIMED_OUT
-    is_answer = done.code in {0, NOT_FOUND} or may_refuse or bool(done.out.strip()) or NOT_BOOTED in done.err
+    is_refusal = may_refuse and NO_CONNECTION not in done.err.lower()
+    is_answer = done.code in {0, NOT_FOUND} or is_refusal or bool(done.out.strip()) or NOT_BOOTED in done.err
     if not (has_ended and is_answer):
         _unanswered[argv[0]] = shorten(done.err.strip()) or f"exit code {done.code}"
     return done
