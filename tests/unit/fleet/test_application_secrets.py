@@ -238,4 +238,5 @@ def test_a_missing_variable_stops_the_deploy_before_any_host(tmp_path, dry):
     stopped = json.loads(with_drive(DEPLOY, json.dumps([hosts, dry], default=str)))["stopped"]
     assert "@fake/b: the application shop needs PASSWORD" in stopped
     assert "@fake/a" not in stopped
-    assert stopped.endswith("2 hosts were not tried")
+    # A dry run reports the other host as planned.
+    assert stopped.endswith("1 host was not tried" if dry else "2 hosts were not tried")

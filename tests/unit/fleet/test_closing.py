@@ -25,6 +25,7 @@ print(drive.deploy(drive.Asked(**asked | options), hosts, ("1",), hosts))
 """
 AGAIN = "./inv deploy --inventory 'my fleet.py'"
 CONTINUE = f"to continue with the hosts that still differ, run: {AGAIN}"
+GO_BACK = "  or to go back to the former version, run: ./inv deploy.rollback --inventory 'my fleet.py'"
 NEWER = {"installed.sh": ["deb", "0.2.0"]}
 OLDER = {"installed.sh": ["deb", "0.0.9"]}
 BROKEN = {"healthy.py": {"success": False, "stderr": "dns: no answer\ndns: no answer"}}
@@ -40,33 +41,35 @@ def deploy(tmp_path, answers, options=None, *, is_interrupted=False, **data):
 @pytest.mark.parametrize(
     ("answers", "options", "counts", "advice", "code"),
     [
-        (OLDER, {}, "deploy finished: 2 changed, 1 unchanged", "nothing is left to do", "0"),
+        (OLDER, {}, "deploy finished: 2 changed, 1 unchanged", ["next: nothing is left to do"], "0"),
         (
             OLDER,
             {"dry": True},
             "dry run finished: 2 to change, 1 unchanged",
-            f"to carry out this plan, run: {AGAIN}",
+            [f"next: to carry out this plan, run: {AGAIN}"],
             "0",
         ),
         (
             BROKEN | OLDER,
             {},
             "deploy failed: 1 unhealthy, 1 not tried, 1 unchanged",
-            f"correct the cause; {CONTINUE}",
+            [f"next: correct the cause; {CONTINUE}", GO_BACK],
             "1",
         ),
     ],
 )
 def test_a_deploy_begins_with_its_plan_and_ends_with_counts(tmp_path, answers, options, counts, advice, code):
     lines = deploy(tmp_path, answers, options)
-    assert (lines[0], lines[-3:]) == ("plan: change 2 hosts", [counts, f"next: {advice}", code])
+    ending = [counts, *advice, code]
+    assert (lines[0], lines[-len(ending) :]) == ("plan: change 2 hosts", ending)
     assert "".join(lines).count("no answer") == ("healthy.py" in answers)
 
 
 @pytest.mark.slow
 def test_an_interrupted_deploy_does_so_too(tmp_path):
     lines = deploy(tmp_path, OLDER, is_interrupted=True)
-    assert lines[-3:] == ["deploy interrupted: 1 interrupted, 1 not tried, 1 unchanged", f"next: {CONTINUE}", "130"]
+    counts = "deploy interrupted: 1 interrupted, 1 not tried, 1 unchanged"
+    assert lines[-4:] == [counts, f"next: {CONTINUE}", GO_BACK, "130"]
 
 
 @pytest.mark.slow
