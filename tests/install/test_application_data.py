@@ -41,7 +41,8 @@ volumes: {kept: {}}
 """
 LAST_WEEK = {"shop/data/PG_VERSION": "17", "shop/data/base/1": "last week", "shop/data/base/dropped": "last week"}
 FILES = {"shop/compose.yaml": SHOP, "shop/conf/a": "1", **LAST_WEEK}
-FAILING_JOB = r"""JOB='printf "ERROR: no column x\nLINE 1: select x\n  ^\n\nHINT: 1\nHINT: 2\n"; exit 3'"""
+# The host hides each line of a value in the secrets file, so the job's log must differ from them.
+FAILING_JOB = r"""JOB='printf "%s: no column x\n%s 1: select x\n  ^\n\nHINT: 1\nHINT: 2\n" ERROR LINE; exit 3'"""
 EXCLUDING = 'shop\nexclude = ["data"]'
 
 
