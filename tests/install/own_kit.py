@@ -83,3 +83,8 @@ def write(project: Path, *parts: dict[str, str]) -> None:
             (project / name).parent.mkdir(parents=True, exist_ok=True)
             with (project / name).open("a") as file:
                 file.write(text)
+
+
+def unbroken(output):
+    """Return the output of `cdh test` as one line, because it breaks its own at 100 columns."""
+    return " ".join(output.split())

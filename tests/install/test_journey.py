@@ -119,10 +119,11 @@ def test_the_pipeline_of_init_builds_and_tests_the_version_of_a_tag(by_wheel):
     commands = pipeline_commands(by_wheel.project / ".github/workflows/cdh.yml")
     # --strict would refuse the Consul that the tests have.
     commands = [command.replace(" --strict", "") for command in commands]
-    last = by_wheel.types("\n".join(["VERSION=v1.4.0", *commands])).stdout.splitlines()[-1]
+    *_, tested, advice = by_wheel.types("\n".join(["VERSION=v1.4.0", *commands])).stdout.splitlines()
     # A run of the suites with another Consul may have left the project's series in the cache.
     cached = cached_releases("2.1")
-    assert last == "tested with Consul " + (cached[0] if cached else f"{VERSIONS[0]}, not 2.1 of consul.version")
+    assert tested == "tested with Consul " + (cached[0] if cached else f"{VERSIONS[0]}, not 2.1 of consul.version")
+    assert advice == "next: to write the inventory of your hosts, run: cdh deploy.init"
     assert [path.name for path in by_wheel.project.glob("dist/*.deb")] == ["consul-docker-host_1.4.0_all.deb"]
     (report,) = by_wheel.project.glob("reports/TEST-*.xml")
     cases = ElementTree.parse(report).findall(".//testcase")  # noqa: S314 - pytest has just written it

@@ -14,7 +14,7 @@ from consul_docker_host.core.programs import find_validator
 from consul_docker_host.settings.sources import Given, project_file
 from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from consul_docker_host.verify import parsers
-from tests.install.own_kit import SERVE, application, save_image, with_secret, write
+from tests.install.own_kit import SERVE, application, save_image, unbroken, with_secret, write
 
 pytestmark = [pytest.mark.timeout(1500), pytest.mark.only_on("debian-13")]
 
@@ -171,10 +171,10 @@ def test_cdh_test_fails_for_each_mistake_and_ends_with_its_cause(project, distri
 
     def is_shown(cause):
         begin = next((number for number, line in enumerate(last) if cause[0] in line), len(last))
-        return all(word in "\n".join(last[begin : begin + CAUSE_LINES]) for word in cause)
+        return all(word in unbroken("\n".join(last[begin : begin + CAUSE_LINES])) for word in cause)
 
     assert [name for name, each in mistakes.items() if not is_shown(each.cause)] == []
     # The unit of test.needs_network fails too.
-    assert "sync.service has failed" not in failures
+    assert "sync.service has failed" not in unbroken(failures)
     if run == "compose":
-        assert "test_application_stays_up[inward]: test_application_serves failed" in said
+        assert "test_application_stays_up[inward]: test_application_serves failed" in unbroken(said)

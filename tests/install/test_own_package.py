@@ -23,7 +23,7 @@ from consul_docker_host.settings.sources import Given, project_file
 from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_binary
 from consul_docker_host.testbed.images import execute, temporary_container
 from host_program.consul import releases
-from tests.install.own_kit import IMAGE, SERVE, application, save_image, write
+from tests.install.own_kit import IMAGE, SERVE, application, save_image, unbroken, write
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 
@@ -164,7 +164,7 @@ def test_the_examples_of_a_new_project_pass_with_the_drills(project, distributio
     save_image(engine, project / "images" / "shop.tar")
     write(project, {"shop/compose.yaml": application("shop")["shop/compose.yaml"], "hardening.sh": "#!/bin/sh\n"})
     cdh_test(distribution, drills=True)
-    found, said = outcomes(project, distribution), capfd.readouterr().out
+    found, said = outcomes(project, distribution), unbroken(capfd.readouterr().out)
     assert list(found)[-6:-1] == [*DRILLS, "test_removal"]
     assert {found[name] for name in ("test_files_are_installed", *DRILLS)} == {"passed"}
     assert re.findall(r"note: (test_drill_\w+): passed", said) == DRILLS
@@ -192,7 +192,7 @@ def test_applications_pass_and_what_is_left_out_is_named(project, distribution, 
         application("sync", "exit 1", archive=""),
     )
     cdh_test(distribution)
-    found, said = outcomes(project, distribution), capfd.readouterr().out
+    found, said = outcomes(project, distribution), unbroken(capfd.readouterr().out)
     of_shop = {found[f"test_application_{name}[shop]"] for name in ("serves", "is_reached", "stays_up")}
     assert "not tested: test_application_serves[sync]: test.needs_network names it" in said
     if distribution.name == "debian-13":
@@ -220,7 +220,7 @@ def test_a_job_finds_the_database_that_runs_on_one_host(project, distribution, e
     given = {"cdh.toml": '[test]\nfiles = { "/etc/shop/job.env" = "job.env" }\n', "job.env": "GIVEN=yes\n"}
     write(project, given, db, shop)
     cdh_test(distribution, drills=True)
-    found, said = outcomes(project, distribution), capfd.readouterr().out
+    found, said = outcomes(project, distribution), unbroken(capfd.readouterr().out)
     assert {found[name] for name in DRILLS} == {"passed"}
     if distribution.name == "debian-13":
         assert {outcome for name, outcome in found.items() if name.startswith("test_application")} == {"passed"}
@@ -258,7 +258,7 @@ def test_a_secured_package_passes_and_contacts_none_of_its_addresses(project, di
     assert [name for name, outcome in found.items() if outcome != "passed"] == [*left_out, *DRILLS[2:], "test_upgrade"]
     for case in ("read-key-without-token-refused", "read-key-with-token-allowed", "write-key-with-token-refused"):
         assert f"test_container_access[{case}]" in found
-    said = capfd.readouterr().out
+    said = unbroken(capfd.readouterr().out)
     assert ("note: test_service_resolves[absent]: only without its health check" in said) is has_services
     assert (f"Consul {VERSION} cannot register [[services]]" in said) is not has_services
     assert "note: test_service_resolves[present]" not in said
@@ -289,7 +289,7 @@ def test_the_hosts_run_the_consul_of_a_file(project, distribution, capfd):
         f'def test_own(host):\n    assert host.output("stat -c %s /usr/bin/consul") == "{len(program)}"\n'
     )
     cdh_test(distribution, consul="consul.zip", strict=True, tests="own.py")
-    assert capfd.readouterr().out.splitlines()[-1] == f"tested with Consul {VERSION}"
+    assert capfd.readouterr().out.splitlines()[-2] == f"tested with Consul {VERSION}"
 
 
 @contextlib.contextmanager
@@ -323,4 +323,4 @@ def test_a_package_that_breaks_promises_fails_exactly_their_checks(project, dist
         "test_container_access[take-snapshot-refused]",
         "test_container_access[change-catalog-refused]",
     ]
-    assert "the host has kept its own /etc/motd; to replace it" in capfd.readouterr().out
+    assert "the host has kept its own /etc/motd; to replace it" in unbroken(capfd.readouterr().out)

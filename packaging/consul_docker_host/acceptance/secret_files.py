@@ -64,7 +64,8 @@ def advice(subject: Subject, containers: Iterable[Mapping[str, Any]], fault: str
                 lines.append(f"the deploy creates {directory} for root alone, so mount {path} itself")
             elif path in mounted and not (is_numeric and int(user) == owner):
                 lines.append(
-                    f"only user {owner} can read {path}, as after a deploy; if {container['Name'][1:]} needs it, set"
-                    f' secret_owners = {{ "{path}" = {user if is_numeric else "UID"} }} in [[applications]]'
+                    f"only user {owner} can read {path}, as after a deploy; if {container['Name'][1:]} needs it,"
+                    " add this to its table in [[applications]]:\n"
+                    f'  secret_owners = {{ "{path}" = {user if is_numeric else "UID"} }}'
                 )
     return "".join(f"\n{line}" for line in dict.fromkeys(lines))
