@@ -16,6 +16,8 @@ if not IS_CHECKOUT:
 HOST_PROGRAM = "host_program"
 # The builder adds a function that knows how it was started.
 COMMANDS: list[Callable[[], str]] = [lambda: "./inv" if IS_CHECKOUT else "cdh"]
+# The builder adds a directory in which the modules of the host's program keep their bytecode.
+BYTECODE: list[str] = []
 
 
 def command() -> str:
@@ -26,6 +28,9 @@ def command() -> str:
 def host_module(name: str) -> ModuleType:
     """Import a module of the host's program, without writing bytecode into the payload."""
     former = sys.dont_write_bytecode
+    former_prefix = sys.pycache_prefix
+    if BYTECODE and not (former or former_prefix):
+        sys.pycache_prefix = BYTECODE[-1]
     sys.dont_write_bytecode = former or not sys.pycache_prefix
     try:
         if HOST_PROGRAM not in sys.modules:
@@ -33,6 +38,7 @@ def host_module(name: str) -> ModuleType:
         return importlib.import_module(f"{HOST_PROGRAM}.{name}")
     finally:
         sys.dont_write_bytecode = former
+        sys.pycache_prefix = former_prefix
 
 
 def _import_package(directory: Path) -> None:

@@ -6,6 +6,7 @@ import ast
 import fnmatch
 import importlib
 import re
+import sys
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,6 +16,7 @@ import pytest
 from packaging.requirements import Requirement
 
 from consul_docker_host.core.environment import Environment, declared
+from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from pyinfra_deploy import host_code
 from tests.unit.kit import walk
@@ -129,6 +131,17 @@ def test_host_code_loads_the_modules_that_mypy_sees() -> None:
     assert sorted(declared) == [f"host_program.{name}" for name in host_code.MODULES]
     assert [getattr(host_code, name.rpartition(".")[2]).__name__ for name in declared] == declared
     assert not hasattr(host_code, "agent_config")
+
+
+def test_the_hosts_modules_keep_their_bytecode_in_the_given_directory_and_never_in_the_payload(tmp_path) -> None:
+    program = (
+        "import sys; from pyinfra_deploy import host_code, sources; sources.BYTECODE.append(sys.argv[1]);"
+        "print(host_code.releases.__cached__, sys.pycache_prefix)"
+    )
+    cached, prefix = run([sys.executable, "-c", program, str(tmp_path)], cwd=ROOT).stdout.split()
+    assert Path(cached) in set(tmp_path.rglob("*.pyc"))
+    assert prefix == "None"
+    assert not list((ROOT / "files").rglob("__pycache__"))
 
 
 def test_the_name_packaging_stays_pypi_s() -> None:

@@ -67,15 +67,27 @@ def input_files(work: Workspace) -> Iterator[Path]:
     yield from (work.root / name for name in INPUT_FILES if (work.root / name).exists())
 
 
-def build_key(work: Workspace, *, backend: str, targets: tuple[str, ...], settings: Sequence[Source] = ()) -> str:
-    """Return one key for everything that affects the artefacts: inputs, settings, backend, targets, parsers, clock."""
+def builder_key(work: Workspace) -> str:
+    """Return one key for the names and the content of the builder's own files."""
+    parts: list[bytes | str] = []
+    for path in input_files(work):
+        parts += [str(path).removeprefix(str(work.root)), path.read_bytes()]
+    return content_key(parts)
+
+
+def build_key(
+    work: Workspace, *, backend: str, targets: tuple[str, ...], settings: Sequence[Source] = (), builder: str = ""
+) -> str:
+    """Return one key for everything that affects the artefacts: inputs, settings, backend, targets, parsers, clock.
+
+    ``builder`` is the result of `builder_key`, if the caller has it.
+    """
     parts: list[bytes | str] = [sys.version, os.environ.get("SOURCE_DATE_EPOCH", ""), backend, *targets]
     # `auto` depends on whether fpm is installed, so the fpm that it would use is part of the key.
     parts.append(str(find_fpm() if backend != "nfpm" else None))
     parts += [str(find_validator(name)) for name in PARSER_PROGRAMS]
     parts += [f"{path} {path.stat().st_mtime_ns}" for path in compose_programs()]
-    for path in input_files(work):
-        parts += [str(path.relative_to(work.root)), path.read_bytes()]
+    parts.append(builder or builder_key(work))
     for source in settings:
         parts += [source.name, source.text, json.dumps(source.tables, default=str)]
     return content_key(parts)
@@ -149,15 +161,15 @@ def project_names(work: Workspace, directories: Iterable[str]) -> dict[str, str]
     return {name: repr((os.environ.get(VARIABLE), name_in_env_file(work.project / name))) for name in directories}
 
 
-def input_digests(work: Workspace, settings: Sequence[Source]) -> dict[str, str]:
+def input_digests(work: Workspace, settings: Sequence[Source], *, builder: str = "") -> dict[str, str]:
     """Return the digests of the builder's own files, and of each settings file by its path in the project."""
     files = [path for each in settings if (path := Path(each.name).resolve()).is_file()]
     names = [*map(work.shown, files), *([PROJECT_FILE] if work.own else [])]
-    return {name: _digest_of(work, name) for name in (BUILDER, *names)}
+    return {BUILDER: builder or builder_key(work)} | {name: _digest_of(work, name) for name in names}
 
 
 def _digest_of(work: Workspace, name: str) -> str:
-    return content_key(map(file_digest, input_files(work))) if name == BUILDER else file_digest(work.project / name)
+    return builder_key(work) if name == BUILDER else file_digest(work.project / name)
 
 
 def outdated(work: Workspace) -> str:

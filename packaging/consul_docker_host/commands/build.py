@@ -94,9 +94,10 @@ def build_into(
 
     ``chosen`` are the settings if they have been loaded before.
     """
+    builder = last.builder_key(work)
     mistakes = Mistakes()
     with mistakes.collected():
-        key = last.build_key(work, backend=backend, targets=targets, settings=settings.sources)
+        key = last.build_key(work, backend=backend, targets=targets, settings=settings.sources, builder=builder)
         former = last.last_build(work)
         if former and last.is_current(work, former, key):
             for warning in former.warnings:
@@ -108,7 +109,7 @@ def build_into(
     from consul_docker_host.backends import choose_backend
     from consul_docker_host.build.artefacts import build
 
-    inputs = last.input_digests(work, readable.sources)
+    inputs = last.input_digests(work, readable.sources, builder=builder)
     with mistakes.collected():
         choice = choose_backend(backend)
     with mistakes.collected():

@@ -30,7 +30,7 @@ FORMATS: tuple[Format, ...] = ("deb", "rpm")
 class Description(BaseModel):
     """A closed, frozen table of packages/NAME.toml."""
 
-    model_config = ConfigDict(extra="forbid", frozen=True)
+    model_config = ConfigDict(extra="forbid", frozen=True, defer_build=True)
 
 
 class Dependency(Description):

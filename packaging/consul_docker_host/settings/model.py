@@ -61,7 +61,7 @@ class Fault(NamedTuple):
 class Table(BaseModel):
     """A table of the settings: closed (an unknown key is a mistake) and frozen."""
 
-    model_config = ConfigDict(extra="forbid", frozen=True)
+    model_config = ConfigDict(extra="forbid", frozen=True, defer_build=True)
 
     def faults(self) -> Iterator[Fault]:
         """Yield each broken rule between several keys of this table."""

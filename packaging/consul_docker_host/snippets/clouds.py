@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import functools
 import gzip
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -50,9 +51,15 @@ UNLIMITED = ("NoCloud", "LXD", "Proxmox")
 def sizes(text: str) -> dict[Form, int]:
     """Return the size in bytes of a user data text in each form."""
     data = text.encode()
-    # The level of gzip(1), with which most people compress.
-    packed = gzip.compress(data, compresslevel=6, mtime=0)
+    packed = _gzipped(data)
     return {Form.text: len(data), Form.gzip: len(packed), Form.base64: len(base64.b64encode(packed))}
+
+
+# A build asks twice about each snippet, and the largest has the whole package.
+@functools.lru_cache(maxsize=1)
+def _gzipped(data: bytes) -> bytes:
+    # The level of gzip(1), with which most people compress.
+    return gzip.compress(data, compresslevel=6, mtime=0)
 
 
 def takers(sizes_of_text: Mapping[Form, int]) -> tuple[tuple[str, ...], tuple[str, ...]]:

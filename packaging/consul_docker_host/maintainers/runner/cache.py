@@ -37,7 +37,7 @@ LAB_SECONDS = 120.0
 # NAME-KEY, with what may follow the key: an epoch, a suffix.
 KEYED = re.compile(r"(?P<family>.+)-(?P<key>[0-9a-f]{12,16})(?P<rest>[-.].*)?$")
 # These are never pruned here: they are small, or Docker or their owner prunes them.
-WHOLE = frozenset({"bed", "bin", "engine", "kept", "templates", "verified"})
+WHOLE = frozenset({"bed", "bin", "bytecode", "engine", "kept", "templates", "verified"})
 
 
 class State(StrEnum):
