@@ -77,6 +77,7 @@ def check(host: Guest) -> dict[str, str]:
 
     def has_answer() -> bool:
         links[:] = ask_check(host)
+        print([item for item in links if item["state"] != "ok"])
         return not any("did not answer in time" in item["text"] for item in links)
 
     host.wait_until(has_answer, 60, what="check got its answers in time")
