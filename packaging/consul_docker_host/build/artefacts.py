@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -82,8 +83,10 @@ def build(
         tree = tree_key(plan)
         with fresh_folder(work) as beside:
             with stage(f"validating, and {choice.backend.name} writes {', '.join(targets)}"):
-                artefacts, answers = make_artefacts(work, plans, choice, targets, beside)
-                standalone, notes = make_standalone(work, plan, Path(beside)) if "cloud-init" in targets else ([], [])
+                # These snippets are made while the packages are compressed; the second call returns them.
+                made_once = cache(partial(_standalone_if_wanted, work, plan, targets, Path(beside)))
+                artefacts, answers = make_artefacts(work, plans, choice, targets, beside, meanwhile=made_once)
+                standalone, notes = made_once()
                 artefacts += standalone
                 was_built = former is not None and PACKAGE_SNIPPET in former.outputs
                 is_wanted = "cloud-init" in targets or was_built
@@ -185,12 +188,18 @@ def as_report(
 
 
 def make_artefacts(
-    work: Workspace, plans: Sequence[Plan], choice: Choice, targets: tuple[str, ...], folder: str
+    work: Workspace,
+    plans: Sequence[Plan],
+    choice: Choice,
+    targets: tuple[str, ...],
+    folder: str,
+    *,
+    meanwhile: Callable[[], object] = lambda: None,
 ) -> tuple[list[Artefact], tuple[Answer, ...]]:
     """Write the targets into ``folder``, and return the artefacts and the validators' answers.
 
     The packages are written while the plans are validated, because most builds find no mistake; a mistake ends the
-    programs that write them. The snippets are built from the first plan.
+    programs that write them. The snippets are built from the first plan, and ``meanwhile`` runs after them.
     """
     formats_wanted: list[Format] = [target for target in ("deb", "rpm") if target in targets]
     wanted = [(plan, package_format) for plan in plans for package_format in formats_wanted]
@@ -203,6 +212,7 @@ def make_artefacts(
         try:
             answers = validate_tree(*plans)
             made = list(_cloud_init(work, plans[0], Path(folder))) if "cloud-init" in targets else []
+            meanwhile()
             for job in running:
                 job.result()
         except BaseException:
@@ -234,6 +244,12 @@ def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]
         if name == "inline.yaml":
             cloudinit.write_snippet(text, folder / FORMER_INLINE)
             yield Artefact(name=FORMER_INLINE, source=source, maker="PyYAML; deprecated name of inline.yaml")
+
+
+def _standalone_if_wanted(
+    work: Workspace, plan: Plan, targets: tuple[str, ...], folder: Path
+) -> tuple[list[Artefact], list[str]]:
+    return make_standalone(work, plan, folder) if "cloud-init" in targets else ([], [])
 
 
 def make_standalone(work: Workspace, plan: Plan, folder: Path) -> tuple[list[Artefact], list[str]]:
