@@ -39,4 +39,4 @@ def test_advice_is_given_only_if_the_secret_can_be_the_cause(user, owners, mount
     container = {"Name": "/shop-web-1", "Config": {"User": user}, "Mounts": [{"Source": mounted}]}
     said = secret_files.advice(subject, [container, container], fault)
     assert advice in said
-    assert said.count("the deploy") + said.count("after a deploy") == bool(advice), "one advice for both containers"
+    assert said.count("\n") == bool(advice) + ("only user" in said)
