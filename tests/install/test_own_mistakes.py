@@ -121,7 +121,9 @@ MISTAKES = {
         "depends", {"cdh.toml": '[package]\ndepends = ["jqq"]\n'}, ("cannot be downloaded", "jqq")
     ),
     "a fixed bind_addr": Mistake(
-        "address", consul('bind_addr = "127.0.0.1"'), ("should resolve to 198.51.100.2, but the answer is 127.0.0.1",)
+        "address",
+        consul('bind_addr = "127.0.0.1"'),
+        ("test_consul_starts", "should resolve to 198.51.100.2, but the answer is 127.0.0.1"),
     ),
     "a dnsmasq file that does not parse": Mistake(
         "syntax", dnsmasq("cache-sice=100"), ("check_is_green", "line 1 of /etc/dnsmasq.d/acme.conf")
