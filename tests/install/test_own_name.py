@@ -103,7 +103,10 @@ def test_the_default_package_replaces_the_renamed_one(server, node, installer, d
     else:
         Rpm(server).dnf("install", "--allowerasing", installer.target)
     assert installed(server, distribution.family) == NAME
-    assert not server.file(SITE).exists
+    # As in any upgrade, an edited file stays although the new version lacks it.
+    assert server.file(SITE).text == "edited\n"
+    assert SITE in server.run([NAME, "check"], check=False, seconds=120).stdout
+    server.run(["rm", SITE])
     assert_works(server, node)
 
 
