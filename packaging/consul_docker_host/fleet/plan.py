@@ -153,7 +153,7 @@ def refusals(fleet: Fleet) -> Iterator[Refusal]:
     ill = [seen.compared for name, seen in chosen.items() if fleet.targets[name].is_server]
     if states := bad_names(ill):
         is_down = any(each.state is State.UNREACHABLE for each in ill)
-        remedy = BRING_BACK if is_down else "correct the cause, and repeat the deploy"
+        remedy = f"correct the login or {BRING_BACK}" if is_down else "correct the cause, and repeat the deploy"
         yield Refusal(f"stopped before the first host: {states}", remedy)
     for datacenter in fleet.datacenters:
         servers = fleet.servers(datacenter)

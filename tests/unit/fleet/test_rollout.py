@@ -257,6 +257,8 @@ def test_a_fleet_that_needs_nothing_is_known_by_one_comparison(
 def test_a_server_that_cannot_be_compared_stops_the_deploy_before_any_change(monkeypatch: pytest.MonkeyPatch) -> None:
     one, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING, compared={"s2": State.UNREACHABLE})
     assert (waves, one.stopped[:55]) == ([], "stopped before the first host: s2 is unreachable; 22 ho")
+    # The server may be up, and refuse the login or have an unknown host key.
+    assert one.plan.refusal.remedy.startswith("correct the login or bring the servers back, and repeat the deploy;")
 
 
 def test_a_host_that_others_do_not_see_is_unhealthy(monkeypatch: pytest.MonkeyPatch) -> None:
