@@ -72,6 +72,14 @@ class Inv(Program):
             os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
             sys.exit(PIPE_CLOSED)
 
+    def parse_core(self, argv: list[str] | None) -> None:
+        """Parse the options that do not belong to a task, and leave Python's cache of bytecode on."""
+        was_on = not sys.dont_write_bytecode
+        super().parse_core(argv)
+        # Invoke turns it off. Since uv installs no bytecode, each run would compile all that its task imports.
+        if was_on:
+            sys.dont_write_bytecode = False
+
     def parse_tasks(self) -> None:
         """Parse the tasks and their options; report all mistakes at once."""
         mistakes: list[str] = []

@@ -9,7 +9,7 @@ import pytest
 from consul_docker_host.build import last
 from consul_docker_host.commands.cdh import main
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.core.workspace import ROOT, Workspace
 
 
 @pytest.fixture
@@ -135,3 +135,28 @@ def test_a_file_that_the_snippet_and_the_own_cloud_config_write_is_named(cdh, tm
     code, _, errors = cdh("build.cloud-init", "--set", "docker.dns=daemon", "--user-data", "mine.yaml")
     assert code == 0
     assert re.findall(r"both write (\S+),", errors) == ["/etc/docker/daemon.json"]
+
+
+def run_cached(tmp_path, *options, forbidden=""):
+    """Run a task in a process of its own, and return the names of the files of bytecode that it has left."""
+    cache = tmp_path / "compiled"
+    environment = {
+        "PYTHONPATH": f"{ROOT}/packaging:{ROOT}",
+        "PYTHONPYCACHEPREFIX": str(cache),
+        "PYTHONDONTWRITEBYTECODE": forbidden,
+    }
+    program = "from consul_docker_host.commands.cdh import main; main()"
+    run([sys.executable, "-c", program, *options, "schema"], cwd=tmp_path, env=environment)
+    return {f"{path.parent.name}/{path.name.partition('.')[0]}" for path in cache.rglob("*.pyc")}
+
+
+def test_what_a_task_imports_is_compiled_only_once(tmp_path):
+    assert {"pydantic/main", "settings/model"} <= run_cached(tmp_path)
+
+
+def test_no_bytecode_is_written_where_the_user_forbids_it(tmp_path):
+    assert run_cached(tmp_path, forbidden="1") == set()
+
+
+def test_invokes_option_still_overrides_that(tmp_path):
+    assert "pydantic/main" in run_cached(tmp_path, "--write-pyc", forbidden="1")
