@@ -1,0 +1,63 @@
+"""The answers of host_program/cli/deploy.py on a fake host, as scripts/agent.py prints them."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from http import HTTPStatus
+
+from tests.support.simulation.cluster import Cluster
+from tests.support.simulation.host import Host
+
+SESSION = "00000000-0000-4000-8000-000000000000"
+
+
+@dataclass
+class Agent:
+    """Each method is an action."""
+
+    host: Host
+    cluster: Cluster
+
+    @property
+    def has_leader(self) -> bool:
+        return bool(self.host.role and self.cluster.leader)
+
+    def api(self, path):
+        """Drop an answer with another status, as the hosts of 0.6.0 do."""
+        status, body = self.cluster.get(self.host, path)
+        return json.dumps(body) if status == HTTPStatus.OK else ""
+
+    def itself(self):
+        host = self.host
+        identity = {"node": host.name, "address": host.address, "datacenter": "dc1", "role": host.role or "client"}
+        return json.dumps({**identity, "consul": host.consul.partition("-")[0], "joined": self.has_leader})
+
+    def seen(self, _seconds, *nodes):
+        states = {host.name: "alive" if host.is_up else "has failed" for host in self.cluster.members}
+        names = [node.partition("@")[0] for node in nodes if self.has_leader]
+        return "\n".join(f"{name} {states.get(name, 'is not a member')}" for name in names)
+
+    def lock(self, _key, _name, _seconds, who):
+        if not self.has_leader:
+            return ""
+        if self.cluster.lock:
+            return f"taken {self.cluster.lock}"
+        self.cluster.lock = who
+        return f"held {SESSION}"
+
+    def renew(self, _key, _name, _seconds, _who, session):
+        return f"held {session}" if self.has_leader else "refused No cluster leader 500"
+
+    def destroy(self, _session):
+        if not self.has_leader:
+            return "500"
+        self.cluster.lock = ""
+        return "200"
+
+    def hand_over(self):
+        self.cluster.elect(resigning=self.host)
+        return ""
+
+    def revoke(self):
+        return "revoked" if self.has_leader else "refused No cluster leader 500"

@@ -1,0 +1,127 @@
+"""A fake host, which treats its applications as host_program/applications/ does."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from tests.support.simulation.builds import Application, Build
+from tests.support.simulation.project import MISTYPED
+
+SETTINGS = "/etc/default/consul-docker-host"
+SECRETS = "/etc/consul-docker-host/applications/"
+RECORDS = "/var/lib/consul-docker-host-releases/"
+UPLOADS = "/var/cache/consul-docker-host/"
+# In ``disturbed``, this stands for the agent.
+CONSUL = "consul"
+
+
+class Container(NamedTuple):
+    """What a container is made of; ``secrets`` is the text of the env file."""
+
+    application: Application
+    secrets: str
+
+
+@dataclass(kw_only=True)
+class Host:
+    """A Debian host with Docker; ``containers`` and ``errors`` are by application."""
+
+    name: str
+    address: str
+    is_up: bool = True
+    files: dict[str, bytes] = field(default_factory=dict)
+    unapplied: set[str] = field(default_factory=set)  # the files that were written since the last `apply`
+    build: Build | None = None
+    is_partial: bool = False  # dpkg has unpacked the build, and not configured it
+    installed_at: int = 0
+    consul: str = ""
+    agent_starts: int = 0
+    role: str = ""  # empty until it has joined
+    containers: dict[str, Container] = field(default_factory=dict)
+    errors: dict[str, str] = field(default_factory=dict)  # why the unit has not replaced the containers
+    volumes: set[str] = field(default_factory=set)
+    gone_images: set[str] = field(default_factory=set)
+    disturbed: set[str] = field(default_factory=set)  # what has started or stopped in the present moment
+
+    @property
+    def version(self) -> str:
+        return self.build.version if self.build else ""
+
+    @property
+    def shipped(self) -> dict[str, Application]:
+        return self.build.by_name if self.build else {}
+
+    def copy(self) -> Host:
+        return Host(**{key: each.copy() if isinstance(each, dict | set) else each for key, each in vars(self).items()})
+
+    def read(self, path: str) -> str:
+        return self.files.get(path, b"").decode()
+
+    def write(self, path: str, content: bytes) -> None:
+        self.files[path] = content
+        if path.startswith("/etc/"):
+            self.unapplied.add(path)
+
+    def files_in(self, directory: str) -> dict[str, bytes]:
+        return {path: content for path, content in self.files.items() if path.startswith(directory)}
+
+    def variables(self, path: str) -> dict[str, str]:
+        return dict(re.findall(r'^(\w+)="?(.*?)"?$', self.read(path), re.MULTILINE))
+
+    def selection(self) -> list[str]:
+        return self.variables(SETTINGS).get("APPLICATIONS", "all").replace(",", " ").split()
+
+    def key_problem(self) -> str:
+        unknown = " or ".join(word for word in self.selection() if word not in {"all", "none", *self.shipped})
+        return unknown and f"the package has no application {unknown}; it has {', '.join(self.shipped) or 'none'}"
+
+    def selected(self) -> list[str]:
+        """Return the applications that it is to run. A name that the package lacks stops no other application."""
+        words = [*self.selection(), *(self.containers if self.key_problem() else ())]
+        return sorted(name for name in self.shipped if words == ["all"] or name in words)
+
+    def wanted(self, name: str) -> Container:
+        return Container(self.shipped[name], self.read(f"{SECRETS}{name}.env"))
+
+    def serving(self) -> set[str]:
+        return {
+            name
+            for name, each in self.containers.items()
+            if self.is_up and each.application.works_on(self.name) and f"={MISTYPED}" not in each.secrets
+        }
+
+    def apply(self) -> None:
+        for name in {*self.shipped, *self.containers, *self.errors}:
+            self._run_unit(name)
+        self.unapplied.discard(SETTINGS)
+
+    def repeat_failed_units(self) -> None:
+        """Do what systemd does after a while; each attempt reads the present files."""
+        for name in {*self.errors, *(self.containers.keys() - self.serving())}:
+            self._run_unit(name)
+
+    def restart_agent(self) -> None:
+        self.agent_starts += 1
+        self.disturbed.add(CONSUL)
+
+    def _run_unit(self, name: str) -> None:
+        former = self.containers.get(name)
+        self.errors.pop(name, None)
+        if name not in self.selected():
+            self.containers.pop(name, None)
+        elif error := self._start_error(self.shipped[name]):
+            self.errors[name] = error
+        else:
+            self.containers[name] = self.wanted(name)
+            if self.shipped[name].has_data:
+                self.volumes.add(name)
+        if self.containers.get(name) != former:
+            self.disturbed.add(name)
+
+    def _start_error(self, application: Application) -> str:
+        values = self.variables(f"{SECRETS}{application.name}.env")
+        if missing := [name for name in application.variables if not values.get(name)]:
+            return f"required variable {missing[0]} is missing a value"
+        return f"{application.image}: manifest unknown" if application.image in self.gone_images else ""

@@ -1,0 +1,79 @@
+"""What a team has in its checkout: the build, the inventory and the secrets."""
+
+from __future__ import annotations
+
+import os
+import zlib
+from dataclasses import dataclass
+from pathlib import Path
+
+from tests.support.simulation.builds import PACKAGE, Application, Build
+
+INVENTORY = "fleet.py"
+# An application exits at once if the value of a secret begins with this.
+MISTYPED = "mistyped"
+
+
+@dataclass(kw_only=True)
+class Project:
+    """``placement`` has every host of the inventory with its applications, and ``secrets`` are by application."""
+
+    build: Build
+    servers: tuple[str, ...]
+    placement: dict[str, tuple[str, ...]]
+    secrets: dict[str, dict[str, str]]
+    consul: str = "1.14.11-1"
+
+    def hosts_of(self, application: str) -> list[str]:
+        return [host for host, names in self.placement.items() if application in names]
+
+    def env_file(self, application: str) -> str:
+        return "".join(f"{name}={value}\n" for name, value in self.secrets.get(application, {}).items())
+
+    def data_of(self, host: str) -> dict:
+        return {
+            "cdh_secure_cluster": True,
+            "cdh_protect": True,
+            "cdh_consul": f"consul_{self.consul}_amd64.deb",
+            "cdh_applications": list(self.placement[host]),
+            "cdh_application_secrets": {name: f"secrets/{name}.env" for name in self.secrets},
+            **({"cdh_role": "server"} if host in self.servers else {}),
+        }
+
+    def files(self) -> dict[str, bytes]:
+        servers = [(host, self.data_of(host)) for host in self.placement if host in self.servers]
+        clients = [(host, self.data_of(host)) for host in self.placement if host not in self.servers]
+        tables = "".join(f'[[applications]]\nname = "{name}"\n' for name in self.build.by_name)
+        return {
+            "cdh.toml": f'[package]\nname = "{PACKAGE}"\n{tables}'.encode(),
+            INVENTORY: f"servers = {servers!r}\nclients = {clients!r}\n".encode(),
+            f"consul_{self.consul}_amd64.deb": self.consul.encode(),
+            f"dist/{PACKAGE}_{self.build.version}_all.deb": self.build.deb,
+            **{f"secrets/{name}.env": self.env_file(name).encode() for name in self.secrets},
+        }
+
+
+def first_project(servers: int) -> Project:
+    """Return version 1.0.0, with `shop` on the clients a and b, and `db` on the first of the servers s1, s2 and so on."""
+    names = tuple(f"s{number + 1}" for number in range(servers))
+    db = Application(name="db", tag="1.0.0", has_data=True)
+    shop = Application(name="shop", tag="1.0.0", variables=("API_KEY",))
+    return Project(
+        build=Build(version="1.0.0", applications=(db, shop)),
+        servers=names,
+        placement={**dict.fromkeys(names, ()), "s1": ("db",), "a": ("shop",), "b": ("shop",)},
+        secrets={"shop": {"API_KEY": "secret-0"}},
+    )
+
+
+def write_changes(directory: Path, former: dict[str, bytes], files: dict[str, bytes]) -> None:
+    """Turn a directory with the ``former`` files into one with these."""
+    for name in former.keys() - files.keys():
+        (directory / name).unlink()
+    for name, content in files.items() - former.items():
+        path = directory / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content)
+        path.chmod(0o600)
+        # The deploy caches a package by its path and time, and all histories share one process.
+        os.utime(path, ns=(0, zlib.crc32(content)))

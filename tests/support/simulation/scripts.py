@@ -1,0 +1,249 @@
+"""What the scripts of pyinfra_deploy/scripts/ do and print on a fake host."""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from tests.support.simulation.agent import Agent
+from tests.support.simulation.builds import PACKAGE, sha256
+from tests.support.simulation.check import check_of
+from tests.support.simulation.host import SECRETS, Host
+from tests.support.simulation.world import World
+
+# An interruption before any other script leaves the hosts as one before the next of these does.
+STEPS = {
+    *("make-room.sh", "install.sh", "enter.sh", "apply.sh", "healthy.py"),
+    *("write.sh", "settings-write.sh", "private-write.sh", "releases-write.sh"),
+}
+
+
+class ScriptError(Exception):
+    """A script exits with 1, and prints this on its standard error."""
+
+
+@dataclass
+class Scripts:
+    """Each method is the script or program of its name; ``text_of`` returns the real script that the deploy sends."""
+
+    world: World
+    host: Host
+    stdin: bytes
+    text_of: Callable[[str], str]
+
+    def run(self, name: str, *arguments: str) -> bytes:
+        method = getattr(self, name.replace("-", "_").replace(".", "_"), None)
+        if method is None:
+            raise NotImplementedError(f"the fake host does not know the command {name}")
+        if name in STEPS:
+            self.world.trace.step(self.host, name)
+        output = method(*arguments) or b""
+        if isinstance(output, list):
+            output = "\n".join(output)
+        return output if isinstance(output, bytes) else output.removesuffix("\n").encode() + b"\n"
+
+    # Programs
+
+    def id(self, _option):
+        return "0"
+
+    def set(self, _option):
+        """The first failure always ends a command."""
+
+    def printf(self, _format, mark):
+        return ["", mark]
+
+    def cat(self, direction, path):
+        return self.host.write(path, self.stdin) if direction == ">" else self._content(path)
+
+    def rm(self, _option, *paths):
+        for path in paths:
+            self.host.files.pop(path, None)
+
+    def if_python_sh(self, name, *arguments):
+        return self.run(name, *arguments)
+
+    # Files
+
+    def settings_read_sh(self, path):
+        return self.host.read(path)
+
+    def settings_write_sh(self, path, digest):
+        self.host.write(path, _verified(self.stdin, digest))
+
+    def write_sh(self, path, _mode, _owner, digest):
+        self.host.write(path, _verified(self.stdin, digest))
+
+    def private_write_sh(self, path, _owner):
+        digest, _, content = self.stdin.partition(b"\n")
+        self.host.write(path, _verified(content, digest.decode()))
+
+    def private_state_sh(self):
+        wanted = map(str.split, self.stdin.decode().splitlines())
+        return ["asked", *(path for digest, path in wanted if sha256(self.host.files.get(path, b"")) != digest)]
+
+    def unset_sh(self, path, *names):
+        return [name for name in names if name not in self.host.variables(path)]
+
+    def placed_sh(self, *_paths):
+        return self.host.consul and "group|consul"
+
+    def free_space_sh(self, _directory, _kib):
+        """The disk is never full."""
+
+    def make_room_sh(self, directory, _kib):
+        self.rm("-f", *self.host.files_in(f"{directory}/"))
+
+    def received_sh(self, path, digest):
+        _verified(self._content(path), digest)
+
+    def releases_read_sh(self, directory):
+        names = sorted(path.rpartition("/")[2] for path in self.host.files_in(directory))
+        return [f"{self.host.installed_at} {' '.join(names) or '*'}", self.host.read(f"{directory}/history.json")]
+
+    def releases_write_sh(self, directory, digest, package="", name=""):
+        if package:
+            self.host.write(f"{directory}/{name}", self._content(package))
+        self.host.write(f"{directory}/history.json", _verified(self.stdin, digest))
+        kept = [path for path in self.host.files_in(directory) if path.endswith(".deb")]
+        self.rm("-f", *(path for path in kept if path.rpartition("/")[2].encode() not in self.stdin))
+
+    def _content(self, path):
+        if path not in self.host.files:
+            raise ScriptError(f"{path}: No such file or directory")
+        return self.host.files[path]
+
+    # Packages
+
+    def installed_sh(self, _manager, package):
+        if package == PACKAGE and self.host.is_partial:
+            return ["deb", f"partial {self.host.version}" if "partial" in self.text_of("installed.sh") else ""]
+        return ["deb", {PACKAGE: self.host.version, "consul": self.host.consul}[package]]
+
+    def content_sh(self, _package):
+        return self.host.build and f"deb {sha256(self.host.build.md5sums.encode())}"
+
+    def digests_sh(self, _family, _package):
+        return self.host.build and self.host.build.md5sums
+
+    def pinned_sh(self, _family):
+        """Nobody has pinned Consul."""
+
+    def compose_sh(self):
+        """Compose is installed."""
+
+    def install_sh(self, _family, *arguments):
+        host = self.host
+        content = self._content(arguments[-1])
+        self._configure_pending()
+        if "/consul_" in arguments[-1]:
+            host.consul = content.decode()
+            host.restart_agent()
+            self.world.cluster.elect(resigning=host)
+            return
+        host.build = self.world.builds[content]
+        host.installed_at = int(self.world.now)
+        host.is_partial = True
+        self.world.trace.step(host, "postinst")
+        self._configure_pending()
+
+    def _configure_pending(self):
+        if self.host.is_partial:
+            self.host.is_partial = False
+            self.host.apply()
+
+    # Consul
+
+    def agent_py(self, action, *arguments):
+        method = getattr(Agent(self.host, self.world.cluster), action.replace("-", "_"))
+        return self.host.build and method(*arguments)
+
+    def member_sh(self, _directory):
+        record = json.dumps({"role": self.host.role, "datacenter": "dc1"})
+        return ["asked", self.world.cluster.ca_digest, "complete", record] if self.host.role else "asked"
+
+    def server_sh(self):
+        return ["asked", "server" if self.host.role == "server" else ""]
+
+    def token_sh(self, *options):
+        can_invite = self.host.role == "server" and self.world.cluster.leader
+        return can_invite and ("server" if "--server" in options else "client")
+
+    def enter_sh(self, _directory, action, *_source):
+        role = "server" if action == "init" else self.stdin.decode().strip()
+        if not role:
+            raise ScriptError("the join token is empty")
+        self.world.cluster.join(self.host, role)
+        self.host.apply()
+
+    def started_sh(self):
+        return ["ActiveState=active", f"InvocationID={self.host.agent_starts}"]
+
+    def outdated_sh(self):
+        return json.dumps({"value": []})
+
+    # Applications
+
+    def applied_sh(self, mark, *paths):
+        return ["asked", *(sorted(self.host.unapplied.intersection(paths)) if self.host.build else [mark])]
+
+    def apply_sh(self, _mark):
+        self.host.apply()
+        if problem := self.host.key_problem():
+            raise ScriptError(problem)
+        self.host.unapplied.clear()
+
+    def check_sh(self, _program):
+        return self.host.build and json.dumps(check_of(self.host, self.world.cluster))
+
+    def healthy_py(self, seconds, may, must, _pull):
+        if not self.host.build:
+            raise ScriptError("check: gives no answer -> consul-docker-host check")
+        check = check_of(self.host, self.world.cluster)
+        bad = [
+            f"{line['name']}: {line['text']} -> {line['remedy']}"
+            for line in check["links"]
+            if (line["state"] == "broken" and line["name"] not in json.loads(may))
+            or (line["state"] != "ok" and line["name"] in json.loads(must))
+        ]
+        self.world.now += int(seconds) if bad else 1
+        if bad:
+            raise ScriptError("\n".join(bad))
+        return json.dumps(check)
+
+    def applications_py(self, _source):
+        host = self.host
+        answer = {
+            "started": sorted(host.containers),
+            "data": {name: [f"volume {name}_data"] for name in sorted(host.volumes)},
+            "secrets": {name: self._compare_secrets(name, each) for name, each in json.loads(self.stdin).items()},
+            "index": host.build.index if host.build else [],
+            "built_in": host.build.built_in if host.build else {},
+        }
+        return json.dumps(answer)
+
+    def _compare_secrets(self, name, wanted):
+        values = self.host.variables(f"{SECRETS}{name}.env")
+        digests = {key: sha256(value.encode()) for key, value in values.items()}
+        changed = sorted(key for key in {*digests, *wanted} if digests.get(key) != wanted.get(key))
+        return {"changed": changed, "filled": sorted(key for key, value in values.items() if value)}
+
+    def pull_py(self, _seconds):
+        missing = []
+        for name, project in json.loads(self.stdin).items():
+            image = json.loads(base64.b64decode(project["files"]["compose.yaml"]))["services"]["main"]["image"]
+            if image in self.host.gone_images:
+                missing.append({"application": name, "image": image, "reason": "manifest unknown"})
+        return json.dumps(missing)
+
+    def images_sh(self):
+        images = {name: each.application.image for name, each in self.host.containers.items()}
+        return [f"container {name} {image} sha256:{sha256(image.encode())}" for name, image in images.items()]
+
+
+def _verified(content: bytes, digest: str) -> bytes:
+    if sha256(content) != digest:
+        raise ScriptError("sha256sum: WARNING: 1 computed checksum did NOT match")
+    return content

@@ -1,0 +1,197 @@
+"""Run the real deploy against the fake hosts. Only this file names the deploy's modules."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import functools
+import io
+import json
+import operator
+import pkgutil
+import shlex
+import shutil
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from datetime import datetime
+from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
+
+import gevent
+import pytest
+from gevent.pool import Pool
+from pyinfra.api.exceptions import ConnectError
+from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
+
+from tests.support.releases import export_release
+from tests.support.simulation import shortcuts
+from tests.support.simulation.events import Command, Result
+from tests.support.simulation.modules import OtherModules, our_modules
+from tests.support.simulation.project import INVENTORY
+from tests.support.simulation.scripts import ScriptError, Scripts
+from tests.support.simulation.world import World
+
+DEPLOY_PACKAGES = ("consul_docker_host.fleet", "pyinfra_deploy")
+OLD_COMMIT = "7ab1720e"
+OLD_MODULES = {
+    "drive": "consul_docker_host.fleet.drive",
+    "Asked": "consul_docker_host.fleet.inventory",
+    "Connector": "consul_docker_host.fleet.connector",
+    "Reply": "consul_docker_host.fleet.shell",
+    "DEFAULT": "consul_docker_host.fleet.waves",
+    "BuildError": "consul_docker_host.core.errors",
+    "Invocation": "consul_docker_host.core.invocation",
+    "started_as": "consul_docker_host.core.invocation",
+    "read_project": "pyinfra_deploy.project",
+    "command": "pyinfra_deploy.script",
+    "agent_command": "pyinfra_deploy.script",
+    "text_of": "pyinfra_deploy.script",
+    "one_line": "pyinfra_deploy.script",
+    "content_digest": "pyinfra_deploy.content",
+    "local_packages": "pyinfra_deploy.operations",
+    "host_module": "pyinfra_deploy.sources",
+}
+# The module of each name in the checkout. Add a name here when it moves.
+MODULES = {**OLD_MODULES}
+# Nothing changes while the deploy waits, so a few polls show as much as ninety.
+SLEEP_FACTOR = 46
+
+
+class Deploy:
+    """The deploy of one source tree, with another connector and another clock."""
+
+    def __init__(self, modules: dict[str, str], imported: Callable = contextlib.nullcontext) -> None:
+        self.imported = imported
+        self.world = World()
+        # Importing pyinfra's command line would patch the standard library for all other tests.
+        with imported(), mock.patch("gevent.monkey.patch_all"):
+            self.real = SimpleNamespace(**{name: pkgutil.resolve_name(f"{at}:{name}") for name, at in modules.items()})
+            self.local_files = {
+                each: functools.cache(each) for each in (self.real.content_digest, self.real.local_packages)
+            }
+            self.patches = [*self._patches(), *shortcuts.of_pyinfra()]
+
+    def run(self, command: Command, world: World, directory: Path) -> Result:
+        self.world = world
+        stdout = io.StringIO()
+        stderr = io.StringIO()
+        with (
+            self.imported(),
+            _patched(self.patches),
+            self._as_new_process(directory),
+            contextlib.redirect_stdout(stdout),
+            contextlib.redirect_stderr(stderr),
+        ):
+            code = self._drive(command)
+        if world.trace.errors:
+            raise world.trace.errors[0]
+        return Result(code=code, stdout=stdout.getvalue(), stderr=stderr.getvalue())
+
+    def _drive(self, command: Command) -> int:
+        options = {name: getattr(command, name) for name in ("action", "limit", "to", "allow", "dry", "json")}
+        try:
+            return self.real.drive(self.real.Asked(inventory=INVENTORY, waves=self.real.DEFAULT, **options))
+        except self.real.BuildError as error:
+            sys.stderr.write(f"{error}\n")
+            return 1
+
+    @contextlib.contextmanager
+    def _as_new_process(self, directory: Path) -> Iterator[None]:
+        try:
+            with (
+                contextlib.chdir(directory),
+                self.real.started_as(self.real.Invocation(command="cdh", project=directory)),
+            ):
+                yield
+        finally:
+            sys.modules["pyinfra_cli.util"].PYTHON_CODES.clear()
+            for cached in (self.real.read_project, *self.local_files.values()):
+                cached.cache_clear()
+            for context in (ctx_config, ctx_host, ctx_inventory, ctx_state):
+                context.reset()
+            # gevent drops killed greenlets only when its loop runs.
+            gevent.sleep(0)
+
+    def _patches(self) -> Iterator[shortcuts.Patch]:
+        real = self.real
+        yield real.Connector, "connect", functools.partialmethod(_connect, self)
+        yield real.Connector, "execute", functools.partialmethod(_execute, self)
+        replacements = {
+            **self._clock(),
+            # Hosts take turns, and all that they do until the pool ends counts as simultaneous.
+            Pool: lambda _size: SimpleNamespace(spawn=operator.call, join=lambda: None, kill=self.world.end_moment),
+            # A script travels as its name, which saves quoting and parsing its text.
+            real.command: lambda *words: json.dumps(words),
+            real.agent_command: lambda *words: json.dumps(("agent.py", *words)),
+            real.text_of: str,
+            real.one_line: functools.lru_cache(maxsize=1024)(real.one_line),
+            real.host_module: functools.cache(real.host_module),
+            **self.local_files,
+            **shortcuts.OF_STANDARD_LIBRARY,
+        }
+        modules = [module for name, module in our_modules().items() if name.startswith(DEPLOY_PACKAGES)]
+        yield from shortcuts.wherever_imported(replacements, modules)
+
+    def _clock(self) -> dict:
+        def now() -> float:
+            return self.world.now
+
+        def sleep(seconds: float) -> None:
+            self.world.now += seconds * SLEEP_FACTOR
+
+        class Datetime(datetime):
+            @classmethod
+            def now(cls, tz=None):
+                return datetime.fromtimestamp(now(), tz)
+
+        return {time: SimpleNamespace(monotonic=now, time=now, sleep=sleep), datetime: Datetime}
+
+
+def _connect(connector, deploy: Deploy) -> None:
+    name = connector.host.name
+    if not deploy.world.hosts[name].is_up:
+        raise ConnectError(f"ssh: connect to host {name} port 22: No route to host")
+
+
+def _execute(connector, deploy: Deploy, command, source, **_arguments):
+    world = deploy.world
+    scripts = Scripts(world, world.hosts[connector.host.name], source.read() if source else b"", deploy.real.text_of)
+    lines = (command if isinstance(command, str) else command.get_raw_value()).splitlines()
+    connector.complaint = ""
+    try:
+        return deploy.real.Reply(code=0, stdout=b"".join(scripts.run(*_words(line)) for line in lines), stderr=b"")
+    except ScriptError as error:
+        connector.complaint = str(error)
+        return deploy.real.Reply(code=1, stdout=b"", stderr=str(error).encode())
+    except Exception as error:
+        world.trace.errors.append(error)
+        raise
+
+
+@functools.lru_cache(maxsize=256)
+def _words(line: str) -> list[str]:
+    return json.loads(line) if line.startswith("[") else shlex.split(line)
+
+
+@contextlib.contextmanager
+def _patched(patches: list[shortcuts.Patch]) -> Iterator[None]:
+    with pytest.MonkeyPatch.context() as patcher:
+        for patch in patches:
+            patcher.setattr(*patch)
+        yield
+
+
+@functools.cache
+def current_deploy() -> Deploy:
+    return Deploy(MODULES)
+
+
+@functools.cache
+def old_deploy() -> Deploy:
+    """Return the deploy of 0.6.0. Mark the test with ``needs("history")``."""
+    scratch = tempfile.mkdtemp(prefix="released-deploy-")
+    atexit.register(shutil.rmtree, scratch, ignore_errors=True)
+    return Deploy(OLD_MODULES, OtherModules(export_release(OLD_COMMIT, Path(scratch, "source"))).imported)

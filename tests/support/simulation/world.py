@@ -1,0 +1,66 @@
+"""All that is fake: the hosts, their cluster and the clock, and what they have seen of the running command."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from tests.support.simulation.builds import Build
+from tests.support.simulation.cluster import Cluster
+from tests.support.simulation.host import Host
+
+
+class Moment(NamedTuple):
+    """What hosts have done in parallel: by host, what has started or stopped, and what serves afterwards."""
+
+    disturbed: dict[str, set[str]]
+    serving: dict[str, set[str]]
+
+
+@dataclass
+class Trace:
+    """One command as the hosts see it. ``errors`` are those of the fake, which the deploy would blame on a host."""
+
+    interrupt: int | str = 0
+    steps: list[str] = field(default_factory=list)
+    moments: list[Moment] = field(default_factory=list)
+    errors: list[Exception] = field(default_factory=list)
+
+    def step(self, host: Host, name: str) -> None:
+        """Begin a step that changes a host or waits for it, unless the user presses Ctrl-C now."""
+        self.steps.append(f"{host.name} {name}")
+        if self.interrupt in {len(self.steps), self.steps[-1]}:
+            self.interrupt = 0
+            raise KeyboardInterrupt
+
+
+@dataclass
+class World:
+    """``builds`` are by the content of their debs, and ``now`` is in seconds since 1970."""
+
+    hosts: dict[str, Host] = field(default_factory=dict)
+    cluster: Cluster = field(default_factory=Cluster)
+    builds: dict[bytes, Build] = field(default_factory=dict)
+    now: float = 1_800_000_000.0
+    trace: Trace = field(default_factory=Trace)
+
+    def add_host(self, name: str) -> None:
+        self.hosts[name] = Host(name=name, address=f"192.0.2.{len(self.hosts) + 1}")
+
+    def snapshot(self) -> dict[str, Host]:
+        return {name: host.copy() for name, host in self.hosts.items()}
+
+    def end_moment(self) -> None:
+        disturbed = {name: host.disturbed for name, host in self.hosts.items()}
+        if any(disturbed.values()):
+            self.trace.moments.append(Moment(disturbed, {name: host.serving() for name, host in self.hosts.items()}))
+            for host in self.hosts.values():
+                host.disturbed = set()
+
+    def pass_time(self) -> None:
+        """Let the time between two commands pass."""
+        self.now += 7
+        for host in self.hosts.values():
+            if host.is_up:
+                host.repeat_failed_units()
+            host.disturbed = set()
