@@ -10,9 +10,10 @@ from dataclasses import replace
 from consul_docker_host.core.invocation import command
 from consul_docker_host.fleet.inventory import Asked
 from consul_docker_host.fleet.outcome import Outcome, State
-from consul_docker_host.fleet.plan import Plan
-from consul_docker_host.fleet.risks import Verdict
+from consul_docker_host.fleet.plan import NO_LEADER, Fallback, Plan
+from consul_docker_host.fleet.risks import Verdict, listed
 from consul_docker_host.fleet.waves import DEFAULT
+from pyinfra_deploy.script import printable
 
 INTERRUPTED = "interrupted"
 
@@ -29,8 +30,14 @@ def closing_lines(
     counts = ", ".join(f"{count} {word}" for word, count in Counter(map(word_of, outcomes)).items())
     title = "dry run" if asked.dry else asked.action
     lines = [f"{title} {result}: {counts}", f"next: {next_step(asked, plan, result)}"]
+    if plan.fallback and not plan.refusal:
+        lines.append(f"  {_fallback_step(asked, plan.fallback)}")
     if has_former and not is_ok and asked.action == "deploy":
-        rollback = command_line(replace(asked, action="rollback"), ())
+        # A host outside of this deploy's --limit may have got the release earlier.
+        living = [name for name in plan.inventory if name not in plan.down_servers]
+        limit = ",".join(living) if plan.down_servers else ""
+        is_leaderless = NO_LEADER in asked.allow
+        rollback = command_line(replace(asked, action="rollback", limit=limit), [NO_LEADER] if is_leaderless else [])
         lines.append(f"  or to go back to the former version, run: {rollback}")
     return lines
 
@@ -50,7 +57,8 @@ def next_step(asked: Asked, plan: Plan, result: str) -> str:
     if result == INTERRUPTED:
         return f"to continue with the hosts that still differ, run: {again}"
     if plan.refusal:
-        return plan.refusal.remedy
+        remedy = plan.refusal.remedy.replace("repeat the deploy", f"repeat the {asked.action}")
+        return f"{remedy}; {_fallback_step(asked, plan.fallback)}" if plan.fallback else remedy
     if refused := plan.with_verdict(Verdict.REFUSED):
         allowing = command_line(asked, [*asked.allow, *(risk.subject for risk in refused)])
         return f"correct the cause; or to accept the risk, run: {allowing}"
@@ -59,13 +67,30 @@ def next_step(asked: Asked, plan: Plan, result: str) -> str:
     return after_success(asked, plan, again)
 
 
+def _fallback_step(asked: Asked, fallback: Fallback) -> str:
+    """Return the command for the hosts that can be changed while servers are down, with what it accepts."""
+    allowed = [*asked.allow, *(risk.subject for risk in fallback.risks)]
+    purpose = "to go on with the hosts that can be changed now"
+    if fallback.is_leaderless:
+        allowed.append(NO_LEADER)
+        purpose = "for an urgent change of the clients' applications"
+    if fallback.risks:
+        purpose += f", although {', and '.join(risk.text for risk in fallback.risks)}"
+    return f"or {printable(purpose)}, run: {command_line(replace(asked, limit=','.join(fallback.hosts)), allowed)}"
+
+
 def after_success(asked: Asked, plan: Plan, again: str) -> str:
     """Return what the user should do after a run that has found no fault."""
     if asked.dry and plan.waves:
         return f"to carry out this plan, run: {again}"
+    steps = []
     if asked.action == "rollback" and plan.waves:
-        return "fix or revert the release in your project, because the next deploy installs its package again"
-    return "nothing is left to do"
+        steps.append("fix or revert the release in your project, because the next deploy installs its package again")
+    if plan.left_out:
+        when = " once all servers are back" if plan.down_servers else ""
+        unlimited = command_line(replace(asked, limit=""), ())
+        steps.append(f"--limit has left out {listed(plan.left_out)}; to include every host{when}, run: {unlimited}")
+    return "; ".join(steps) or "nothing is left to do"
 
 
 def command_line(asked: Asked, allowed: Sequence[str]) -> str:

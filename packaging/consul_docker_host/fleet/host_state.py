@@ -17,16 +17,21 @@ from pyinfra_deploy import application_secrets, host_code, operations
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS as KEY
-from pyinfra_deploy.data import applications_of, secret_text, text_of
-from pyinfra_deploy.facts import Check, Installed, IsApplied
+from pyinfra_deploy.data import SETTINGS, applications_of, key_of, secret_text, text_of
+from pyinfra_deploy.facts import SETTINGS_FILE, Check, Installed, IsApplied, RunsServer
 from pyinfra_deploy.host import applied_paths, host_data, must_be_ok, package_name
 from pyinfra_deploy.index import applications_index
 from pyinfra_deploy.plan_facts import FileDigests, Stored, StoredApplications
+from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.script import one_line
 from pyinfra_deploy.secret_owners import ENV_FILE
 
 # By application, the value of each variable.
 Values = dict[str, dict[str, str]]
+# The subjects of differences that never restart Consul.
+_BESIDE_CONSUL = ("registry logins", "Docker Compose 2", "applications with changed files or secrets", "consul's pin")
+# These name each application, so they change when a release adds or removes one.
+_UNITS_WITH_APPLICATIONS = (f"/systemd/system/{NAME}.target", f"/docker.service.d/53-{NAME}-applications.conf")
 
 
 class HostState:
@@ -71,6 +76,8 @@ class HostState:
             lacking=tuple(application_secrets.missing_variables(self.data)),
             packages=tuple(self.packages()),
             keeps_programs=files is not None and self.keeps_programs(files),
+            keeps_consul=self.data["cdh_role"] == "server" and self._keeps_consul(files),
+            upgrades_unmanaged_server=self._upgrades_unmanaged_server(),
         )
 
     def wanted(self) -> Names | None:
@@ -146,11 +153,48 @@ class HostState:
         has_same_files = all(path.startswith(APPLICATIONS) for path in files) and not self.installed.other
         return self.is_settled() and has_same_settings and has_same_files and harmless.issuperset(self.differences)
 
+    def _keeps_consul(self, files: set[str] | None) -> bool:
+        """Return whether only applications, their secrets and their choice are known to change."""
+        harmless = {"package", *_BESIDE_CONSUL, *self._application_secrets()}
+        if all(key_of(line[1:]) == SETTINGS[KEY] for line in self.differences.get(SETTINGS_FILE, ())):
+            harmless.add(SETTINGS_FILE)
+        # A package in a repository cannot be read. If it restarts Consul, the host itself waits for the quorum.
+        has_same_files = all(map(belongs_to_applications, files or ())) and not self.installed.other
+        is_harmless = has_same_files and self._has_same_settings() and harmless.issuperset(self.differences)
+        return is_harmless and self.is_consul_settled()
+
+    def _has_same_settings(self) -> bool:
+        if self.package is None or "package" not in self.differences:
+            return True
+        built_in = self.stored.built_in or known(StoredApplications, _stdin=digests_of({})).built_in
+        return self.package.has_settings(built_in)
+
+    def _application_secrets(self) -> set[str]:
+        return {path for path in application_secrets.files_of(self.data) if not path.startswith("/etc/consul.d/")}
+
+    def _upgrades_unmanaged_server(self) -> bool:
+        has_package = self.installed.version or self.installed.other
+        return "consul" in self.differences and not has_package and bool(known(RunsServer))
+
+    def is_consul_settled(self) -> bool:
+        """Return whether Consul runs with the host's present settings, however the applications are."""
+        if not self.check or not operations.is_consul_current(self.check):
+            return False
+        paths = applied_paths(self.data)
+        own = tuple(path for path in paths if path not in self._application_secrets())
+        # The comparison already has the first answer.
+        return bool(known(IsApplied, paths=paths) or known(IsApplied, paths=own))
+
     def is_settled(self) -> bool:
         """Return whether the host is healthy, and runs with its present settings."""
         is_healthy = operations.is_fine(self.check, self.data["cdh_may_break"], must_be_ok(self.data))
         is_current = operations.is_consul_current(self.check) and known(IsApplied, paths=applied_paths(self.data))
         return is_healthy and bool(is_current)
+
+
+def belongs_to_applications(path: str) -> bool:
+    """Return whether a file of the package changes with its applications, which restarts no Consul."""
+    return path.startswith(APPLICATIONS) or path.endswith(_UNITS_WITH_APPLICATIONS)
 
 
 def chosen_applications(selection: object, shipped: Names, started: Collection[str]) -> Names:

@@ -13,7 +13,7 @@ from consul_docker_host.fleet.quorum import View
 from consul_docker_host.fleet.waves import datacenter_of
 from pyinfra_deploy.applications import CHOOSE
 from pyinfra_deploy.data import PROTECT, applications_of, with_defaults
-from pyinfra_deploy.host import must_be_ok
+from pyinfra_deploy.host import WAIT, must_be_ok
 from pyinfra_deploy.index import applications_index
 from pyinfra_deploy.operations import FINE
 
@@ -32,10 +32,12 @@ class Target:
     applications: Names | None = ()  # None if only its package knows them
     order: Names = ()  # the applications of its package, as cdh.toml lists them
     with_data: Names = ()  # those of them that keep data
+    bootstrap_expect: int = 0
 
 
 def target_of(data: Mapping[str, Any], *, is_chosen: bool) -> Target:
     """Return what a host's data say."""
+    expected = str(data.get("cdh_bootstrap_expect"))
     return Target(
         datacenter=datacenter_of(data),
         is_server=data.get("cdh_role") == "server",
@@ -45,6 +47,7 @@ def target_of(data: Mapping[str, Any], *, is_chosen: bool) -> Target:
         applications=applications_of(data),
         order=order_of(data),
         with_data=tuple(each.name for each in applications_index(data) or () if each.data),
+        bootstrap_expect=int(expected) if expected.isdecimal() else 0,
     )
 
 
@@ -72,6 +75,8 @@ class Observed:
     lacking: Names = ()  # a line for each application that would lack a variable
     packages: tuple[PackageChange, ...] = ()
     keeps_programs: bool = False  # Consul, dnsmasq and the registrar keep running
+    keeps_consul: bool = False  # nothing that is known to change restarts Consul
+    upgrades_unmanaged_server: bool = False  # its running server gets a new Consul before the host has our package
     sees_leader: bool = False
     is_unread: bool = False  # it has the package, but has not told what its applications have
     is_postponed: bool = False  # a server that is done, but for applications that start or stop in a later wave
@@ -91,6 +96,7 @@ class Fleet:
     targets: Mapping[str, Target]
     observed: Mapping[str, Observed]
     views: Mapping[str, View] = field(default_factory=dict)
+    silent_servers: Names = ()  # those outside of --limit that do not answer
     in_catalog: Mapping[Application, Names] = field(default_factory=dict)  # nodes that run what no observed host runs
     is_rollback: bool = False  # an older package is what the user has asked for
     has_begun: bool = False
@@ -147,6 +153,13 @@ class Fleet:
         """Return whether a host changes, but nothing on it starts, restarts or stops."""
         return host in self.changing and self.observed[host].keeps_programs and not self.affected(host)
 
+    def may_restart_consul(self, host: str) -> bool:
+        """Return whether the turn of a host may restart its Consul."""
+        if set(self.steps(host)) <= {WAIT}:
+            return False
+        seen = self.observed[host]
+        return not (seen.keeps_consul or seen.keeps_programs or seen.is_postponed)
+
     @cached_property
     def changing(self) -> dict[str, Target]:
         """The hosts that the deploy still has to change, in the inventory's order."""
@@ -165,6 +178,40 @@ class Fleet:
     def servers(self, datacenter: str) -> Names:
         """Return the servers of a datacenter that --limit does not leave out."""
         return tuple(name for name, each in self.datacenters[datacenter].items() if each.is_server and each.is_chosen)
+
+    def all_servers(self, datacenter: str) -> Names:
+        """Return the servers of a datacenter, also those that --limit leaves out."""
+        return tuple(name for name, each in self.datacenters[datacenter].items() if each.is_server)
+
+    def expected_servers(self, datacenter: str) -> int:
+        """Return how many servers a datacenter has by the inventory."""
+        servers = self.all_servers(datacenter)
+        return max([len(servers), *(self.targets[name].bootstrap_expect for name in servers)])
+
+    def members(self, datacenter: str) -> Names:
+        """Return the servers that see a leader, and those of this deploy that should have told whether they do."""
+        return tuple(
+            name
+            for name in self.all_servers(datacenter)
+            if (self.views[name].leader if name in self.views else self.takes_part(name))
+        )
+
+    def takes_part(self, host: str) -> bool:
+        """Return whether a host is chosen, and has not failed."""
+        return self.targets[host].is_chosen and self.observed[host].compared.is_good
+
+    def is_unreachable(self, host: str) -> bool:
+        """Return whether a host was asked, and has not answered."""
+        seen = self.observed.get(host)
+        return host in self.silent_servers or (seen is not None and seen.compared.state is State.UNREACHABLE)
+
+    def down_servers(self) -> Names:
+        """Return the servers that do not answer, or that see no leader although their cluster has been formed."""
+        formed = {self.targets[name].datacenter for name, view in self.views.items() if view.peers}
+        leaderless = (name for name, view in self.views.items() if not view.leader)
+        outside = {name for name in leaderless if self.targets[name].datacenter in formed}
+        servers = (name for name, target in self.targets.items() if target.is_server)
+        return tuple(name for name in servers if name in outside or self.is_unreachable(name))
 
     def views_of(self, hosts: Iterable[str]) -> dict[str, View]:
         """Return the views of those hosts that have given one."""

@@ -3,22 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import NamedTuple
 
 from consul_docker_host.fleet.hosts import Fleet, Names, PackageChange
 from consul_docker_host.fleet.outcome import State, bad_names
-from consul_docker_host.fleet.quorum import leaderless_servers
+from consul_docker_host.fleet.quorum import FEWEST, leaderless_servers, quorum_of, why_none_to_spare
 from consul_docker_host.fleet.risks import Risk, Verdict, data_on, listed, risks_of
 from consul_docker_host.fleet.schedule import REPAIRS, Wave, after, removal_waves, waves_of
 from pyinfra_deploy.host import INSTALL
 
 # The name for --allow with which clients are changed although their cluster has no leader.
 NO_LEADER = "no-leader"
-BRING_BACK = (
-    "bring the servers back, and repeat the deploy; for an urgent change of clients, name them with --limit, and if the"
-    f" cluster has no leader, add --allow {NO_LEADER}"
+BRING_BACK = "bring the servers back, and repeat the deploy; a server that is gone for good must be replaced"
+_COMPLETE_CLUSTER = (
+    "start or replace the missing servers, and repeat the deploy; consul-docker-host check on a server says how to"
+    " remove one that is gone for good, which the inventory must then no longer count"
 )
 
 
@@ -62,6 +63,15 @@ class Refusal(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Fallback:
+    """The hosts that a deploy can change while servers are down, and what it must be allowed for that."""
+
+    hosts: Names
+    risks: tuple[Risk, ...]
+    is_leaderless: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
     """A deploy before its first change."""
 
@@ -70,6 +80,10 @@ class Plan:
     risks: Mapping[Risk, Verdict] = field(default_factory=dict)
     unknown: Names = ()
     refusal: Refusal | None = None
+    inventory: Names = ()  # all hosts, also those that --limit leaves out
+    left_out: Names = ()
+    down_servers: Names = ()
+    fallback: Fallback | None = None
 
     def with_verdict(self, verdict: Verdict) -> list[Risk]:
         """Return the risks that have this verdict."""
@@ -79,13 +93,51 @@ class Plan:
 def make_plan(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str] = ()) -> Plan:
     """Return the plan of a deploy with these sizes of waves, and these names of --allow."""
     waves = tuple(waves_of(fleet, sizes))
+    refusal = next(refusals(fleet), None)
     return Plan(
         waves=waves,
         changes=tuple(changes_of(fleet, waves)),
         risks={risk: risk.verdict(fleet, allowed) for risk in risks_of(fleet, waves)},
         unknown=tuple(unknown_things(fleet)),
-        refusal=next(refusals(fleet), None),
+        refusal=refusal,
+        left_out=tuple(name for name, target in fleet.targets.items() if not target.is_chosen),
+        inventory=tuple(fleet.targets),
+        down_servers=fleet.down_servers(),
+        fallback=fallback_of(fleet, sizes, allowed) if refusal else None,
     )
+
+
+def fallback_of(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str]) -> Fallback | None:
+    """Return the largest part of a deploy that would not be refused for its servers; None if there is none."""
+    down = fleet.down_servers()
+    chosen = [name for name, target in fleet.targets.items() if target.is_chosen]
+    living = [name for name in chosen if name not in down and not fleet.is_unreachable(name)]
+    if not all(map(fleet.takes_part, living)):
+        return None
+    # A client must not get a newer Consul than its servers have.
+    same = [
+        name
+        for name in living
+        if not any(each.before and each.name == "consul" for each in fleet.observed[name].packages)
+    ]
+    clients = [name for name in same if not fleet.targets[name].is_server]
+    harmless = [name for name in same if name in clients or not fleet.may_restart_consul(name)]
+    for hosts, is_leaderless in ((living, False), (harmless, False), (clients, False), (clients, True)):
+        part = _limited(fleet, hosts, is_leaderless=is_leaderless)
+        if part.changing and not any(refusals(part)):
+            risks = risks_of(part, tuple(waves_of(part, sizes)))
+            refused = tuple(risk for risk in risks if risk.verdict(part, allowed) is Verdict.REFUSED)
+            return Fallback(hosts=tuple(hosts), risks=refused, is_leaderless=is_leaderless)
+    return None
+
+
+def _limited(fleet: Fleet, hosts: Collection[str], *, is_leaderless: bool) -> Fleet:
+    """Return the fleet of a deploy with these hosts as its --limit."""
+    targets = {
+        name: replace(target, is_chosen=name in hosts, needs_leader=target.needs_leader and not is_leaderless)
+        for name, target in fleet.targets.items()
+    }
+    return replace(fleet, targets=targets)
 
 
 def removal_plan(fleet: Fleet, sizes: Sequence[str]) -> Plan:
@@ -137,9 +189,15 @@ def unknown_things(fleet: Fleet) -> Iterator[str]:
             yield f"which applications and data are on {listed(silent)}, because there was no answer"
     unread = [host for host in fleet.changing if INSTALL in fleet.steps(host) and fleet.observed[host].restarts is None]
     if hosts_with_applications := [host for host in unread if fleet.running(host) or fleet.wanted(host)]:
+        package = "former" if fleet.is_rollback else "new"
+        cause = (
+            "the hosts have no record of what one of the two packages contains"
+            if fleet.is_rollback
+            else "the deploy cannot look into a package in a repository"
+        )
         yield (
-            f"which applications the new package changes on {listed(hosts_with_applications)}, and which variables and"
-            " images they need, because the deploy cannot look into a package in a repository"
+            f"which applications the {package} package changes on {listed(hosts_with_applications)}, and which"
+            f" variables and images they need, because {cause}"
         )
 
 
@@ -157,12 +215,44 @@ def refusals(fleet: Fleet) -> Iterator[Refusal]:
         yield Refusal(f"stopped before the first host: {states}", remedy)
     for datacenter in fleet.datacenters:
         servers = fleet.servers(datacenter)
-        if lost := leaderless_servers(fleet.views_of(servers)):
+        leaderless = leaderless_servers(fleet.views_of(fleet.all_servers(datacenter)))
+        if lost := [name for name in leaderless if name in servers]:
             reason = "the cluster has lost its leader; bring back enough servers for it to elect one"
             yield Refusal(f"stopped before the servers: {', '.join(lost)}: {reason}", BRING_BACK)
         elif not servers and has_no_leader(fleet, datacenter):
             reason = "the cluster has no leader, so no host could become healthy"
             yield Refusal(f"stopped before the first host: {reason}", BRING_BACK)
+        elif refusal := _unmanaged_refusal(fleet, datacenter) or restart_refusal(fleet, datacenter):
+            yield refusal
+
+
+def _unmanaged_refusal(fleet: Fleet, datacenter: str) -> Refusal | None:
+    """Return the refusal of a new Consul for running servers that cannot be asked for their quorum."""
+    unmanaged = [name for name in fleet.servers(datacenter) if fleet.observed[name].upgrades_unmanaged_server]
+    if not unmanaged or fleet.expected_servers(datacenter) < FEWEST:
+        return None
+    return Refusal(
+        f"stopped before the first host: a new Consul would restart the running server on {listed(unmanaged)},"
+        " where the deploy cannot check the quorum until the package is installed",
+        'deploy once with cdh_consul = "none" in the inventory, and upgrade Consul with the next deploy',
+    )
+
+
+def restart_refusal(fleet: Fleet, datacenter: str) -> Refusal | None:
+    """Return why the cluster would not bear the turns of its servers; None if it would, or if no Consul restarts."""
+    members = fleet.members(datacenter)
+    views = fleet.views_of(members)
+    restarting = [name for name in members if fleet.may_restart_consul(name)]
+    if not restarting or not views:
+        return None
+    expected = fleet.expected_servers(datacenter)
+    # These have their turns first, and the quorum is checked again after them.
+    if returning := [name for name in fleet.servers(datacenter) if name in fleet.changing and name not in members]:
+        reason = why_none_to_spare(list(views.values()), expected, len(returning))
+    else:
+        reason = quorum_of(list(views.values()), len(members), expected)
+    first = min(restarting, key=lambda name: name in views and views[name].is_leader)
+    return Refusal(f"stopped before server {first}: {reason}", _COMPLETE_CLUSTER) if reason else None
 
 
 def has_no_leader(fleet: Fleet, datacenter: str) -> bool:

@@ -4,11 +4,17 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from consul_docker_host.fleet.session import Session
 from pyinfra_deploy.facts import Api
+from pyinfra_deploy.script import one_line
+
+# The smallest cluster that keeps its quorum without one server.
+FEWEST = 3
+# The status of a member that gossip reaches.
+_ALIVE = 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,6 +30,9 @@ class View:
     peers: int
     voters: int
     healthy: bool | None
+    address: str = ""  # its own, without a port
+    down: tuple[str, ...] = ()  # the Raft addresses of the voters that are unhealthy
+    unseen: tuple[str, ...] = ()  # those of the peers of which neither the autopilot nor gossip tells it anything
 
 
 def leaderless_servers(views: Mapping[str, View]) -> list[str]:
@@ -45,31 +54,88 @@ def view_of(opened: Session, host: Any) -> View:
         except ValueError:
             return None
 
-    leader, peers, own, pilot = (
-        answer(path) for path in ("status/leader", "status/peers", "agent/self", "operator/autopilot/health")
-    )
-    address = str(((own or {}).get("Member") or {}).get("Addr", "?"))
-    listed = pilot.get("Servers") if isinstance(pilot, dict) else None
-    return View(
-        leader=leader or "",
-        is_leader=bool(leader) and str(leader).rpartition(":")[0].strip("[]") == address,
-        peers=len(peers or ()),
-        voters=len(peers or ()) if listed is None else sum(1 for server in listed if server.get("Voter")),
-        healthy=bool(pilot.get("Healthy")) if isinstance(pilot, dict) else None,
-    )
+    leader = str(answer("status/leader") or "")
+    peers = answer("status/peers") or ()
+    address = str(((answer("agent/self") or {}).get("Member") or {}).get("Addr", "?"))
+    is_leader = _without_port(leader) == address
+    view = View(leader=leader, is_leader=is_leader, peers=len(peers), voters=len(peers), healthy=None, address=address)
+    if not leader:
+        return view
+    # Hosts up to 0.6.0 drop the first report if it says "unhealthy", because its status then is 429.
+    if report := answer("operator/autopilot/health") or answer("operator/autopilot/state"):
+        return _with_autopilot(view, report)
+    return _with_gossip(view, peers, answer("agent/members") or ())
 
 
-def quorum_of(views: Sequence[View], servers: int) -> str:
-    """Return why the cluster could not survive the restart of one server; empty if it could.
+def _with_autopilot(view: View, report: Mapping[str, Any]) -> View:
+    """Add either report of https://developer.hashicorp.com/consul/api-docs/operator/autopilot to a view."""
+    listed = report.get("Servers") or ()
+    servers = listed.values() if isinstance(listed, dict) else listed
+    voters = [each for each in servers if each.get("Voter") or each.get("Status") in {"leader", "voter"}]
+    down = tuple(str(each.get("Address")) for each in voters if each.get("Healthy") is False)
+    return replace(view, voters=len(voters), healthy=bool(report.get("Healthy")), down=down)
 
-    Every server of the inventory must be present: of three, one may restart while the other two vote.
+
+def _with_gossip(view: View, peers: Sequence[str], members: Sequence[Mapping[str, Any]]) -> View:
+    """Add to a view what the list of members says of the peers; ACLs may hide some members."""
+    servers = [each for each in members if (each.get("Tags") or {}).get("role") == "consul"]
+    known = {each.get("Addr") for each in servers}
+    failed = known - {each.get("Addr") for each in servers if each.get("Status") == _ALIVE}
+    down = tuple(peer for peer in peers if _without_port(peer) in failed)
+    return replace(view, down=down, unseen=tuple(peer for peer in peers if _without_port(peer) not in known))
+
+
+def _without_port(address: str) -> str:
+    return address.rpartition(":")[0].strip("[]")
+
+
+def quorum_of(views: Sequence[View], servers: int, expected: int = 0) -> str:
+    """Return why the whole cluster could not survive the restart of one server; empty if it could.
+
+    ``servers`` have been asked for their views, and the inventory describes a cluster of ``expected`` servers.
     """
+    return why_unsettled(views, servers) or why_none_to_spare(views, expected)
+
+
+def why_leaderless(views: Sequence[View]) -> str:
+    """Return why not even an application can be changed on a server; empty if it can."""
+    return "" if any(view.leader for view in views) else "no server that answers has a leader"
+
+
+def why_unsettled(views: Sequence[View], servers: int) -> str:
+    """Return why the servers that were asked are not all healthy voters; other servers may be down."""
     if len(views) < servers:
         return f"{servers - len(views)} of {servers} servers cannot be reached"
     if len({view.leader for view in views}) != 1 or not views[0].leader:
         return "the servers do not agree on a leader"
-    if any(view.healthy is False for view in views):
+    asked = {view.address for view in views}
+    if ill := sorted({peer for view in views for peer in view.down if _without_port(peer) in asked}):
+        return f"Consul reports {one_line(', '.join(ill))} as unhealthy"
+    if any(view.healthy is False and not view.down for view in views):
         return "the autopilot reports the servers as unhealthy"
     if (voters := min(view.voters for view in views)) < servers:
         return f"only {voters} of {servers} servers vote"
     return ""
+
+
+def why_none_to_spare(views: Sequence[View], expected: int, returning: int = 0) -> str:
+    """Return why a restart would leave too few voters, even after ``returning`` servers are repaired or added.
+
+    A cluster of one or two servers never has one to spare, and must be upgraded nevertheless.
+    """
+    peers = max(view.peers for view in views)
+    # Autopilot may have removed a dead server from the peers, but it never gets from three to one.
+    size = max(peers, expected)
+    if peers == 1 or size < FEWEST:
+        return ""
+    asked = {view.address for view in views}
+    unseen = set(views[0].unseen).intersection(*(view.unseen for view in views))
+    missing = {peer for peer in unseen if _without_port(peer) not in asked}.union(*(view.down for view in views))
+    voters = min(view.voters for view in views)
+    healthy = voters - len(missing)
+    if healthy + returning - 1 > max(voters, FEWEST) // 2:
+        return ""
+    reason = (
+        f"a restart of Consul would cost the cluster its quorum: only {healthy} of {size} servers are healthy voters"
+    )
+    return f"{reason} (missing: {one_line(', '.join(sorted(missing)))})" if missing else reason

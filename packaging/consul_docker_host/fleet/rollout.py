@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial, reduce
 from typing import Any
 
 from consul_docker_host.fleet.cluster import NoTokenError, invited
@@ -16,10 +17,18 @@ from consul_docker_host.fleet.hosts import Fleet, Names, Observed, target_of
 from consul_docker_host.fleet.observation import Observer, has_other_package, with_catalog, with_other_hosts
 from consul_docker_host.fleet.outcome import Outcome, State, bad_names
 from consul_docker_host.fleet.placement import names_on
-from consul_docker_host.fleet.plan import Plan, make_plan, removal_plan
+from consul_docker_host.fleet.plan import Plan, fallback_of, make_plan, removal_plan, restart_refusal
 from consul_docker_host.fleet.plan_report import plan_lines, risk_lines
 from consul_docker_host.fleet.preparation import prepare_hosts
-from consul_docker_host.fleet.quorum import View, leaderless_servers, quorum_of, view_of
+from consul_docker_host.fleet.quorum import (
+    FEWEST,
+    View,
+    leaderless_servers,
+    quorum_of,
+    view_of,
+    why_leaderless,
+    why_unsettled,
+)
 from consul_docker_host.fleet.risks import Risk, Verdict, last_instances
 from consul_docker_host.fleet.schedule import Kind, Wave, after, count_of, removal_waves, waves_of
 from consul_docker_host.fleet.session import Tell, ask, run_steps, silent
@@ -31,6 +40,8 @@ from pyinfra_deploy.host import APPLY, INSTALL
 from pyinfra_deploy.operations import UPLOADED
 
 QUORUM_SECONDS = 90.0
+# A server that has just returned votes within this time: it must be stable for 10 s, and autopilot looks every 10 s.
+_VOTE_SECONDS = 25.0
 # For so long the servers' views are as good as new ones, unless a host has been changed.
 FRESH_SECONDS = 5.0
 FIRST = "the first host"
@@ -69,6 +80,7 @@ class Rollout:
     pending: list[Wave] = field(init=False, default_factory=list)
     uploaded: dict[str, str] = field(init=False, default_factory=dict)
     fresh_until: float = field(init=False, default=0.0)
+    _just_asked: frozenset[str] = field(init=False, default=frozenset())
 
     def __post_init__(self) -> None:
         everyone = {**self.everyone, **self.hosts}
@@ -101,6 +113,7 @@ class Rollout:
         if not all(needs_nothing(each.compared) for each in observed.values()):
             return False
         self.record(observed)
+        self._ask_other_servers()
         self.make_plan()
         self.check_plan()
         return True
@@ -145,10 +158,39 @@ class Rollout:
         self.tell("", "look for the applications on the other hosts")
         self.fleet = with_catalog(with_other_hosts(self.fleet, everyone), everyone)
         self.tell("", f"ask the servers for their leader, for up to {QUORUM_SECONDS:g} s")
+        self._ask_other_servers()
         for datacenter in self.fleet.datacenters:
-            if servers := {name: everyone[name] for name in servers_to_ask(self.fleet, datacenter)}:
-                self.note_views(self.settled_views(servers))
+            self._observe_servers(datacenter)
         self.tell("", "")
+
+    def _ask_other_servers(self) -> None:
+        """Ask the servers that --limit leaves out, on which the quorum and the advised commands depend."""
+        others = [name for name, target in self.fleet.targets.items() if target.is_server and not target.is_chosen]
+        self._ask_views([name for name in others if not self.fleet.is_unreachable(name)])
+        self.fleet = replace(self.fleet, silent_servers=tuple(name for name in others if name not in self.fleet.views))
+
+    def _observe_servers(self, datacenter: str) -> None:
+        """Ask for the servers' views; wait for an election or a new voter, unless the deploy is refused anyway."""
+        servers = servers_to_ask(self.fleet, datacenter)
+        if not servers or not all(map(self.fleet.takes_part, self.fleet.servers(datacenter))):
+            self._ask_views(servers)
+            return
+        self.note_views(self.settled_views(self._data_of(servers)))
+        deadline = time.monotonic() + min(_VOTE_SECONDS, QUORUM_SECONDS)
+        while restart_refusal(self.fleet, datacenter) and time.monotonic() < deadline:
+            self.tell("", f"wait until the cluster can spare a server, for up to {_VOTE_SECONDS:g} s")
+            time.sleep(1)
+            self._ask_views(
+                [name for name in self.fleet.all_servers(datacenter) if not self.fleet.is_unreachable(name)]
+            )
+
+    def _ask_views(self, servers: Sequence[str]) -> None:
+        if servers:
+            self.note_views(ask(self._data_of(servers), view_of, silent)[0])
+
+    def _data_of(self, names: Sequence[str]) -> Hosts:
+        everyone = {**self.everyone, **self.hosts}
+        return {name: everyone[name] for name in names}
 
     def make_plan(self) -> None:
         """Make the plan, and show it."""
@@ -191,14 +233,40 @@ class Rollout:
 
     def await_quorums(self) -> None:
         """Wait until the servers bear the next wave; another leader may change which wave that is."""
-        leaders = leaders_of(self.fleet)
-        for servers in self.pending[0].quorums_before:
-            is_fresh = time.monotonic() < self.fresh_until
-            views = self.fleet.views_of(servers) if is_fresh else {}
-            reason, _ = self.settled_quorum({name: self.hosts[name] for name in servers}, views)
-            halt_before(self.pending[0].name, reason)
-        if leaders != leaders_of(self.fleet):
-            self.plan_again()
+        checked = None
+        while checked != self.pending[0]:
+            checked = self.pending[0]
+            before = leaders_of(self.fleet), self.fleet.down_servers()
+            self._await_servers(checked)
+            if before != (leaders_of(self.fleet), self.fleet.down_servers()):
+                self.plan_again()
+
+    def _await_servers(self, wave: Wave) -> None:
+        """Wait for what a wave needs of the servers, or stop."""
+        for servers in wave.leaders_before:
+            reason, _ = self._await_views(self._data_of(servers), self._fresh_views(servers), why_leaderless)
+            halt_before(wave.name, reason)
+        for servers in wave.quorums_before:
+            self._await_hidden_vote(servers)
+            reason, _ = self.settled_quorum(self._data_of(servers), self._fresh_views(servers))
+            halt_before(wave.name, reason)
+        # A server that was outside the cluster may have a vote to lose by now.
+        down = self.fleet.down_servers()
+        self._ask_views([name for name in wave.hosts if name in down])
+
+    def _await_hidden_vote(self, servers: Names) -> None:
+        """Give the server of the last turn the time to get its vote back, if no token may read who votes."""
+        views = self.fleet.views_of(servers).values()
+        is_hidden = all(view.healthy is None for view in views)
+        has_changed = any(name in self.done and self.done[name].changed for name in servers)
+        if is_hidden and has_changed and max([len(servers), *(view.peers for view in views)]) >= FEWEST:
+            self.tell("", f"wait {_VOTE_SECONDS:g} s for the last server's vote, which only operator:read would show")
+            time.sleep(min(_VOTE_SECONDS, QUORUM_SECONDS))
+
+    def _fresh_views(self, servers: Names) -> dict[str, View]:
+        """Return the servers' views, if each of them has just given one."""
+        is_fresh = time.monotonic() < self.fresh_until and self._just_asked.issuperset(servers)
+        return self.fleet.views_of(servers) if is_fresh else {}
 
     def wave(self, names: Sequence[str], title: str) -> list[Outcome]:
         """Deploy to these hosts in parallel."""
@@ -251,6 +319,7 @@ class Rollout:
         """Note the result of a wave, and stop unless the deploy may continue."""
         failed = [outcome for outcome in outcomes if not outcome.is_good]
         self.fleet = after(self.fleet, wave, [outcome.host for outcome in outcomes if outcome.is_good])
+        self._note_down_servers(failed)
         if failed and wave.kind is Kind.SERVERS:
             raise HaltError(f"stopped at {wave.name}")
         if not is_sound(outcomes):
@@ -265,9 +334,21 @@ class Rollout:
             self.plan_again()
         # The quorum was healthy before a member's turn, and stays so if its agent has not stopped.
         if wave.quorum_after and not (wave.quorums_before and outcomes[0].has_same_agent):
-            reason, _ = self.settled_quorum({name: self.hosts[name] for name in wave.quorum_after})
+            why_not = partial(why_unsettled, servers=len(wave.quorum_after))
+            reason, _ = self._await_views(self._data_of(wave.quorum_after), None, why_not)
             if reason:
                 raise HaltError(f"stopped after the servers: {reason}")
+
+    def _note_down_servers(self, failed: Sequence[Outcome]) -> None:
+        """Note for the last lines which servers are down after a wave, and how to go on if the wave has met one."""
+        lost = [outcome for outcome in failed if outcome.state is State.UNREACHABLE]
+        fleet = reduce(Fleet.with_failed, lost, self.fleet)
+        down = fleet.down_servers()
+        # The views do not show yet what the loss of a server means for a restart of the others.
+        is_unsure = lost and any(map(fleet.may_restart_consul, fleet.views))
+        may_go_on = any(outcome.host in down for outcome in failed) and not is_unsure and not self.is_removal
+        fallback = fallback_of(fleet, self.sizes, self.allowed) if may_go_on else None
+        self.plan = replace(self.plan, down_servers=down, fallback=fallback)
 
     def give_up_order(self, wave: Sequence[Outcome], left: Sequence[str]) -> list[str]:
         """Return the hosts to deploy to before a failed wave is repeated, if the order of cdh.toml may be wrong."""
@@ -306,16 +387,24 @@ class Rollout:
             time.sleep(1)
 
     def settled_quorum(self, servers: Hosts, views: Mapping[str, View] | None = None) -> tuple[str, str]:
-        """Wait until these servers are a healthy quorum; return why they are not, empty if they are, and the leader.
+        """Wait until the cluster of these servers bears a restart; return why not, empty if it does, and the leader.
 
         ``views`` are answers that the servers have just given.
         """
+        datacenters = {target.datacenter for name, target in self.fleet.targets.items() if name in servers}
+        expected = max(map(self.fleet.expected_servers, datacenters), default=0)
+        return self._await_views(servers, views, partial(quorum_of, servers=len(servers), expected=expected))
+
+    def _await_views(
+        self, servers: Hosts, views: Mapping[str, View] | None, why_not: Callable[[Sequence[View]], str]
+    ) -> tuple[str, str]:
+        """Ask the servers until ``why_not`` finds no fault in their views; return its last answer, and the leader."""
         deadline = time.monotonic() + QUORUM_SECONDS
         step = f"wait until the servers are a healthy quorum, for up to {QUORUM_SECONDS:g} s"
         self.tell("", step)
         while True:
             views = views or ask(servers, view_of, silent)[0]
-            reason = quorum_of(list(views.values()), len(servers))
+            reason = why_not(list(views.values()))
             if not reason or time.monotonic() > deadline:
                 self.note_views(views)
                 self.tell("", "")
@@ -327,6 +416,7 @@ class Rollout:
     def note_views(self, views: Mapping[str, View]) -> None:
         """Take these answers as the servers' present views."""
         self.fleet = replace(self.fleet, views={**self.fleet.views, **views})
+        self._just_asked = frozenset(views)
         self.fresh_until = time.monotonic() + FRESH_SECONDS
 
     def stop(self, reason: str) -> bool:
@@ -369,11 +459,12 @@ def servers_to_ask(fleet: Fleet, datacenter: str) -> Names:
     """Return the servers whose views the plan needs: the chosen ones if one changes, others if no leader is seen."""
     hosts = fleet.datacenters[datacenter]
     if chosen := fleet.servers(datacenter):
-        are_usable = all(fleet.observed[name].compared.is_good for name in chosen)
-        return chosen if are_usable and any(name in fleet.changing for name in chosen) else ()
+        is_needed = any(name in fleet.changing or fleet.is_unreachable(name) for name in chosen)
+        return tuple(filter(fleet.takes_part, chosen)) if is_needed else ()
     has_leader = any(seen.sees_leader for name, seen in fleet.observed.items() if name in hosts)
     is_needed = any(target.needs_leader for name, target in fleet.changing.items() if name in hosts)
-    return tuple(name for name, target in hosts.items() if target.is_server) if is_needed and not has_leader else ()
+    answering = tuple(name for name in fleet.all_servers(datacenter) if not fleet.is_unreachable(name))
+    return answering if is_needed and not has_leader else ()
 
 
 def leaders_of(fleet: Fleet) -> set[str]:

@@ -41,7 +41,8 @@ class Wave:
     title: str
     hosts: Names
     interim: Mapping[str, Names] = field(default_factory=dict)  # by server, its applications until a second turn
-    quorums_before: tuple[Names, ...] = ()  # each group of servers must be a healthy quorum first
+    quorums_before: tuple[Names, ...] = ()  # each group of servers must bear the restart of one first
+    leaders_before: tuple[Names, ...] = ()  # each group of servers must have a leader first
     quorum_after: Names = ()
 
 
@@ -102,33 +103,41 @@ def awaited_clients(fleet: Fleet, servers: Sequence[str], clients: Sequence[str]
 def servers_wave(fleet: Fleet, waiting: Sequence[str], turns: Sequence[str]) -> Wave | None:
     """Return the next turn of servers, one datacenter after the other.
 
-    In a running cluster servers follow one at a time, the leader last, each once the quorum is healthy; those outside
-    the quorum come first. Without a cluster all form it together, because one could not elect a leader, unless one
-    starts it with `init`.
+    In a running cluster servers follow one at a time, the leader last; those outside the quorum come first. Without a
+    cluster all form it together, because one could not elect a leader, unless one starts it with `init`.
     """
     if not waiting:
         return None
     datacenter = fleet.targets[waiting[0]].datacenter
     servers = fleet.servers(datacenter)
     left = [name for name in servers if name in waiting]
-    views = fleet.views_of(servers)
+    has_leader = any(view.leader for view in fleet.views_of(fleet.all_servers(datacenter)).values())
+    has_peers = any(view.peers for view in fleet.views_of(servers).values())
     if first := next((name for name in left if INIT in fleet.steps(name)), ""):
         wave = single_server(first, f"server {first}, to start the cluster")
-    elif not any(view.leader for view in views.values()):
+    elif not has_leader and not has_peers:
         wave = Wave(kind=Kind.SERVERS, name="the servers", title="servers, to form a cluster", hosts=tuple(left))
     else:
-        # A server that answers but sees no leader has no vote to lose: it is new, or the last deploy stopped at it.
-        members = tuple(name for name in servers if name not in views or views[name].leader)
-        outside = [name for name in left if name not in members]
-        leader = next((name for name, view in views.items() if view.is_leader), "")
-        name = fleet.placement.ready(outside or servers_in_order(left, leader))[0]
-        wave = replace(
-            single_server(name, f"server {name}"),
-            quorums_before=() if outside else (members,),
-            quorum_after=servers if len(left) == 1 else (),
-        )
+        wave = _turn_in_cluster(fleet, datacenter, left)
     interim = {name: interim_applications(fleet, name, turns) for name in wave.hosts}
     return replace(wave, interim={name: each for name, each in interim.items() if set(each) != fleet.wanted(name)})
+
+
+def _turn_in_cluster(fleet: Fleet, datacenter: str, left: Sequence[str]) -> Wave:
+    """Return the turn of one of these servers, with what it needs of the running cluster."""
+    members = fleet.members(datacenter)
+    # A server that answers but sees no leader has no vote to lose: it is new, or the last deploy stopped at it.
+    outside = [name for name in left if name not in members]
+    leader = next((name for name, view in fleet.views_of(members).items() if view.is_leader), "")
+    name = fleet.placement.ready(outside or servers_in_order(left, leader))[0]
+    wave = single_server(name, f"server {name}")
+    if not outside and not fleet.may_restart_consul(name):
+        return replace(wave, leaders_before=(members,))
+    return replace(
+        wave,
+        quorums_before=() if outside else (members,),
+        quorum_after=fleet.servers(datacenter) if len(left) == 1 else (),
+    )
 
 
 def single_server(name: str, title: str) -> Wave:
@@ -189,12 +198,12 @@ def with_quiet_hosts(fleet: Fleet, last: Wave | None) -> Wave | None:
 
 
 def with_quorums_of_quiet_servers(fleet: Fleet, wave: Wave, waiting: Sequence[str]) -> Wave:
-    """Return the first wave with the quorums of servers that change without a turn, so that a fault is found early."""
+    """Return the first wave, which needs a leader of the servers that change without a turn, to find a fault early."""
     changing = dict.fromkeys(target.datacenter for target in fleet.changing.values() if target.is_server)
     quiet = [each for each in changing if not any(fleet.targets[name].datacenter == each for name in waiting)]
     if fleet.has_begun or not quiet:
         return wave
-    return replace(wave, quorums_before=(*wave.quorums_before, *map(fleet.servers, quiet)))
+    return replace(wave, leaders_before=(*wave.leaders_before, *map(fleet.servers, quiet)))
 
 
 def removal_waves(fleet: Fleet, sizes: Sequence[str]) -> Iterator[Wave]:

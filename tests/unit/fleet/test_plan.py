@@ -7,6 +7,8 @@ import json
 
 import pytest
 
+from consul_docker_host.fleet.host_state import belongs_to_applications
+from consul_docker_host.fleet.new_package import NewPackage
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.plan_report import plan_as_json
 from consul_docker_host.fleet.risks import Code
@@ -15,6 +17,7 @@ from consul_docker_host.fleet.session import silent
 from pyinfra_deploy.check_report import with_code
 from pyinfra_deploy.content import content_digest, files_in
 from pyinfra_deploy.host import consul_docker_host
+from pyinfra_deploy.operations import with_block
 from tests.install import compose_kit
 from tests.unit.fleet import test_rollout
 
@@ -193,3 +196,32 @@ def test_a_host_that_has_the_package_but_no_python_is_unknown(host):
     hosts = {"a": host(["db"]), "b": host([], cdh_applications=["db"])}
     hosts["a"]["fake_responses"] |= {"applications.py": [], "check.sh": []}
     assert planned(hosts)[1][-1] == "unknown: which applications and data are on a, because there was no answer"
+
+
+@pytest.mark.parametrize(
+    ("change", "may_restart"),
+    [
+        ({"differing": [f"{SHIPPED}/shop.variables"]}, False),
+        ({"stored": SECRET}, False),
+        ({"cdh_applications": ["db", "shop"]}, False),
+        ({"links": [JOINED, {"name": "application", "state": "broken", "text": "shop: has exited"}]}, False),
+        ({"links": [JOINED, {"name": "consul", "state": "warn", "text": "its program was replaced"}]}, True),
+        ({"differing": ["/etc/consul.d/own.hcl"]}, True),
+        ({"stored": {"built_in": {"address": "169.254.1.2"}}}, True),
+        ({"cdh_applications": ["db", "shop"], "cdh_node_name": "other"}, True),
+        ({"cdh_consul": "1.22.7"}, True),
+    ],
+)
+def test_a_servers_consul_may_restart_if_more_than_applications_change(host, change, may_restart):
+    data = host(["db"], version="1.0.0", cdh_role="server", **change)
+    data["fake_responses"]["settings-read.sh"] = with_block('APPLICATIONS="db"', ['ROLE="server"']).splitlines()
+    fleet = planned({"a": data})[0].fleet
+    assert (list(fleet.changing), fleet.may_restart_consul("@fake/a")) == (["@fake/a"], may_restart)
+
+
+def test_an_added_application_changes_nothing_that_may_restart_consul(package, tmp_path):
+    compose_kit.write_files(tmp_path, FILES)
+    paths = compose_kit.build(tmp_path, "1.0.0", ["db"]), package
+    former, new = (NewPackage(path=path, files=dict(files_in(path, "deb"))) for path in paths)
+    assert [path for path in new.differing(former.digests["md5"]) if not belongs_to_applications(path)] == []
+    assert new.has_settings(former.built_in)

@@ -254,7 +254,8 @@ def test_the_quorum_holds(plans):
                 machine = case.machines[host]
                 servers = hosts_of(case, machine.datacenter, lambda each: each.is_server and each.is_chosen)
                 if machine.is_server:
-                    assert (wave.hosts, tuple(servers) in wave.quorums_before) == ((host,), True), seed
+                    whole = hosts_of(case, machine.datacenter, lambda each: each.is_server)
+                    assert (wave.hosts, tuple(whole) in wave.quorums_before) == ((host,), True), seed
                 else:
                     assert restarted.issuperset(servers), seed
             restarted |= {*wave.hosts}

@@ -34,6 +34,8 @@ INCOMPLETE = "nodes reported success"
 # Consul's answer for an endpoint that the package blocks.
 FORBIDDEN = 403
 BLOCKED = "blocked by agent configuration"
+# Consul sends its report on unhealthy servers with this status. Its rate limits use the same one, without JSON.
+UNHEALTHY = 429
 TOKEN = re.compile("[!-~]*")
 # https://pkg.go.dev/github.com/hashicorp/serf/serf#MemberStatus
 STATES = {1: "alive", 2: "is leaving the cluster", 3: "has left the cluster"}
@@ -57,7 +59,7 @@ class Agent:
     def read(self, path: str) -> Any:
         """Return an answer that the host's own token may read; None if it may not, or if the agent does not answer."""
         answer = api.ask(self.host, path, token=self.own)
-        return answer.value if answer.is_ok else None
+        return answer.value if answer.is_ok or answer.status == UNHEALTHY else None
 
     def lock(self, key: str = "", session: str = "") -> Lock:
         """Return a lock with the operator's rights."""
