@@ -1,0 +1,146 @@
+"""The state machine that chooses the events of a fleet's life."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import TYPE_CHECKING
+
+from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
+
+from tests.support.simulation.history import Event
+from tests.support.simulation.project import MISTYPED
+
+if TYPE_CHECKING:
+    from tests.support.simulation.search import Search
+
+NAMES = ("shop", "blog", "wiki", "db")
+VARIABLES = ("API_KEY", "PAY_KEY")
+# A host takes about so many steps in a deploy.
+STEPS_OF_HOST = 9
+
+
+class FleetLife(RuleBasedStateMachine):
+    """Hypothesis chooses the rules. Their details are weighted, because most days of a team are ordinary ones."""
+
+    def __init__(self, search: Search) -> None:
+        super().__init__()
+        self.search = search
+
+    @initialize()
+    def first_deploy(self):
+        # Hypothesis repeats parts of earlier examples, which would spend the events on equal histories.
+        self.random = Random(f"{self.search.seed} {self.search.count}")  # noqa: S311 - not a secret
+        self.fleet = self.search.begin(servers=self.random.choice((1, 1, 3)))
+        self.project = self.fleet.project
+        self.has_colleague = self._chance(0.3)
+
+    @rule()
+    def good_release(self):
+        self._edit("release", self._application())
+
+    @rule()
+    def bad_release(self):
+        name = self._application()
+        self._edit("release", name, fails_on=self.random.choice(["*", *self.project.hosts_of(name)]))
+
+    @rule()
+    def add_or_remove_application(self):
+        name = self.random.choice(NAMES)
+        if name not in self.project.build.by_name:
+            self._edit("add_application", name, self._placement(name), has_data=name == "db")
+        elif len(self.project.build.applications) > 1:
+            self._edit("remove_application", name)
+
+    @rule()
+    def rename_or_move_application(self):
+        name = self._application()
+        if name != "db" and self._chance(0.5):
+            self._edit("rename_application", name, self.random.choice(NAMES[:-1]))
+        else:
+            self._edit("move_application", name, self._placement(name))
+
+    @rule()
+    def change_secret_or_variable(self):
+        for name, values in list(self.project.secrets.items()):
+            if self._chance(0.3):
+                self._edit("rename_variable", name, next(each for each in VARIABLES if each not in values))
+            else:
+                self._edit("change_secret", name, mistyped=self._chance(0.5))
+
+    @rule()
+    def upgrade_consul_or_add_host(self):
+        if self._chance(0.6):
+            self._edit("upgrade_consul")
+        else:
+            self._edit("add_host", "c", self._application())
+
+    @rule()
+    def host_goes_down(self):
+        self._happen("host_down", self._hosts(1))
+
+    @rule()
+    def deploy_or_status(self):
+        if self._chance(0.3):
+            self._happen("status")
+        else:
+            self._command("deploy")
+
+    @rule()
+    def rollback(self):
+        versions = [build.version for build in self.fleet.world.builds.values()]
+        self._command("rollback", to=self._chance(0.15) and self.random.choice(versions))
+
+    def _edit(self, event: str, *arguments, **options) -> None:
+        if not self._happen(event, *arguments, **options) or self._chance(0.25):
+            return
+        if self._chance(0.2):
+            self._happen("deploy", limit=self._hosts(1))
+        self._command("deploy")
+        if self._chance(0.3):
+            self.rollback()
+        self._repair()
+
+    def _command(self, action: str, **options) -> None:
+        self._happen(
+            action,
+            **options,
+            limit=self._limit(),
+            dry=self._chance(0.08),
+            old=self.has_colleague and self._chance(0.3),
+            interrupt=self._chance(0.2) and self.random.randint(1, STEPS_OF_HOST * len(self.fleet.hosts)),
+        )
+        while (offers := self.fleet.advice()) and self._chance(0.5):
+            self._happen("follow_advice", self.random.randrange(len(offers)))
+        for name, host in self.fleet.hosts.items():
+            if not host.is_up and self._chance(0.4):
+                self._happen("host_up", name)
+
+    def _repair(self) -> None:
+        """Fix most mistakes in the project, or no later deploy would succeed."""
+        for each in self.project.build.applications:
+            if each.fails_on and self._chance(0.7):
+                self._happen("release", each.name)
+            if MISTYPED in self.project.env_file(each.name) and self._chance(0.7):
+                self._happen("change_secret", each.name)
+
+    def _happen(self, event: str, *arguments, **options) -> bool:
+        return self.search.happen(Event(event, arguments, {key: value for key, value in options.items() if value}))
+
+    def _limit(self) -> str:
+        living = [name for name, host in self.fleet.hosts.items() if host.is_up]
+        if len(living) < len(self.fleet.hosts) and self._chance(0.5):
+            return ",".join(living)
+        return self._hosts(self.random.randint(1, 2)) if self._chance(0.12) else ""
+
+    def _application(self) -> str:
+        applications = self.project.build.applications
+        return self.random.choices(applications, [1 if each.has_data else 3 for each in applications])[0].name
+
+    def _placement(self, name: str) -> str:
+        return self._hosts(1 if name == "db" else self.random.choice((1, 2, 2, 3)))
+
+    def _hosts(self, count: int) -> str:
+        return ",".join(sorted(self.random.sample(list(self.project.placement), count)))
+
+    def _chance(self, probability: float) -> bool:
+        return self.random.random() < probability

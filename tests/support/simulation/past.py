@@ -1,0 +1,86 @@
+"""What somebody who has watched the hosts knows of their releases. The deploy's own record is never read."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from tests.support.simulation.host import SECRETS, Host
+from tests.support.simulation.run import Run
+
+
+@dataclass
+class Past:
+    """Each mapping is by version. ``failed`` and ``abandoned`` have the hosts that can know it."""
+
+    served: dict[str, list[dict[str, Host]]] = field(default_factory=dict)  # the hosts, whenever all have served it
+    failed: dict[str, set[str]] = field(default_factory=dict)
+    abandoned: dict[str, set[str]] = field(default_factory=dict)
+    # The last version that a deploy has brought to all hosts, while only deploys that all hosts saw have followed.
+    good: str = ""
+    has_failed_by_secret: bool = False  # the last deploy has changed nothing else on hosts that served
+    has_colleague: bool = False  # 0.6.0 has run a command
+
+    def note(self, run: Run) -> None:
+        """Learn from a command."""
+        self.has_colleague |= run.command.old
+        if run.does("deploy"):
+            self._note_serving(run.before)
+            self._note_failures(run)
+            self._note_serving(run.after)
+            self._note_good(run)
+        elif run.does("rollback"):
+            self._note_rollback(run)
+
+    def _note_serving(self, hosts: dict[str, Host]) -> None:
+        if version := served_version(hosts):
+            self.served.setdefault(version, []).append(hosts)
+            self.abandoned.pop(version, None)
+            if not any(_has_crashed(host) for host in hosts.values() if host.version == version):
+                self.failed.pop(version, None)
+
+    def _note_failures(self, run: Run) -> None:
+        unhealthy = {each["host"] for each in run.result.report["hosts"] if each["state"] == "unhealthy"}
+        for name in unhealthy.intersection(run.installed_on):
+            host = run.after[name]
+            if _has_crashed(host) and host.version not in self.served and run.result.code == 1:
+                self.failed[host.version] = {name} if run.command.old else run.answering
+
+    def _note_good(self, run: Run) -> None:
+        is_seen = not run.command.old and run.answering == set(run.after)
+        changed = {what for _, what in run.changes() if not any(what in host.shipped for host in run.after.values())}
+        is_secret = bool(changed) and all(what.startswith(SECRETS) for what in changed)
+        was_good = bool(self.good) and served_version(run.before) == self.good
+        self.has_failed_by_secret = is_seen and was_good and is_secret and run.result.code == 1
+        if is_seen and run.result.code == 0 and not run.command.limit:
+            self.good = served_version(run.after)
+        elif not is_seen or {served_version(run.before), served_version(run.after)} - {"", self.good}:
+            self.good = ""
+
+    def _note_rollback(self, run: Run) -> None:
+        self.good = ""
+        self.has_failed_by_secret = False
+        for name in run.installed_on:
+            if order_of(left := run.before[name].version) > order_of(run.target):
+                self.abandoned[left] = {name} if run.command.old else run.answering
+        # Somebody has asked for this version, so repeating the rollback may finish it.
+        if run.command.to or run.command.old:
+            self.failed.pop(run.target, None)
+            self.abandoned.pop(run.target, None)
+        if version := served_version(run.after):
+            self.served.setdefault(version, []).append(run.after)
+
+
+def served_version(hosts: dict[str, Host]) -> str:
+    """Return the version with which all hosts that are up, and not blank, serve; empty if there is none."""
+    used = [host for host in hosts.values() if host.is_up and host.build]
+    is_well = all(host.serving() >= set(host.selected()) and not host.is_partial for host in used)
+    return used[0].version if is_well and len({host.version for host in used}) == 1 else ""
+
+
+def order_of(version: str) -> list[int]:
+    """Return the sort key of a version."""
+    return [int(part) for part in version.split(".") if part]
+
+
+def _has_crashed(host: Host) -> bool:
+    return not all(each.application.works_on(host.name) for each in host.containers.values())

@@ -1,0 +1,211 @@
+"""What must hold after every command. Each rule yields its violations."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+
+from tests.support.simulation.builds import PACKAGE
+from tests.support.simulation.cluster import Cluster
+from tests.support.simulation.events import Command
+from tests.support.simulation.host import CONSUL, SECRETS, Container, Host
+from tests.support.simulation.past import Past
+from tests.support.simulation.project import Project
+from tests.support.simulation.run import INTERRUPTED, Run
+
+Violations = Iterator[str]
+RULES: list[Callable[[Run, Context], Violations]] = []
+
+
+@dataclass(frozen=True, kw_only=True)
+class Context:
+    """What a rule knows beside the run; ``probe`` runs a further command."""
+
+    project: Project
+    cluster: Cluster
+    past: Past
+    probe: Callable[[Command], Run]
+    promise: str = ""  # the words with which the ``former`` run has offered this command
+    former: Run | None = None
+
+
+def rule(function):
+    RULES.append(function)
+    return function
+
+
+@rule
+def refusal_and_dry_run_change_nothing(run: Run, _: Context) -> Violations:
+    if not run.does("deploy") and not run.does("rollback"):
+        yield from (f"{what} has changed on {host}" for host, what in run.changes(with_records=True))
+
+
+@rule
+def plan_names_every_change(run: Run, _: Context) -> Violations:
+    named = set()
+    for turn in run.turns:
+        subjects = [line.partition(": ")[0] for line in turn["differences"]]
+        subjects += [each["name"].replace(PACKAGE, "package") for each in (*turn["packages"], *turn["applications"])]
+        named |= {(turn["host"], each) for each in subjects}
+    yield from (f"{what} has changed on {host}" for host, what in run.changes() - named)
+
+
+@rule
+def quorum_holds(run: Run, context: Context) -> Violations:
+    peers = [name for name, host in run.before.items() if host.role == "server"]
+    for moment in run.moments if len(peers) >= 3 else ():
+        restarted = {name for name in peers if CONSUL in moment.disturbed[name]}
+        if restarted and len(run.answering.intersection(peers) - restarted) < context.cluster.quorum:
+            yield f"Consul has restarted on {sorted(restarted)}"
+
+
+@rule
+def lock_is_released(_: Run, context: Context) -> Violations:
+    if context.cluster.lock:
+        yield "the lock is still held"
+
+
+@rule
+def application_on_two_hosts_keeps_serving(run: Run, _: Context) -> Violations:
+    staying = {name for host in run.after.values() if host.is_up for name in host.containers}
+    for name in staying.difference(run.command.allow):
+        if sum(name in host.serving() for host in run.before.values()) < 2:
+            continue
+        for moment in run.moments:
+            if not any(name in moment.serving[host] - moment.disturbed[host] for host in run.after):
+                yield f"{name} has served on no host"
+
+
+@rule
+def ok_means_as_the_inventory_says(run: Run, context: Context) -> Violations:
+    if run.does("deploy") and run.result.code == 0:
+        yield from (f"{name} differs" for name in run.chosen if not _is_as_wanted(run.after[name], context.project))
+
+
+@rule
+def status_is_true(run: Run, context: Context) -> Violations:
+    for row in run.result.report["hosts"] if run.command.action == "status" else ():
+        host = run.after[row["host"]]
+        if host.is_up and not host.is_partial and row["version"] != host.version:
+            yield f"{host.name} has {host.version}, not {row['version']}"
+        if run.result.code == 0 and not _is_as_wanted(host, context.project):
+            yield f"{host.name} differs"
+
+
+@rule
+def rollback_avoids_failed_release(run: Run, context: Context) -> Violations:
+    if _chooses(run) and run.answering & context.past.failed.get(run.target, set()):
+        yield f"it has chosen {run.target}"
+
+
+@rule
+def rollback_avoids_abandoned_release(run: Run, context: Context) -> Violations:
+    if _chooses(run) and run.answering & context.past.abandoned.get(run.target, set()):
+        yield f"it has chosen {run.target}"
+
+
+@rule
+def rollback_undoes_unfinished_release(run: Run, context: Context) -> Violations:
+    good = context.past.good
+    versions = {host.version for host in run.before.values() if host.is_up and host.build}
+    is_asked = run.command.action == "rollback" and not run.command.to and run.answering.issuperset(run.chosen)
+    if is_asked and good in versions and len(versions) > 1 and run.target != good:
+        yield f"it has chosen {run.target or 'nothing'}, not {good}"
+
+
+@rule
+def rollback_keeps_release_after_wrong_secret(run: Run, context: Context) -> Violations:
+    if _chooses(run) and context.past.has_failed_by_secret and run.installed_on:
+        yield f"it has installed {run.target}"
+
+
+@rule
+def rollback_selects_only_shipped_applications(run: Run, _: Context) -> Violations:
+    yield from (f"{host.name}: {host.key_problem()}" for host in _rolled_back(run) if host.key_problem())
+
+
+@rule
+def rollback_refuses_what_cannot_start(run: Run, _: Context) -> Violations:
+    yield from (f"{host.name}: {error}" for host in _rolled_back(run) for error in host.errors.values())
+
+
+@rule
+def rollback_keeps_secrets_and_data(run: Run, _: Context) -> Violations:
+    if not run.does("rollback"):
+        return
+    yield from (f"{what} has changed on {host}" for host, what in run.changes() if what.startswith(SECRETS))
+    in_use = {name for host in run.before.values() for name in host.volumes.intersection(host.containers)}
+    for host in run.after.values():
+        former = run.before[host.name]
+        started = host.containers.keys() - {*former.containers, *former.selected(), *run.command.allow}
+        yield from (f"{name} has started on {host.name} with other data" for name in started & in_use)
+
+
+@rule
+def ok_means_rolled_back(run: Run, context: Context) -> Violations:
+    if not run.does("rollback") or run.result.code:
+        return
+    for host in (run.after[name] for name in run.chosen if run.after[name].build):
+        running = {name: host.containers[name].application for name in host.serving()}
+        if host.version != run.target or running != {name: host.shipped[name] for name in host.selected()}:
+            yield f"{host.name} does not serve {run.target}"
+        # Which applications the target has run on a host is known only from a record.
+        earlier = [hosts.get(host.name) for hosts in context.past.served.get(run.target, ())]
+        if earlier and all(earlier) and not context.past.has_colleague:
+            always = set.intersection(*(each.serving() for each in earlier))
+            missing = always - {*running, *run.before[host.name].shipped}
+            yield from (f"{name} has not returned to {host.name}" for name in missing)
+
+
+@rule
+def offered_command_keeps_its_promise(run: Run, context: Context) -> Violations:
+    promise = context.promise
+    former = context.former
+    if "carry out this plan" in promise and (run.is_refused or run.turns != former.turns):
+        yield "the plan is not carried out"
+    if "accept the risk" in promise and run.is_refused:
+        yield "the accepted risk is refused"
+    if ("can be changed now" in promise or "urgent change" in promise) and run.is_refused:
+        yield "the remaining hosts are refused"
+    if "go back to the former version" in promise and run.target in {"", context.project.build.version}:
+        yield "there is no former version"
+    if promise.startswith("next: to continue") and run.is_refused and not run.refused_risks:
+        yield "the interrupted command does not continue"
+
+
+@rule
+def nothing_left_is_true(run: Run, context: Context) -> Violations:
+    if run.does("deploy") and "nothing is left to do" in run.result.stderr:
+        yield from (f"{name} differs" for name, host in run.after.items() if not _is_as_wanted(host, context.project))
+
+
+@rule
+def next_plan_is_empty(run: Run, context: Context) -> Violations:
+    if run.does("deploy") and run.result.code == 0 and run.turns:
+        again = context.probe(replace(run.command, dry=True, interrupt=0))
+        if again.turns or again.result.code:
+            yield f"the next dry run says: {again.turns or again.stopped}"
+
+
+@rule
+def repeated_rollback_changes_nothing(run: Run, context: Context) -> Violations:
+    if run.does("rollback") and run.result.code == 0 and run.turns:
+        again = context.probe(replace(run.command, interrupt=0))
+        if again.changes() or again.result.code:
+            yield f"the second rollback ends with {again.result.code}, and changes {sorted(again.changes())}"
+
+
+def _chooses(run: Run) -> bool:
+    return run.command.action == "rollback" and not run.command.to and not run.is_refused
+
+
+def _rolled_back(run: Run) -> list[Host]:
+    is_complete = run.does("rollback") and run.result.code != INTERRUPTED
+    return [run.after[name] for name in run.installed_on if is_complete]
+
+
+def _is_as_wanted(host: Host, project: Project) -> bool:
+    names = project.placement[host.name]
+    wanted = {name: Container(project.build.by_name[name], project.env_file(name)) for name in names}
+    has_packages = (host.build, host.consul, host.is_partial) == (project.build, project.consul, False)
+    return has_packages and bool(host.role) and host.containers == wanted and host.serving() == set(names)
