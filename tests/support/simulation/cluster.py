@@ -80,7 +80,7 @@ class Cluster:
                 return HTTPStatus.OK, {"Healthy": self.is_healthy, "Servers": servers}
             case ["catalog", "services"]:
                 (name,) = re.findall(r'== "(.*)"', query)
-                return HTTPStatus.OK, {name: [] for host in self.members if name in host.containers}
+                return HTTPStatus.OK, {name: []} if any(name in host.containers for host in self.members) else {}
             case ["catalog", "service", name]:
                 return HTTPStatus.OK, [{"Node": host.name} for host in self.members if name in host.containers]
         raise NotImplementedError(path)

@@ -54,7 +54,7 @@ class Project:
 
 
 def first_project(servers: int) -> Project:
-    """Return version 1.0.0, with `shop` on the clients a and b, and `db` on the first of the servers s1, s2 and so on."""
+    """Return version 1.0.0, with `shop` on the clients a and b, and `db` on the server s1."""
     names = tuple(f"s{number + 1}" for number in range(servers))
     db = Application(name="db", tag="1.0.0", has_data=True)
     shop = Application(name="shop", tag="1.0.0", variables=("API_KEY",))

@@ -206,6 +206,8 @@ def _rolled_back(run: Run) -> list[Host]:
 
 def _is_as_wanted(host: Host, project: Project) -> bool:
     names = project.placement[host.name]
-    wanted = {name: Container(project.build.by_name[name], project.env_file(name)) for name in names}
+    # An env file that the inventory does not name is the host's own.
+    secrets = {name: project.env_file(name) or host.read(f"{SECRETS}{name}.env") for name in names}
+    wanted = {name: Container(project.build.by_name[name], secrets[name]) for name in names}
     has_packages = (host.build, host.consul, host.is_partial) == (project.build, project.consul, False)
     return has_packages and bool(host.role) and host.containers == wanted and host.serving() == set(names)

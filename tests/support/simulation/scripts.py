@@ -50,7 +50,7 @@ class Scripts:
         return "0"
 
     def set(self, _option):
-        """The first failure always ends a command."""
+        """Do nothing, because the first failure always ends a command."""
 
     def printf(self, _format, mark):
         return ["", mark]
@@ -91,7 +91,7 @@ class Scripts:
         return self.host.consul and "group|consul"
 
     def free_space_sh(self, _directory, _kib):
-        """The disk is never full."""
+        """Succeed, because the disk is never full."""
 
     def make_room_sh(self, directory, _kib):
         self.rm("-f", *self.host.files_in(f"{directory}/"))
