@@ -10,7 +10,7 @@ from pyinfra.context import host
 
 from pyinfra_deploy import operations
 from pyinfra_deploy.comparison import known
-from pyinfra_deploy.data import APPLICATIONS, SETTINGS, applications_of, key_of, settings_lines
+from pyinfra_deploy.data import APPLICATIONS, NOT_SET, SETTINGS, applications_of, key_of, settings_lines
 from pyinfra_deploy.facts import Check, LacksCompose
 
 CHOOSE, COMPOSE = "Choose the applications", "Install Docker Compose"
@@ -28,10 +28,15 @@ def note_states() -> None:
 
 def choose(data: Mapping[str, Any]) -> list[OperationMeta]:
     """Add the step that writes only this key; the others follow the installation, because they name its files."""
+    return [] if data[APPLICATIONS] in NOT_SET else [write_choice(data)]
+
+
+def write_choice(data: Mapping[str, Any]) -> OperationMeta:
+    """Add the step that writes the line of cdh_applications, or removes it."""
     key = SETTINGS[APPLICATIONS]
     lines = tuple(line for line in settings_lines(data) if key_of(line) == key)
     kept = tuple(sorted(operations.OWN_KEYS - {key}))
-    return [operations.settings_block(lines=lines, kept=kept, name=CHOOSE)] if lines else []
+    return operations.settings_block(lines=lines, kept=kept, name=CHOOSE)
 
 
 def add_compose(data: Mapping[str, Any], family: str) -> None:

@@ -17,6 +17,7 @@ from pyinfra.context import host
 from pyinfra_deploy.unknown import ForeignOutputError
 
 KEPT = "consul_docker_host_answers"
+_WAITING = "consul_docker_host_questions"
 Question = tuple[type[FactBase[Any]], Mapping[str, Any]]
 
 
@@ -49,12 +50,20 @@ class _Unlogged(list[str]):
         return "(hidden)"
 
 
+def ask_with_next(questions: Sequence[Question]) -> None:
+    """Add these facts to those that the host is next asked for at once, so that they cost no round trip."""
+    host.connector_data.setdefault(_WAITING, []).extend(questions)
+
+
 def ask_at_once(questions: Sequence[Question]) -> None:
     """Ask the host for these facts, unless steps run already; ``known`` returns the answers."""
     if host.state.is_executing:
         return
     kept = host.connector_data.setdefault(KEPT, {})
-    questions = [each for each in questions if key_of(*each) not in kept]
+    wanted = {key_of(*each): each for each in (*questions, *host.connector_data.pop(_WAITING, ()))}
+    questions = [each for key, each in wanted.items() if key not in kept]
+    if not questions:
+        return
     commands = tuple(str(fact().command(**arguments)) for fact, arguments in questions)
     outputs = host.get_fact(SeveralOutputs, commands=commands)
     # After a lost connection there are no outputs, and whoever needs a fact asks again and learns of it.

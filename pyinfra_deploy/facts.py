@@ -31,6 +31,7 @@ class Installed:
     other: str = ""
     other_version: str = ""
     kept: tuple[str, ...] = ()
+    partial: str = ""  # the version that dpkg has begun to install
 
 
 class InstalledPackage(FactBase[Installed]):
@@ -49,6 +50,8 @@ class InstalledPackage(FactBase[Installed]):
         match version.split():
             case ["other", other, its_version]:
                 return Installed(family=family, version="", is_zypper=is_zypper, other=other, other_version=its_version)
+            case ["partial", its_version]:
+                return Installed(family=family, version="", partial=script.one_line(its_version))
         kept = tuple(line.removeprefix("kept ") for line in output[2:] if line.startswith("kept "))
         return Installed(family=family, version=version, is_zypper=is_zypper, kept=kept)
 

@@ -217,6 +217,8 @@ def note_new_version(have: Installed, version: str, package_name: str) -> None:
     """Report the change of version, with both names if the package replaces another one."""
     if have.other:
         note_difference("package", f"{have.other} {have.other_version} -> {package_name} {version}")
+    elif have.partial:
+        note_difference("package", f"{have.partial} (partly installed) -> {version}")
     else:
         note_difference("package", f"{have.version or 'not installed'} -> {version}")
 
@@ -483,9 +485,9 @@ def host_changed() -> bool:
 def remove(purge: bool = False, manager: str = "", package_name: str = NAME) -> Commands:
     """Remove the package, or the one that the host has in its place; keep its dependencies, Consul and Docker."""
     have = installed(manager, package_name)
-    if not have.version and not have.other:
+    if not (have.version or have.other or have.partial):
         host.noop(f"{package_name} is not installed")
         return
-    note_difference("package", f"{have.version or have.other_version} -> not installed")
+    note_difference("package", f"{have.version or have.other_version or have.partial} -> not installed")
     action = "purge" if purge else "remove"
     yield run_script("remove.sh", have.family, action, have.other or package_name, _timeout=INSTALL_SECONDS)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict, dataclass, fields, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Any
@@ -17,8 +17,10 @@ from pyinfra_deploy.comparison import Question, ask_at_once, known
 from pyinfra_deploy.facts import Content, InstalledPackage
 from pyinfra_deploy.host import package_name
 from pyinfra_deploy.repository import NAME
+from pyinfra_deploy.revision import Build, Record, record_in
 
 DIRECTORY = f"/var/lib/{NAME}-releases"
+RECORD = f"{DIRECTORY}/revision.json"
 FILE = re.compile(r"[0-9a-f]{64}\.(deb|rpm)")
 # A host keeps so many packages that have served, and remembers so many other deploys.
 KEPT_PACKAGES = 5
@@ -31,7 +33,7 @@ class Result(StrEnum):
     SERVED = "served"
     FAILED = "failed"  # on this host
     STOPPED = "stopped"  # at another host
-    UNFINISHED = "unfinished"  # it still runs, or was interrupted
+    UNFINISHED = "unfinished"  # it still runs, was interrupted, or has left out hosts
     FOUND = "found"  # no recorded deploy has installed the package
 
 
@@ -58,6 +60,16 @@ class Release:
         """The version without the revision that only the rpm has."""
         return self.version.removesuffix("-1")
 
+    @property
+    def build(self) -> Build:
+        """What a revision calls it."""
+        return Build(name=self.name, number=self.number, digests={self.family: self.digest} if self.digest else {})
+
+    @property
+    def has_served(self) -> bool:
+        """Whether it has served, which a package that was merely found is taken to have."""
+        return self.result in {Result.SERVED, Result.FOUND}
+
     def is_same(self, other: Release | None) -> bool:
         """Return whether another one is the same build; the digests of a deb and an rpm cannot be compared."""
         if other is None or (self.name, self.number) != (other.name, other.number):
@@ -72,6 +84,8 @@ class History:
     family: str
     recorded: tuple[Release, ...] = ()
     installed: Release | None = None
+    partial: str = ""  # the version whose installation has not ended
+    record: Record = field(default_factory=Record)
 
     @property
     def releases(self) -> tuple[Release, ...]:
@@ -86,6 +100,20 @@ class History:
         """The latest entry of the installed package."""
         return next((each for each in reversed(self.releases) if each.is_same(self.installed)), None)
 
+    @property
+    def last_time(self) -> str:
+        """The time of the last entry."""
+        return self.releases[-1].time if self.releases else ""
+
+    @property
+    def has_package(self) -> bool:
+        """Whether a package is installed, at least partly."""
+        return bool(self.installed or self.partial)
+
+    def has(self, build: Build) -> bool:
+        """Return whether this build is installed."""
+        return self.installed is not None and build.is_same(self.installed.build)
+
 
 def pruned(releases: tuple[Release, ...], installed: Release | None) -> tuple[Release, ...]:
     """Return what a host keeps. Only a package that has served pushes out another one that has."""
@@ -95,7 +123,7 @@ def pruned(releases: tuple[Release, ...], installed: Release | None) -> tuple[Re
             served.append(each)
     kept = served[:KEPT_PACKAGES]
     kept += [each for each in releases if each.is_same(installed)][-1:]
-    kept += [each for each in releases[-1:] if each.result is Result.UNFINISHED]
+    kept += [each for each in releases[-KEPT_PACKAGES:] if each.result is Result.UNFINISHED]
     files = {each.file for each in kept}
     remembered = (each for each in releases if each in kept or each in releases[-KEPT_ATTEMPTS:])
     return tuple(each if each.file in files else replace(each, file="") for each in remembered)
@@ -146,15 +174,39 @@ class KeptReleases(FactBase[tuple[str, tuple[Release, ...]]]):
         return "", ()
 
 
+class _KeptRecord(FactBase[Record]):
+    """The host's copy of the fleet's record."""
+
+    def command(self) -> str:
+        """Print the file."""
+        return script.command("settings-read.sh", RECORD)
+
+    def process(self, output: list[str]) -> Record:
+        """Return the parsed file."""
+        return record_in("\n".join(output))
+
+    @staticmethod
+    def default() -> Record:
+        """Return the value for a host without the file."""
+        return Record()
+
+
+def history_questions(data: Mapping[str, Any]) -> list[Question]:
+    """Return what read_history asks."""
+    name = package_name(data)
+    installed: Question = InstalledPackage, {"manager": data["cdh_manager"], "package": name}
+    return [installed, (Content, {"package": name}), (KeptReleases, {}), (_KeptRecord, {})]
+
+
 def read_history(data: Mapping[str, Any]) -> History:
     """Return the history of the current host."""
     name = package_name(data)
-    questions: list[Question] = [(InstalledPackage, {"manager": data["cdh_manager"], "package": name})]
-    ask_at_once([*questions, (Content, {"package": name}), (KeptReleases, {})])
+    ask_at_once(history_questions(data))
     have = operations.installed(data["cdh_manager"], name)
     time, recorded = known(KeptReleases)
+    history = History(family=have.family, recorded=recorded, partial=have.partial, record=known(_KeptRecord))
     if not (have.version or have.other):
-        return History(family=have.family, recorded=recorded)
+        return history
     installed = Release(
         name=script.one_line(have.other or name),
         version=script.one_line(have.version or have.other_version),
@@ -163,4 +215,4 @@ def read_history(data: Mapping[str, Any]) -> History:
         result=Result.FOUND,
         digest=known(Content, package=have.other or name).get(have.family, ""),
     )
-    return History(family=have.family, recorded=recorded, installed=installed)
+    return replace(history, installed=installed)

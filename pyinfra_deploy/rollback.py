@@ -1,30 +1,54 @@
-"""The steps of a rollback on one host: install a package that the host has kept, and change nothing else."""
+"""The steps of a rollback on one host: choose its former applications, and install a package that it has kept."""
 
 from __future__ import annotations
 
-from pyinfra.api.operation import operation
+from collections.abc import Mapping
+from typing import Any
+
+from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import applications, operations
-from pyinfra_deploy.comparison import ask_at_once
-from pyinfra_deploy.facts import SETTINGS_FILE, Check, HostSettings
+from pyinfra_deploy import application_secrets, applications, operations
+from pyinfra_deploy.comparison import ask_at_once, known
+from pyinfra_deploy.data import APPLICATIONS, SETTINGS, text_of
+from pyinfra_deploy.facts import SETTINGS_FILE, Check, HostSettings, IsApplied
 from pyinfra_deploy.host import APPLY, INSTALL, host_data, wait_until_healthy
 from pyinfra_deploy.releases import DIRECTORY, Release
 
 # Not a key of an inventory: the entry of the host's own record that it is to return to, unless it stays as it is.
 WANTED = "consul_docker_host_release"
+# Not one either: the build to which the fleet returns, if the host has it or can get it.
+GOAL = "consul_docker_host_goal"
+# Nor this: True if the rollback has put its own choice into cdh_applications.
+CHOOSES = "consul_docker_host_chooses"
 
 
 def rolled_back() -> None:
     """Install the wanted release, and wait until the host is healthy."""
     data = host_data()
     release: Release | None = host.data.get(WANTED)
-    ask_at_once([(HostSettings, {}), (Check, {})])
+    paths = (SETTINGS_FILE,)
+    ask_at_once([(HostSettings, {}), (IsApplied, {"paths": paths}), (Check, {})])
     applications.note_states()
+    chooses = host.data.get(CHOOSES)
+    done = _choose(data) if chooses else []
     if release:
-        installation = install_kept(release=release, manager=data["cdh_manager"], name=INSTALL)
-        operations.apply(paths=(SETTINGS_FILE,), after=(installation,), name=APPLY)
+        done.append(install_kept(release=release, manager=data["cdh_manager"], name=INSTALL))
+    # An interrupted rollback may have written its choice already.
+    if done or (chooses and not known(IsApplied, paths=paths)):
+        operations.apply(paths=paths, after=tuple(done), name=APPLY)
     wait_until_healthy(data)
+
+
+def deployed_selection(settings: str) -> str:
+    """Return the applications that a deploy has written into a host's settings; empty if it has left the choice."""
+    lines = operations.former_lines(settings, (SETTINGS[APPLICATIONS],))
+    return str(application_secrets.selection({APPLICATIONS: ""}, "\n".join(lines)) or "")
+
+
+def _choose(data: Mapping[str, Any]) -> list[OperationMeta]:
+    is_chosen = text_of(data[APPLICATIONS]) == deployed_selection(known(HostSettings))
+    return [] if is_chosen else [applications.write_choice(data)]
 
 
 @operation()

@@ -3,6 +3,7 @@
 # installed. "zypper" follows the family if the host has it in place of dnf.
 # A line "kept PATH" follows for each file of the overlay that has another content on the host.
 # If it is not installed and another package has our command, "other NAME VERSION" is printed.
+# If dpkg has not finished its installation, "partial VERSION" is printed.
 #   MANAGER   deb, rpm, or empty: rpm if rpm installed the host's shell, else deb, because dnf and
 #             rpm may be installed on Debian as well
 . ./managers.sh
@@ -18,6 +19,12 @@ version_of() {
         dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" 2>/dev/null |
             sed -n 's/^installed //p' | grep .
     fi
+}
+
+print_partial() {
+    # shellcheck disable=SC2016 # dpkg-query's own variables
+    dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" 2>/dev/null |
+        sed -En 's/^(half-[a-z]+|unpacked|triggers-[a-z]+) (.+)/partial \2/p' | grep .
 }
 
 case $1 in
@@ -37,6 +44,8 @@ if version_of "$2"; then
     [ "$2" = consul ] || [ ! -e $OVERLAY ] || sed -n 's/^keep \([^ ]*\)/\1 /p' $OVERLAY |
         LC_ALL=C timeout 20 sha256sum --check --quiet 2>/dev/null |
         sed -n 's/^\(.*\): FAILED.*/kept \1/p'
+    exit 0
+elif [ "$family" = deb ] && print_partial "$2"; then
     exit 0
 elif [ ! -e $COMMAND ]; then
     exit 0

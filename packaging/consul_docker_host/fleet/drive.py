@@ -111,12 +111,17 @@ def begin(rollout: Rollout, keys: GossipKeys, recorder: Recorder) -> str:
 
 
 def run_rollout(rollout: Rollout, asked: Asked, recorder: Recorder) -> None:
-    """Run the rollout under the clusters' lock, unless no host needs anything."""
+    """Run the rollout under the clusters' lock, unless neither a host nor the record needs anything."""
     may_be_unchanged = asked.action == "deploy" and not asked.dry and names_all_keys(rollout.hosts)
-    if not (may_be_unchanged and rollout.is_up_to_date()):
-        with guarded({**rollout.hosts, **rollout.secure_servers}, asked, rollout.say) as rollout.fault:
+    is_unchanged = may_be_unchanged and rollout.is_up_to_date()
+    if is_unchanged and not recorder.is_due(rollout):
+        return
+    with guarded({**rollout.hosts, **rollout.secure_servers}, asked, rollout.say) as rollout.fault:
+        if is_unchanged:
+            recorder.begin(rollout)
+        else:
             rollout.run()
-            recorder.finish(rollout)
+        recorder.finish(rollout)
 
 
 def report(asked: Asked, rollout: Rollout, messages: Sequence[str], left: Sequence[str], *, has_former: bool) -> int:

@@ -1,4 +1,4 @@
-"""Choose the release to which a rollback returns the fleet, from the hosts' records. No host is asked here."""
+"""Judge releases by the hosts' history.json, for --to and without a current revision. No host is asked here."""
 
 from __future__ import annotations
 
@@ -24,9 +24,32 @@ def former_release(histories: Histories) -> Release | None:
     last = last_deploy(histories)
     if last is None or last.is_rollback:
         return last
-    has_succeeded = last.result in {Result.SERVED, Result.FOUND}
-    earlier = [each for each in entries_of(histories) if not (has_succeeded and each.is_same(last))]
-    return newest(each for each in earlier if each.result in {Result.SERVED, Result.FOUND})
+    earlier = [each for each in good_releases(histories) if not (last.has_served and each.is_same(last))]
+    return earlier[-1] if earlier else None
+
+
+def good_releases(histories: Histories) -> list[Release]:
+    """Return each release that has served, unless it has failed or was rolled back afterwards; the best one last."""
+    served = sorted((each for each in entries_of(histories) if each.has_served), key=_rank)
+    distinct: list[Release] = []
+    for each in reversed(served):
+        if not any(map(each.is_same, distinct)):
+            distinct.insert(0, each)
+    return [each for each in distinct if not any(_speaks_against(history, each) for history in histories.values())]
+
+
+def _speaks_against(history: History, release: Release) -> bool:
+    """Return whether an upgrade of a host to a release has failed, or a rollback has gone back behind it."""
+    had_another = any(not each.is_same(release) for each in history.releases)
+    own = [each for each in history.releases if each.is_same(release) and not each.is_rollback]
+    if had_another and own and own[-1].result is Result.FAILED and own[-1].time >= release.time:
+        return True
+    rollbacks = (each for each in history.releases if each.is_rollback and each.time > release.time)
+    return any(version_key(each.number) < version_key(release.number) for each in rollbacks)
+
+
+def _rank(release: Release) -> tuple[bool, str]:
+    return release.result is Result.SERVED, release.time
 
 
 def named_release(histories: Histories, version: str) -> Release | None:
@@ -37,7 +60,7 @@ def named_release(histories: Histories, version: str) -> Release | None:
 
 def newest(releases: Iterable[Release]) -> Release | None:
     """Return the last release that has served; without one, the last of the others."""
-    return max(releases, key=lambda each: (each.result is Result.SERVED, each.time), default=None)
+    return max(releases, key=_rank, default=None)
 
 
 def entries_of(histories: Histories) -> list[Release]:

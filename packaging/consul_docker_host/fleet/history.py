@@ -3,38 +3,34 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Mapping
+import secrets
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import partial
 from typing import Any
 
+from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import DeployError
 from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
-from consul_docker_host.fleet.hosts import Fleet
+from consul_docker_host.fleet import revisions
 from consul_docker_host.fleet.lock import deployer
 from consul_docker_host.fleet.new_package import new_package
+from consul_docker_host.fleet.next_revision import Attempt, histories_of
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.rollout import Rollout
 from consul_docker_host.fleet.session import Session, ask, complaint_of, connector_arguments, silent, still_connected
 from pyinfra_deploy import operations, releases
 from pyinfra_deploy.content import content_digest
-from pyinfra_deploy.host import INSTALL, WAIT, host_data, package_name
+from pyinfra_deploy.data import with_defaults
+from pyinfra_deploy.host import INSTALL, host_data, package_name
 from pyinfra_deploy.releases import History, Release, Result
-from pyinfra_deploy.rollback import WANTED
+from pyinfra_deploy.revision import Build, Record, Revision
+from pyinfra_deploy.rollback import GOAL, WANTED
 
 Hosts = Mapping[str, Mapping[str, Any]]
-
-
-def read_histories(hosts: Hosts) -> tuple[dict[str, History], tuple[Outcome, ...]]:
-    """Return the history of each host, and the faults of those that give no answer."""
-
-    def question(_opened: Session, host: Host) -> History:
-        with still_connected(host):
-            return releases.read_history(host_data())
-
-    return ask(hosts, question, silent)
 
 
 @dataclass(kw_only=True)
@@ -44,30 +40,33 @@ class Recorder:
     say: Callable[[str], None]
     has_former: bool = False
     time: str = field(init=False, default="")
+    _begun: list[tuple[Attempt, Revision]] = field(init=False, default_factory=list)
+
+    def is_due(self, rollout: Rollout) -> bool:
+        """Return whether the hosts' record differs from what it would be after this deploy."""
+        return any(map(_has_news, _attempts(rollout, self.time)))
 
     def begin(self, rollout: Rollout) -> None:
-        """Add the deploy to the record of each host that is to get a package.
+        """Give the revision to every host that answers, and the package to each one that is to install it.
 
-        So every such host can tell that the deploy has not finished, even if the host on which it failed is down.
+        So every host can tell that the deploy has not finished, even if the host on which it failed is down.
         """
         self.time = releases.timestamp(datetime.now(UTC))
-        fleet = rollout.fleet
-        changing = [name for name in fleet.changing if INSTALL in fleet.steps(name)]
-        if not changing:
+        for attempt in filter(_has_news, _attempts(rollout, self.time)):
+            self._begun.append((attempt, _signed(attempt.begun())))
+        self._note_former(revision for _, revision in self._begun)
+        for attempt, revision in self._begun:
+            self.on_hosts(_keepers(rollout, attempt), partial(self._note_begin, rollout, attempt, revision))
+
+    def _note_begin(self, rollout: Rollout, attempt: Attempt, revision: Revision, opened: Session, host: Host) -> None:
+        history = attempt.histories[host.name]
+        _write_revision(opened, host, history, revision)
+        if INSTALL not in attempt.fleet.steps(host.name):
             return
-        usable = {name: data for name, data in rollout.hosts.items() if fleet.observed[name].compared.is_good}
-        histories, _ = read_histories(usable)
-        has_served = serves_everywhere(fleet, histories)
-
-        def add_entry(opened: Session, host: Host) -> None:
-            history = histories[host.name]
-            release = self.new_release(history.family)
-            if not release.is_same(history.installed):
-                self.has_former |= history.installed is not None
-                entries = with_next(history, release, has_served=has_served)
-                write(opened, host, entries, rollout.uploaded.get(host.name))
-
-        self.on_hosts({name: usable[name] for name in changing if name in histories}, add_entry)
+        release = self.new_release(history.family)
+        if not release.is_same(history.installed):
+            entries = with_next(history, release, has_served=_has_accepted(history, attempt.previous))
+            write(opened, host, entries, rollout.uploaded.get(host.name))
 
     def new_release(self, family: str) -> Release:
         """Return the current host's entry for this deploy."""
@@ -98,19 +97,32 @@ class Recorder:
 
     def finish(self, rollout: Rollout) -> None:
         """Record how the deploy has ended, unless it has ended before its first wave."""
-        states = {each.host: each.state for each in rollout.outcomes() if each.step != "connect"}
+        outcomes = {each.host: each for each in rollout.outcomes()}
+        lost = {name for name, each in outcomes.items() if each.step == "connect"}
+        ended = []
+        for attempt, begun in self._begun:
+            revision = _signed(attempt.ended(begun, rollout.fleet, outcomes, has_stopped=bool(rollout.stopped)))
+            ended.append(revision)
+            hosts = {name: data for name, data in _keepers(rollout, attempt).items() if name not in lost}
+            self.on_hosts(hosts, partial(self._note_end, rollout, outcomes, revision))
+        self._note_former(ended)
 
-        def note_result(opened: Session, host: Host) -> None:
-            with still_connected(host):
-                history = releases.read_history(host_data())
-            entries = concluded(history, self.time, states[host.name], has_stopped=bool(rollout.stopped))
-            is_on_trial = history.current is not None and history.current.result in {Result.FAILED, Result.STOPPED}
-            self.has_former |= is_on_trial and len(entries) > 1
-            if history.recorded and entries != history.releases:
-                write(opened, host, releases.pruned(entries, history.installed))
+    def _note_end(
+        self, rollout: Rollout, outcomes: Mapping[str, Outcome], revision: Revision, opened: Session, host: Host
+    ) -> None:
+        with still_connected(host):
+            history = releases.read_history(host_data())
+        _write_revision(opened, host, history, revision)
+        state = outcomes[host.name].state if host.name in outcomes else State.OK
+        # A canary has not served yet: it must not push out a kept package, nor be what release 0.6.0 returns to.
+        if state is State.OK and not rollout.stopped and not _has_accepted(history, revision):
+            return
+        entries = concluded(history, self.time, state, has_stopped=bool(rollout.stopped))
+        if history.recorded and entries != history.releases:
+            write(opened, host, releases.pruned(entries, history.installed))
 
-        if self.time and rollout.plan.waves:
-            self.on_hosts({name: rollout.hosts[name] for name in states}, note_result)
+    def _note_former(self, found: Iterable[Revision]) -> None:
+        self.has_former = any(not each.is_accepted and revisions.goal_of(each) for each in found)
 
     def on_hosts(self, hosts: Hosts, work: Callable[[Session, Host], None]) -> None:
         """Change the record of these hosts, and warn of those on which that fails."""
@@ -119,11 +131,52 @@ class Recorder:
             self.say(f"warning: {fault.host}: a rollback will not know of this deploy: {fault.reason}")
 
 
-def serves_everywhere(fleet: Fleet, histories: Mapping[str, History]) -> bool:
-    """Return whether all hosts with a package have the same one and are healthy, however its deploy has ended."""
-    installed = {name: each.installed for name, each in histories.items() if each.installed}
-    is_same = all(each.is_same(next(iter(installed.values()))) for each in installed.values())
-    return is_same and not any(WAIT in fleet.observed[name].compared.changed for name in installed)
+def _attempts(rollout: Rollout, time: str) -> Iterator[Attempt]:
+    """Yield the part of a deploy for each package, unless none of its hosts takes part."""
+    for group in revisions.by_package({**rollout.everyone, **rollout.hosts}):
+        histories = histories_of(rollout.fleet, group)
+        chosen = [rollout.hosts[name] for name in histories if name in rollout.hosts]
+        families = {each.family for each in histories.values()}
+        builds = (data.get(GOAL) if rollout.fleet.is_rollback else _new_build(data, families) for data in chosen)
+        if build := next(filter(None, builds), None):
+            yield Attempt(fleet=rollout.fleet, hosts=group, build=build, time=time)
+
+
+def _new_build(given: Mapping[str, Any], families: Iterable[str]) -> Build | None:
+    """Return the build that a host's data name; None if its package is damaged, which the installation reports."""
+    data = with_defaults(given)
+    name = package_name(data)
+    versions = [str(data["cdh_version"])] if data["cdh_repository_url"] else []
+    digests = {}
+    for family in sorted(families):
+        if package := new_package(data, family):
+            versions.append(operations.package_version(package.path, family, name))
+            digests[family] = content_digest(package.path, family)
+    return Build(name=name, number=versions[0].removesuffix("-1"), digests=digests) if versions else None
+
+
+def _has_news(attempt: Attempt) -> bool:
+    """Return whether a deploy changes one of a package's hosts, or what one of them knows of the fleet."""
+    if any(name in attempt.fleet.changing for name in attempt.hosts):
+        return True
+    last, is_guessed, _ = revisions.latest(attempt.histories)
+    if last is None or is_guessed or any(each.record.revision != last for each in attempt.histories.values()):
+        return True
+    ended = attempt.ended(attempt.begun(), attempt.fleet, {}, has_stopped=False)
+    return any(getattr(ended, key) != getattr(last, key) for key in ("build", "target", "is_accepted", "is_sound"))
+
+
+def _keepers(rollout: Rollout, attempt: Attempt) -> Hosts:
+    everyone = {**rollout.everyone, **rollout.hosts}
+    return {name: everyone[name] for name in attempt.histories}
+
+
+def _signed(revision: Revision) -> Revision:
+    return revisions.numbered(revision, secrets.token_hex(6)).model_copy(update={"who": deployer()})
+
+
+def _has_accepted(history: History, revision: Revision | None) -> bool:
+    return history.installed is not None and revisions.entry_of(revision, history.installed.build) is not None
 
 
 def with_next(history: History, release: Release, *, has_served: bool) -> tuple[Release, ...]:
@@ -159,6 +212,15 @@ def write(opened: Session, host: Host, entries: tuple[Release, ...], package: st
     text = releases.as_text(entries)
     kept = (package, entries[-1].file) if package else ()
     command = operations.run_script("releases-write.sh", releases.DIRECTORY, operations.digest_of(text), *kept)
+    _store(opened, host, command, text)
+
+
+def _write_revision(opened: Session, host: Host, history: History, revision: Revision) -> None:
+    text = Record(revision=revision, seen=history.last_time).model_dump_json() + "\n"
+    _store(opened, host, operations.writing(releases.RECORD, text, mode="0644", owner="root:root"), text)
+
+
+def _store(opened: Session, host: Host, command: StringCommand, text: str) -> None:
     arguments = connector_arguments(opened.state, host) | {"_stdin": text}
     is_written, _ = host.run_shell_command(command, **arguments)
     if not is_written:

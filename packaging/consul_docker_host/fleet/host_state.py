@@ -22,6 +22,7 @@ from pyinfra_deploy.facts import SETTINGS_FILE, Check, Installed, IsApplied, Run
 from pyinfra_deploy.host import applied_paths, host_data, must_be_ok, package_name
 from pyinfra_deploy.index import applications_index
 from pyinfra_deploy.plan_facts import FileDigests, Stored, StoredApplications
+from pyinfra_deploy.releases import read_history
 from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.script import one_line
 from pyinfra_deploy.secret_owners import ENV_FILE
@@ -37,12 +38,12 @@ _UNITS_WITH_APPLICATIONS = (f"/systemd/system/{NAME}.target", f"/docker.service.
 class HostState:
     """The answers of the current host. ``differences`` has the subjects in which the steps have found one."""
 
-    def __init__(self, *, is_chosen: bool) -> None:
+    def __init__(self, *, is_chosen: bool, package: NewPackage | None = None) -> None:
         self.data = host_data()
         self.check = known(Check)
         self.differences: Mapping[str, Any] = host.connector_data.get(operations.DIFFERENCES, {})
         self.installed: Installed = operations.installed(self.data["cdh_manager"], package_name(self.data))
-        self.package: NewPackage | None = new_package(self.data, self.installed.family)
+        self.package = package or new_package(self.data, self.installed.family)
         self.states = operations.application_states(self.check)
         # The data of a host that --limit leaves out were not validated, so its secrets may be missing.
         self.secrets = new_secrets(self.data) if is_chosen else {}
@@ -60,23 +61,32 @@ class HostState:
             started=tuple(self.stored.started),
             restarts=(),
             data={name: tuple(map(one_line, places)) for name, places in self.stored.data.items()},
+            required=self._required(),
+            history=read_history(self.data),
             is_unread=self.is_unread,
             sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
         )
+
+    def _required(self) -> dict[str, Names] | None:
+        """Return the variables that each installed application needs; the first releases had no index."""
+        required = {each["name"]: tuple(each["variables"]) for each in self.stored.index}
+        return None if self.stored.started and not required else required
 
     def with_changes(self) -> Observed:
         """Return also what the steps would change."""
         files = self.changed_files()
         variables = {name: self.changed_variables(name) for name in self.stored.started}
+        secrets = {name: self.stored.secrets.get(name, {}).get("changed") for name in self.stored.started}
         return replace(
             self.as_found(),
             restarts=None if files is None else self.restarts(files),
             variables={name: names for name, names in variables.items() if names},
+            secrets={name: tuple(map(one_line, names)) for name, names in secrets.items() if names},
             emptied={name: names for name in self.secrets if (names := self.emptied(name))},
             lacking=tuple(application_secrets.missing_variables(self.data)),
             packages=tuple(self.packages()),
             keeps_programs=files is not None and self.keeps_programs(files),
-            keeps_consul=self.data["cdh_role"] == "server" and self._keeps_consul(files),
+            keeps_consul=self.keeps_consul(files),
             upgrades_unmanaged_server=self._upgrades_unmanaged_server(),
         )
 
@@ -116,7 +126,7 @@ class HostState:
         """Return the variables that an application needs, and that would lose their value."""
         index = applications_index(self.data)
         # With a repository, the installed version is all that can tell what the application needs.
-        installed = {each["name"]: each["variables"] for each in self.stored.index}
+        installed = self._required() or {}
         required = installed if index is None else {each.name: each.variables for each in index}
         filled = self.stored.secrets.get(name, {}).get("filled", ())
         values = self.secrets[name]
@@ -127,7 +137,7 @@ class HostState:
         name = package_name(self.data)
         have = self.installed
         if "package" in self.differences:
-            before = one_line(have.version or have.other_version)
+            before = one_line(have.version or have.other_version or have.partial)
             yield PackageChange(name=name, before=before, after=self.new_version(), replaces=one_line(have.other))
         source = str(self.data["cdh_consul"])
         if "consul" in self.differences and source:
@@ -153,8 +163,10 @@ class HostState:
         has_same_files = all(path.startswith(APPLICATIONS) for path in files) and not self.installed.other
         return self.is_settled() and has_same_settings and has_same_files and harmless.issuperset(self.differences)
 
-    def _keeps_consul(self, files: set[str] | None) -> bool:
-        """Return whether only applications, their secrets and their choice are known to change."""
+    def keeps_consul(self, files: set[str] | None) -> bool:
+        """Return whether only applications, their secrets and their choice are known to change on a server."""
+        if self.data["cdh_role"] != "server":
+            return False
         harmless = {"package", *_BESIDE_CONSUL, *self._application_secrets()}
         if all(key_of(line[1:]) == SETTINGS[KEY] for line in self.differences.get(SETTINGS_FILE, ())):
             harmless.add(SETTINGS_FILE)

@@ -16,6 +16,7 @@ from pyinfra_deploy.data import PROTECT, applications_of, with_defaults
 from pyinfra_deploy.host import WAIT, must_be_ok
 from pyinfra_deploy.index import applications_index
 from pyinfra_deploy.operations import FINE
+from pyinfra_deploy.releases import History
 
 Names = tuple[str, ...]
 
@@ -71,6 +72,9 @@ class Observed:
     restarts: Names | None = None  # those that get new files or secrets; None if that is unknown
     data: Mapping[str, Names] = field(default_factory=dict)  # the volumes and paths that hold data
     variables: Mapping[str, Names] = field(default_factory=dict)  # the names of those that change
+    secrets: Mapping[str, Names] = field(default_factory=dict)  # those of them that are secrets
+    required: Mapping[str, Names] | None = None  # the variables that the installed package needs, if that is known
+    history: History | None = None
     emptied: Mapping[str, Names] = field(default_factory=dict)  # the required secrets that lose their value
     lacking: Names = ()  # a line for each application that would lack a variable
     packages: tuple[PackageChange, ...] = ()

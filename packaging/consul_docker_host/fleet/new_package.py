@@ -12,6 +12,7 @@ from typing import Any
 
 from pyinfra_deploy.content import DAMAGED, files_in
 from pyinfra_deploy.host import package_name
+from pyinfra_deploy.index import INDEX
 from pyinfra_deploy.operations import local_packages
 from pyinfra_deploy.repository import NAME
 
@@ -39,6 +40,12 @@ class NewPackage:
     def built_in(self) -> dict[str, Any]:
         """The settings that it was built with."""
         return dict(json.loads(self.files.get(BUILT_IN, b"{}")))
+
+    @functools.cached_property
+    def required(self) -> dict[str, tuple[str, ...]]:
+        """The variables that a host must set for each application, in the order of cdh.toml."""
+        indexed = {each["name"]: tuple(each["variables"]) for each in json.loads(self.files.get(INDEX, b"[]"))}
+        return indexed or dict.fromkeys(self.applications, ())
 
     @property
     def selection(self) -> str:

@@ -19,9 +19,11 @@ from consul_docker_host.fleet.risks import data_on
 from consul_docker_host.fleet.session import Session, ask, silent, still_connected
 from pyinfra_deploy import operations
 from pyinfra_deploy.applications import LAST_CHECK
+from pyinfra_deploy.comparison import ask_at_once, ask_with_next
 from pyinfra_deploy.content import content_digest
-from pyinfra_deploy.facts import Api, Content
+from pyinfra_deploy.facts import Api, Check, Content, HostSettings
 from pyinfra_deploy.host import host_data, package_name
+from pyinfra_deploy.releases import history_questions
 from pyinfra_deploy.script import one_line
 
 Hosts = Mapping[str, Mapping[str, Any]]
@@ -37,6 +39,7 @@ class Observer:
 
     def steps(self) -> None:
         """Compare the current host, and read its state; a host that the steps refuse still has its data."""
+        ask_with_next(history_questions(host_data()))
         try:
             self.compared_steps()
         finally:
@@ -69,10 +72,11 @@ def has_other_package(hosts: Hosts) -> bool:
 
 
 def with_other_hosts(fleet: Fleet, everyone: Hosts) -> Fleet:
-    """Return the fleet with those hosts that --limit leaves out and that may have an application which changes."""
+    """Return the fleet with the hosts that --limit leaves out."""
 
     def question(_opened: Session, host: Host) -> Observed:
         with still_connected(host):
+            ask_at_once([*history_questions(host_data()), (HostSettings, {}), (Check, {})])
             return HostState(is_chosen=False).as_found()
 
     others = {name: everyone[name] for name in relevant_hosts(fleet)}
@@ -84,14 +88,8 @@ def with_other_hosts(fleet: Fleet, everyone: Hosts) -> Fleet:
 
 
 def relevant_hosts(fleet: Fleet) -> Iterator[str]:
-    """Yield the hosts outside of --limit on which a risk depends. Data may be anywhere, whatever the inventory says."""
-    for hosts in fleet.datacenters.values():
-        affected = {name for host in hosts for name in fleet.affected(host)}
-        has_start = any(map(fleet.starting, hosts))
-        for name, target in hosts.items():
-            may_run = affected if target.applications is None else affected.intersection(target.applications)
-            if not target.is_chosen and (has_start or may_run):
-                yield name
+    """Yield the hosts outside of --limit that were not asked yet. Each has the record, and data may be anywhere."""
+    yield from (name for name, target in fleet.targets.items() if not target.is_chosen and name not in fleet.observed)
 
 
 def with_catalog(fleet: Fleet, everyone: Hosts) -> Fleet:

@@ -11,8 +11,10 @@ from typing import Any
 
 from pyinfra.api.exceptions import DeployError
 from pyinfra.api.host import Host
+from pyinfra.context import host as current
 
 from consul_docker_host.fleet.hosts import Fleet
+from consul_docker_host.fleet.kept_package import KEPT_PACKAGE
 from consul_docker_host.fleet.new_package import NewPackage, new_package
 from consul_docker_host.fleet.outcome import Outcome
 from consul_docker_host.fleet.risks import grouped, listed
@@ -64,7 +66,9 @@ def prepare_hosts(hosts: Mapping[str, Mapping[str, Any]], fleet: Fleet, tell: Te
 
         def pull(host: Host) -> None:
             with still_connected(host):
-                if (names := to_pull(fleet, host.name)) and (package := package_of_host()):
+                if (names := to_pull(fleet, host.name)) and (
+                    package := host.data.get(KEPT_PACKAGE) or package_of_host()
+                ):
                     tell(host.name, PULL)
                     projects = json.dumps({name: project_of(package, name) for name in sorted(names)})
                     prepared.missing[host.name] = known(MissingImages, seconds=operations.PULL_SECONDS, _stdin=projects)
@@ -103,7 +107,9 @@ def send(opened: Session, host: Host, package: Path) -> str:
 def project_of(package: NewPackage, name: str) -> dict[str, Any]:
     """Return what scripts/pull.py needs of an application."""
     files = {path: content for path, content in package.files_of(name).items() if len(content) <= COMPOSE_FILE_BYTES}
-    secrets = application_secrets.files_of(host_data()).get(ENV_FILE.format(name))
+    # In a rollback the host's own secrets stay.
+    given = {} if current.data.get(KEPT_PACKAGE) else application_secrets.files_of(host_data())
+    secrets = given.get(ENV_FILE.format(name))
     return {
         "files": {path: base64.b64encode(content).decode() for path, content in files.items()},
         "compose_files": host_code.compose_files.choose(files),

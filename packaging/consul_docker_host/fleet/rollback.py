@@ -3,29 +3,39 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
+from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.fleet import former_release
-from consul_docker_host.fleet.history import read_histories
 from consul_docker_host.fleet.host_state import HostState, chosen_applications
 from consul_docker_host.fleet.hosts import Observed, PackageChange
+from consul_docker_host.fleet.kept_package import KEPT_PACKAGE, add_kept_packages
 from consul_docker_host.fleet.outcome import NOT_KEPT, Outcome, State
-from consul_docker_host.fleet.plan import Plan, Refusal
-from consul_docker_host.fleet.risks import listed
+from consul_docker_host.fleet.plan import Plan
+from consul_docker_host.fleet.revisions import SOURCE, by_package
+from consul_docker_host.fleet.risks import grouped, listed
+from consul_docker_host.fleet.rollback_goal import REBUILD, Goal, NoWayBackError, choice_among, goals_of
 from consul_docker_host.fleet.rollout import HaltError, Rollout
+from consul_docker_host.fleet.session import Session, ask, silent, still_connected
+from consul_docker_host.fleet.way_back import WayBack
 from pyinfra_deploy import application_secrets
-from pyinfra_deploy.comparison import known
+from pyinfra_deploy.applications import note_states
+from pyinfra_deploy.comparison import ask_with_next, known
 from pyinfra_deploy.data import APPLICATIONS
-from pyinfra_deploy.facts import HostSettings
-from pyinfra_deploy.releases import History, Release
-from pyinfra_deploy.rollback import WANTED
+from pyinfra_deploy.facts import HostSettings, UnsetVariables
+from pyinfra_deploy.host import host_data
+from pyinfra_deploy.releases import History, Release, read_history
+from pyinfra_deploy.rollback import CHOOSES, GOAL, WANTED, deployed_selection
+from pyinfra_deploy.secret_owners import ENV_FILE
 
-STAYS = "only the package goes back; data, migrations, secrets and host settings stay as they are"
-REBUILD = "build the former version from its commit, and deploy it with --allow {}"
+STAYS = "data, migrations, secrets and host settings stay as they are"
+_GUESSED = "  the record of deploys is missing or outdated, so the choice follows the packages that the hosts have had"
 
 
 @dataclass(kw_only=True)
@@ -35,41 +45,114 @@ class Rollback(Rollout):
     version: str = ""
     histories: dict[str, History] = field(init=False, default_factory=dict)
     lacking: dict[str, Release] = field(init=False, default_factory=dict)
+    _settings: dict[str, str] = field(init=False, default_factory=dict)
+    _goals: list[Goal] = field(init=False, default_factory=list)
+    _ways: list[WayBack] = field(init=False, default_factory=list)
 
     def __post_init__(self) -> None:
         self.hosts = {name: without_local_package(data) for name, data in self.hosts.items()}
         self.everyone = {name: without_local_package(data) for name, data in self.everyone.items()}
+        self.steps = partial(self._steps_if_able, self.steps)
         super().__post_init__()
         self.fleet = replace(self.fleet, is_rollback=True)
 
+    def _steps_if_able(self, steps: Callable[[], object]) -> None:
+        """Add the steps, unless the host cannot go back: waiting for its health would keep the others from it."""
+        if current.name in self.lacking or not self.histories[current.name].has_package:
+            note_states()
+        else:
+            steps()
+
     def compare(self) -> None:
         """Choose the release, and observe the hosts that have answered."""
+        faults = self._read_records()
+        self.done |= {each.host: each for each in faults if each.host in self.hosts}
+        self.choose()
+        for goal in self._goals:
+            self._aim_at(goal)
+            for line in (*self.announcement(goal.release()), *self._reasons(goal)):
+                self.say(line)
+        observed = self.observe([name for name in self.hosts if name in self.histories])
+        self.record(observed | {each.host: Observed(compared=each) for each in faults})
+        with self._refusing():
+            for way in self._ways:
+                way.require_successors(self.fleet, self.allowed)
+                for line in way.notes(self.fleet):
+                    self.say(line)
+            _require_variables(observed)
+
+    def _read_records(self) -> tuple[Outcome, ...]:
+        """Read the histories and settings, also outside of --limit; return the faults of hosts that give no answer."""
+
+        def question(_opened: Session, host: Host) -> tuple[History, str]:
+            ask_with_next([(HostSettings, {})])
+            with still_connected(host):
+                return read_history(host_data()), known(HostSettings)
+
         self.tell("", "read which packages the hosts have kept")
-        self.histories, faults = read_histories(self.hosts)
-        self.done |= {each.host: each for each in faults}
-        release = self.choose()
-        self.hosts = {name: self.with_release(name, release) for name in self.hosts}
-        for line in self.announcement(release):
-            self.say(line)
-        self.record(self.observe(list(self.histories)) | {each.host: Observed(compared=each) for each in faults})
+        everyone = {**self.everyone, **self.hosts}
+        answers, faults = ask(everyone, question, silent)
+        for name in (each for each in everyone if each in answers):
+            self.histories[name], self._settings[name] = answers[name]
+        return faults
+
+    @contextmanager
+    def _refusing(self) -> Iterator[None]:
+        try:
+            yield
+        except NoWayBackError as error:
+            self.plan = Plan(refusal=error.refusal)
+            raise HaltError(error.refusal.reason) from None
 
     def choose(self) -> Release:
-        """Return the release to go back to; stop if there is none."""
-        if self.version:
-            release = former_release.named_release(self.histories, self.version)
-        else:
-            release = former_release.former_release(self.histories)
-        if release:
-            return release
-        last = former_release.last_deploy(self.histories)
-        what = f"version {self.version}" if self.version else "an earlier version that has served"
-        reason = f"stopped before the first host: {what} is not in the record of {listed(list(self.histories))}"
-        remedy = "; or ".join(filter(None, (self.choice(), REBUILD.format(last.name) if last else "")))
-        refusal = Refusal(reason, remedy or "deploy first")
-        if not self.histories:
-            refusal = Refusal("stopped before the first host: no host answers", "correct the cause, and try again")
-        self.plan = Plan(refusal=refusal)
-        raise HaltError(refusal.reason)
+        """Choose the release for the hosts of each package, and return the first; stop if there is none."""
+        groups = (group for group in by_package({**self.everyone, **self.hosts}) if self.hosts.keys() & set(group))
+        packages = [{name: self.histories[name] for name in group if name in self.histories} for group in groups]
+        with self._refusing():
+            self._goals = goals_of(packages, self.version)
+        return self._goals[0].release()
+
+    def _aim_at(self, goal: Goal) -> None:
+        """Add to the data of a package's hosts what they return to."""
+        families = {name: each.family for name, each in goal.histories.items() if each.has_package}
+        chosen = {
+            name: self.with_release(name, goal.release(families[name])) for name in self.hosts if name in families
+        }
+        hosts = {name: {**data, GOAL: goal.build} for name, data in chosen.items() if name not in self.lacking}
+        add_kept_packages(hosts, goal)
+        way = self._way_back(goal, hosts)
+        if way and not way.is_complete:
+            self._ways.append(way)
+            self._use_applications_of(way)
+            for name, data in hosts.items():
+                deployed = deployed_selection(self._settings[name])
+                data[APPLICATIONS] = deployed if way.keeps_selection(name) else list(way.applications(name))
+                data[CHOOSES] = True
+        self.hosts = {**self.hosts, **hosts}
+
+    def _way_back(self, goal: Goal, hosts: Mapping[str, Mapping[str, Any]]) -> WayBack | None:
+        """Return how these hosts return to a build; None if neither its package nor the record tells what it has."""
+        packages = (data[KEPT_PACKAGE].required for data in hosts.values() if KEPT_PACKAGE in data)
+        required = next(packages, goal.entry.required)
+        if required is None:
+            return None
+        own = {name: application_secrets.selection({APPLICATIONS: ""}, self._settings[name]) for name in hosts}
+        built_in = goal.release().selection
+        return WayBack(
+            goal=goal,
+            required=required,
+            selections={name: own[name] or built_in for name in hosts},
+            inventory={name: self.fleet.targets[name].applications or () for name in hosts},
+        )
+
+    def _use_applications_of(self, way: WayBack) -> None:
+        """Let the plan follow the former package, and not this checkout, which may have the release to undo."""
+        targets = dict(self.fleet.targets)
+        for name, target in self.fleet.targets.items():
+            if name in way.goal.histories or name not in self.histories:
+                shipped = tuple(each for each in target.applications or () if each in way.required)
+                targets[name] = replace(target, order=tuple(way.required), applications=shipped)
+        self.fleet = replace(self.fleet, targets=targets)
 
     def with_release(self, name: str, release: Release) -> Mapping[str, Any]:
         """Return a host's data with its own copy of the release, if it needs that; note a host that lacks one."""
@@ -90,23 +173,45 @@ class Rollback(Rollout):
         yield f"  {STAYS}"
         if choice := self.choice():
             yield f"  {choice}"
-        if self.lacking:
-            yield f"warning: {NOT_KEPT} {release.number} on {listed(list(self.lacking))}, where nothing will change"
+        if lacking := [name for name, each in self.lacking.items() if each.is_same(release)]:
+            yield f"warning: {NOT_KEPT} {release.number} on {listed(lacking)}, where nothing will change"
+
+    def _reasons(self, goal: Goal) -> Iterator[str]:
+        """Yield what the user should know of the choice."""
+        if goal.is_guessed and not self.version:
+            yield _GUESSED
+        if goal.revision.secrets and not goal.revision.is_rollback:
+            yield f"  the last deploy has changed {listed(goal.revision.secrets)}"
+        returning_hosts = {name for each in self._goals for name in each.histories}
+        others = [name for name in self.hosts if name in self.histories and name not in returning_hosts]
+        if others and goal is self._goals[-1]:
+            yield f"  the package of {listed(others)} stays; to roll it back, name its hosts with --limit"
 
     def choice(self) -> str:
         """Return which versions --to accepts for all hosts; empty if there is none."""
-        versions = ", ".join(former_release.kept_versions(self.histories.values()))
-        return versions and f"choose with --to among the versions that all hosts have kept: {versions}"
+        return choice_among({name: each for name, each in self.histories.items() if name in self.hosts})
 
     def read_state(self) -> Observed:
-        """Return the current host's state, and what its kept package would change."""
-        state = HostState(is_chosen=False)
-        found = state.as_found()
-        wanted: Release | None = current.data.get(WANTED)
-        if wanted is None:
-            return replace(found, applications=found.started)
-        selection = application_secrets.selection({APPLICATIONS: ""}, known(HostSettings))
-        return returning(found, self.histories[current.name].current, wanted, selection, is_settled=state.is_settled())
+        """Return the current host's state, and what its kept package and its former applications would change."""
+        state = HostState(is_chosen=False, package=current.data.get(KEPT_PACKAGE))
+        history = self.histories[current.name]
+        seen = replace(state.as_found(), applications=tuple(state.stored.started))
+        if wanted := current.data.get(WANTED):
+            selection = application_secrets.selection({APPLICATIONS: ""}, known(HostSettings))
+            seen = returning(seen, history.current, wanted, selection, is_settled=state.is_settled())
+        files = state.changed_files()
+        if files is not None:
+            # After half an installation, the containers may be those of either version.
+            seen = replace(seen, restarts=seen.started if history.partial else state.restarts(files))
+        return self._with_former_applications(replace(seen, keeps_consul=state.keeps_consul(files)))
+
+    def _with_former_applications(self, seen: Observed) -> Observed:
+        way = next((each for each in self._ways if current.name in each.selections), None)
+        if way is None:
+            return seen
+        names = way.applications(current.name)
+        lacking = (line for name in names for line in _unset_variables(name, way.required[name]))
+        return replace(seen, applications=names, lacking=tuple(lacking))
 
     def outcomes(self) -> tuple[Outcome, ...]:
         """Return the results, in which a host that lacks the package has failed."""
@@ -121,19 +226,32 @@ class Rollback(Rollout):
         return replace(outcome, state=State.FAILED, step="", reason=reason, advice=REBUILD.format(release.name))
 
     def applications(self, name: str) -> tuple[str, ...]:
-        """Return the applications that a host is to run, which its own settings decide."""
+        """Return the applications that a host is to run, whatever the inventory says."""
         return tuple(sorted(self.fleet.wanted(name)))
 
 
 def without_local_package(data: Mapping[str, Any]) -> dict[str, Any]:
     """Return a host's data, by which nothing finds a package on this machine."""
-    return {**data, "cdh_packages": os.devnull}
+    return {SOURCE: data.get("cdh_packages"), **data, "cdh_packages": os.devnull}
+
+
+def _unset_variables(application: str, required: tuple[str, ...]) -> Iterator[str]:
+    path = ENV_FILE.format(application)
+    if unset := required and known(UnsetVariables, path=path, names=required):
+        yield f"the former version of {application} needs {', '.join(unset)}, which {path} lacks"
+
+
+def _require_variables(observed: Mapping[str, Observed]) -> None:
+    if lacking := grouped((line, name) for name, seen in observed.items() for line in seen.lacking):
+        reason = "\n".join(f"{line} on {', '.join(hosts)}" for line, hosts in lacking)
+        remedy = "secrets never go back, so add NAME=VALUE to that file on these hosts, and repeat the rollback"
+        raise NoWayBackError(reason, remedy)
 
 
 def returning(found: Observed, have: Release | None, wanted: Release, selection: Any, *, is_settled: bool) -> Observed:
     """Return the state of a host with what changes from one release to another; ``selection`` is the host's setting."""
     replaced = have.name if have and have.name != wanted.name else ""
-    before = have.version if have else ""
+    before = have.version if have else found.history.partial if found.history else ""
     change = PackageChange(name=wanted.name, before=before, after=wanted.version, replaces=replaced)
     started = found.started or ()
     if wanted.applications is None:

@@ -113,6 +113,7 @@ class Rollout:
         if not all(needs_nothing(each.compared) for each in observed.values()):
             return False
         self.record(observed)
+        self.fleet = with_other_hosts(self.fleet, self.everyone)
         self._ask_other_servers()
         self.make_plan()
         self.check_plan()

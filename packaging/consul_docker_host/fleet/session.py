@@ -203,7 +203,7 @@ def note_package(host: Host) -> str:
     """Note the host's kept files; return the version of its package, or of the one that it is to replace."""
     have = installed(str(host.data.get("cdh_manager", "")), package_name(host.data.dict()))
     host.connector_data[KEPT] = tuple(map(one_line, have.kept))
-    return one_line(have.version or have.other_version)
+    return one_line(have.version or have.other_version or have.partial)
 
 
 @contextmanager

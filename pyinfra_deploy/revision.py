@@ -1,0 +1,83 @@
+"""The format of revision.json, in which every host has the fleet's last deploy, and where a rollback leads from there.
+
+It is a file of its own, because release 0.6.0 drops from history.json what it does not know. It has the names of
+secrets, and neither their values nor their digests.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import AfterValidator, BaseModel, ConfigDict, ValidationError
+
+from pyinfra_deploy.script import printable
+
+Text = Annotated[str, AfterValidator(printable)]
+Texts = tuple[Text, ...]
+
+
+class Recorded(BaseModel):
+    """A part of the file. Unknown fields are ignored, so that a later release can add some."""
+
+    model_config = ConfigDict(frozen=True, defer_build=True)
+
+
+class Build(Recorded):
+    """The deb and the rpm of one version. The digest of a package in a repository is unknown."""
+
+    name: Text
+    number: Text
+    digests: dict[Text, Text] = {}  # by family
+
+    def is_same(self, other: Build | None) -> bool:
+        """Return whether nothing tells another one from this one."""
+        if other is None or (self.name, self.number) != (other.name, other.number):
+            return False
+        return all(other.digests.get(family, digest) == digest for family, digest in self.digests.items())
+
+
+class Accepted(Recorded):
+    """A build that has served on all hosts."""
+
+    build: Build
+    placement: dict[Text, Texts] = {}  # by host, the applications that it ran
+    required: dict[Text, Texts] | None = None  # by application, the variables that a host must set
+    pinned: Texts = ()  # applications that never move back, because a former host has outdated data or secrets
+
+
+class Revision(Recorded):
+    """A deploy or a rollback of one package. Clocks differ and the lock may be missing, hence the number and the ID."""
+
+    number: int = 0
+    id: Text = ""
+    ancestors: Texts = ()  # the IDs of the revisions before it, the oldest first
+    time: Text = ""
+    who: Text = ""
+    build: Build
+    since: Text = ""  # the time of the revision that has brought the build
+    is_rollback: bool = False
+    is_accepted: bool = False  # since then, the build has served on all hosts
+    is_sound: bool = False  # it has ended, and all hosts were healthy
+    target: Build | None = None  # where a rollback leads once the build is accepted
+    accepted: tuple[Accepted, ...] = ()  # those that no rollback has abandoned, the oldest first
+    shipped: Texts | None = None  # the applications in the package of the last deploy
+    failed_on: Texts = ()
+    # What has changed beside the package since the last sound revision.
+    secrets: Texts = ()
+    changes: Texts = ()
+
+
+class Record(Recorded):
+    """The whole file. By ``seen``, the time of the host's last release, a change without a revision is noticed."""
+
+    version: int = 1
+    revision: Revision | None = None
+    seen: Text = ""
+
+
+def record_in(text: str) -> Record:
+    """Return the content of the file; a damaged one is like a missing one."""
+    try:
+        return Record.model_validate_json(text)
+    except ValidationError:
+        return Record()
