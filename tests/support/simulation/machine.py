@@ -5,6 +5,7 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING
 
+from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
 from tests.support.simulation.history import Event
@@ -20,7 +21,7 @@ STEPS_OF_HOST = 9
 
 
 class FleetLife(RuleBasedStateMachine):
-    """Hypothesis chooses the rules. Their details are weighted, because most days of a team are ordinary ones."""
+    """One rule chooses the events by weight. With a rule for each, Hypothesis spends a short run on two or three."""
 
     def __init__(self, search: Search) -> None:
         super().__init__()
@@ -34,16 +35,30 @@ class FleetLife(RuleBasedStateMachine):
         self.project = self.fleet.project
         self.has_colleague = self._chance(0.3)
 
-    @rule()
+    @rule(number=st.integers())
+    def next_day(self, number: int):
+        self.random.seed(f"{self.random.random()} {number}")
+        weights = {
+            self.good_release: 3,
+            self.bad_release: 4,
+            self.add_or_remove_application: 3,
+            self.rename_or_move_application: 3,
+            self.change_secret_or_variable: 3,
+            self.upgrade_consul_or_add_host: 2,
+            self.host_goes_down: 3,
+            self.deploy_or_status: 2,
+            self.rollback: 2,
+        }
+        (happen,) = self.random.choices(list(weights), list(weights.values()))
+        happen()
+
     def good_release(self):
         self._edit("release", self._application())
 
-    @rule()
     def bad_release(self):
         name = self._application()
         self._edit("release", name, fails_on=self.random.choice(["*", *self.project.hosts_of(name)]))
 
-    @rule()
     def add_or_remove_application(self):
         name = self.random.choice(NAMES)
         if name not in self.project.build.by_name:
@@ -51,7 +66,6 @@ class FleetLife(RuleBasedStateMachine):
         elif len(self.project.build.applications) > 1:
             self._edit("remove_application", name)
 
-    @rule()
     def rename_or_move_application(self):
         name = self._application()
         if name != "db" and self._chance(0.5):
@@ -59,7 +73,6 @@ class FleetLife(RuleBasedStateMachine):
         else:
             self._edit("move_application", name, self._placement(name))
 
-    @rule()
     def change_secret_or_variable(self):
         for name, values in list(self.project.secrets.items()):
             if self._chance(0.3):
@@ -67,25 +80,21 @@ class FleetLife(RuleBasedStateMachine):
             else:
                 self._edit("change_secret", name, mistyped=self._chance(0.5))
 
-    @rule()
     def upgrade_consul_or_add_host(self):
         if self._chance(0.6):
             self._edit("upgrade_consul")
         else:
             self._edit("add_host", "c", self._application())
 
-    @rule()
     def host_goes_down(self):
         self._happen("host_down", self._hosts(1))
 
-    @rule()
     def deploy_or_status(self):
         if self._chance(0.3):
             self._happen("status")
         else:
             self._command("deploy")
 
-    @rule()
     def rollback(self):
         versions = [build.version for build in self.fleet.world.builds.values()]
         self._command("rollback", to=self._chance(0.15) and self.random.choice(versions))

@@ -50,12 +50,19 @@ OLD_MODULES = {
     "agent_command": "pyinfra_deploy.script",
     "text_of": "pyinfra_deploy.script",
     "one_line": "pyinfra_deploy.script",
+    "printable": "pyinfra_deploy.script",
+    "secret_text": "pyinfra_deploy.data",
+    "key_of": "pyinfra_deploy.data",
+    "setting_fault": "pyinfra_deploy.data",
     "content_digest": "pyinfra_deploy.content",
     "local_packages": "pyinfra_deploy.operations",
     "host_module": "pyinfra_deploy.sources",
 }
 # The module of each name in the checkout. Add a name here when it moves.
 MODULES = {**OLD_MODULES}
+# The results of these are cached for speed; those of the readers of local files only during one command.
+PURE = ("one_line", "printable", "key_of", "setting_fault", "host_module")
+READERS = ("content_digest", "local_packages", "secret_text")
 # Nothing changes while the deploy waits, so a few polls show as much as ninety.
 SLEEP_FACTOR = 46
 
@@ -69,9 +76,7 @@ class Deploy:
         # Importing pyinfra's command line would patch the standard library for all other tests.
         with imported(), mock.patch("gevent.monkey.patch_all"):
             self.real = SimpleNamespace(**{name: pkgutil.resolve_name(f"{at}:{name}") for name, at in modules.items()})
-            self.local_files = {
-                each: functools.cache(each) for each in (self.real.content_digest, self.real.local_packages)
-            }
+            self.local_files = self._cached(READERS)
             self.patches = [*self._patches(), *shortcuts.of_pyinfra()]
 
     def run(self, command: Command, world: World, directory: Path) -> Result:
@@ -127,13 +132,16 @@ class Deploy:
             real.command: lambda *words: json.dumps(words),
             real.agent_command: lambda *words: json.dumps(("agent.py", *words)),
             real.text_of: str,
-            real.one_line: functools.lru_cache(maxsize=1024)(real.one_line),
-            real.host_module: functools.cache(real.host_module),
+            **self._cached(PURE),
             **self.local_files,
             **shortcuts.OF_STANDARD_LIBRARY,
         }
         modules = [module for name, module in our_modules().items() if name.startswith(DEPLOY_PACKAGES)]
         yield from shortcuts.wherever_imported(replacements, modules)
+
+    def _cached(self, names: tuple[str, ...]) -> dict:
+        functions = (getattr(self.real, name) for name in names)
+        return {each: functools.lru_cache(maxsize=1024)(each) for each in functions}
 
     def _clock(self) -> dict:
         def now() -> float:

@@ -22,7 +22,7 @@ SHRINK_SECONDS = 30.0
 # Hypothesis would shrink for five minutes, and knows less about a history than `History.simpler` does.
 SETTINGS = hypothesis.settings(
     max_examples=40,
-    stateful_step_count=9,
+    stateful_step_count=12,
     phases=[hypothesis.Phase.generate],
     suppress_health_check=list(hypothesis.HealthCheck),
     derandomize=False,
