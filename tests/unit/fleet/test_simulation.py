@@ -1,0 +1,67 @@
+"""The real deploy, rollback and status keep their rules in random histories of a fleet with fake hosts."""
+
+from __future__ import annotations
+
+import os
+import secrets
+
+import pytest
+
+from tests.support.simulation.fleet import SimulatedFleet
+from tests.support.simulation.judged import BrokenRuleError, JudgedFleet
+from tests.support.simulation.scripts import Scripts
+from tests.support.simulation.search import Search
+
+SEED = "CONSUL_DOCKER_HOST_TEST_SEED"
+FAULTS_OF_OLD_ROLLBACK = (
+    "rollback_selects_only_shipped_applications",
+    "rollback_avoids_failed_release",
+    "rollback_keeps_release_after_wrong_secret",
+    "rollback_refuses_what_cannot_start",
+)
+
+
+def assert_no_rule_breaks(search):
+    if failures := [str(search.shrink(each)) for each in search.run().values()]:
+        pytest.fail("\n\n".join([f"seed {search.seed}", *failures]), pytrace=False)
+
+
+@pytest.mark.needs("history")
+def test_short_simulation_breaks_no_rule(tmp_path):
+    assert_no_rule_breaks(Search(directory=tmp_path, seed=1, events=300))
+
+
+@pytest.mark.long
+@pytest.mark.needs("history")
+@pytest.mark.timeout(1800)
+def test_long_simulation_breaks_no_rule(tmp_path, capsys):
+    seed = int(os.environ.get(SEED) or secrets.randbelow(1_000_000))
+    with capsys.disabled():
+        print(f"{SEED}={seed}")
+    assert_no_rule_breaks(Search(directory=tmp_path, seed=seed, events=10_000))
+
+
+@pytest.mark.long
+@pytest.mark.needs("history")
+def test_search_finds_the_faults_of_the_old_rollback(tmp_path):
+    search = Search(directory=tmp_path, seed=1, events=5_000, old=True, only=FAULTS_OF_OLD_ROLLBACK)
+    failures = search.run()
+    assert set(failures) == set(FAULTS_OF_OLD_ROLLBACK)
+    longest = max(search.failures, key=lambda each: len(each.history.events))
+    assert len(search.shrink(longest).history.events) < len(longest.history.events)
+
+
+@pytest.mark.needs("history")
+def test_old_upgrade_of_consul_breaks_the_quorum_rule(tmp_path):
+    fleet = JudgedFleet(tmp_path, servers=3, old=True)
+    fleet.deploy()
+    fleet.host_down("s3")
+    fleet.upgrade_consul()
+    with pytest.raises(BrokenRuleError, match="quorum_holds"):
+        fleet.deploy(limit="s1,s2")
+
+
+def test_unknown_command_fails_the_test(tmp_path, monkeypatch):
+    monkeypatch.delattr(Scripts, "check_sh")
+    with pytest.raises(NotImplementedError, match=r"check\.sh"):
+        SimulatedFleet(tmp_path).deploy()
