@@ -124,11 +124,26 @@ def fallback_of(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str]) ->
     harmless = [name for name in same if name in clients or not fleet.may_restart_consul(name)]
     for hosts, is_leaderless in ((living, False), (harmless, False), (clients, False), (clients, True)):
         part = _limited(fleet, hosts, is_leaderless=is_leaderless)
-        if part.changing and not any(refusals(part)):
+        may_succeed = all(_may_succeed(part, name, is_leaderless=is_leaderless) for name in part.changing)
+        if part.changing and may_succeed and not any(refusals(part)):
             risks = risks_of(part, tuple(waves_of(part, sizes)))
             refused = tuple(risk for risk in risks if risk.verdict(part, allowed) is Verdict.REFUSED)
             return Fallback(hosts=tuple(hosts), risks=refused, is_leaderless=is_leaderless)
     return None
+
+
+def _may_succeed(fleet: Fleet, host: str, *, is_leaderless: bool) -> bool:
+    """Return whether a host can become healthy; without a leader, only one that gets no more than a release."""
+    if is_leaderless:
+        return bool(fleet.observed[host].compared.before) and REPAIRS.issuperset(fleet.steps(host))
+    target = fleet.targets[host]
+    return not target.needs_leader or _is_leader_seen(fleet, target.datacenter)
+
+
+def _is_leader_seen(fleet: Fleet, datacenter: str) -> bool:
+    hosts = fleet.datacenters[datacenter]
+    by_check = any(fleet.observed[name].sees_leader for name in hosts if name in fleet.observed)
+    return by_check or any(view.leader for view in fleet.views_of(hosts).values())
 
 
 def _limited(fleet: Fleet, hosts: Collection[str], *, is_leaderless: bool) -> Fleet:
@@ -259,9 +274,7 @@ def has_no_leader(fleet: Fleet, datacenter: str) -> bool:
     """Return whether clients that are to change need a leader, and nothing that the deploy does would give them one."""
     hosts = fleet.datacenters[datacenter]
     views = fleet.views_of(hosts).values()
-    if any(view.leader for view in views) or any(
-        fleet.observed[name].sees_leader for name in hosts if name in fleet.observed
-    ):
+    if _is_leader_seen(fleet, datacenter):
         return False
     needy = [name for name in hosts if name in fleet.changing and hosts[name].needs_leader]
     # Without an answer of a server, a new host or a new setting may be what finds the cluster.

@@ -213,3 +213,7 @@ def test_the_advised_rollback_leaves_out_only_dead_servers(deploy, dead, limit):
 def test_a_rollback_does_not_blame_a_repository_for_what_is_unknown(deploy):
     (line,) = unknown_things(replace(deploy(Cluster(), {}, dry=True).fleet, is_rollback=True))
     assert line.endswith("because the hosts have no record of what one of the two packages contains")
+
+
+def test_no_limit_is_advised_for_servers_that_could_not_form_their_cluster(deploy):
+    assert "--limit" not in deploy(Cluster(peers="", dead="c"), {}).advice[0]
