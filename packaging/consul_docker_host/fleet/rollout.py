@@ -6,31 +6,28 @@ HaltError is the one way to stop. A stopped deploy leaves no state, so the next 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from functools import partial, reduce
+from functools import reduce
 from typing import Any
 
 from consul_docker_host.fleet.cluster import NoTokenError, invited
 from consul_docker_host.fleet.host_state import HostState
-from consul_docker_host.fleet.hosts import Fleet, Names, Observed, target_of
+from consul_docker_host.fleet.hosts import Fleet, Observed, target_of
 from consul_docker_host.fleet.observation import Observer, has_other_package, with_catalog, with_other_hosts
 from consul_docker_host.fleet.outcome import Outcome, State, bad_names
 from consul_docker_host.fleet.placement import names_on
-from consul_docker_host.fleet.plan import Plan, fallback_of, make_plan, removal_plan, restart_refusal
+from consul_docker_host.fleet.plan import Plan, fallback_of, make_plan, removal_plan
 from consul_docker_host.fleet.plan_report import plan_lines, risk_lines
 from consul_docker_host.fleet.preparation import prepare_hosts
-from consul_docker_host.fleet.quorum import (
-    FEWEST,
-    View,
-    leaderless_servers,
-    quorum_of,
-    view_of,
-    why_leaderless,
-    why_unsettled,
-)
+from consul_docker_host.fleet.quorum import View, view_of
+from consul_docker_host.fleet.quorum import leaderless_servers as leaderless_servers  # noqa: PLC0414 - exported
+from consul_docker_host.fleet.quorum import quorum_of as quorum_of  # noqa: PLC0414 - exported
 from consul_docker_host.fleet.risks import Risk, Verdict, last_instances
 from consul_docker_host.fleet.schedule import Kind, Wave, after, count_of, removal_waves, waves_of
+from consul_docker_host.fleet.server_watch import ServerWatch
+from consul_docker_host.fleet.server_watch import servers_to_ask as servers_to_ask  # noqa: PLC0414 - exported
 from consul_docker_host.fleet.session import Tell, ask, run_steps, silent
 from consul_docker_host.fleet.waves import is_sound
 from consul_docker_host.fleet.witness import confirmed
@@ -40,8 +37,6 @@ from pyinfra_deploy.host import APPLY, INSTALL
 from pyinfra_deploy.operations import UPLOADED
 
 QUORUM_SECONDS = 90.0
-# A server that has just returned votes within this time: it must be stable for 10 s, and autopilot looks every 10 s.
-_VOTE_SECONDS = 25.0
 # For so long the servers' views are as good as new ones, unless a host has been changed.
 FRESH_SECONDS = 5.0
 FIRST = "the first host"
@@ -114,7 +109,8 @@ class Rollout:
             return False
         self.record(observed)
         self.fleet = with_other_hosts(self.fleet, self.everyone)
-        self._ask_other_servers()
+        with self._servers() as watch:
+            watch.ask_left_out()
         self.make_plan()
         self.check_plan()
         return True
@@ -159,39 +155,11 @@ class Rollout:
         self.tell("", "look for the applications on the other hosts")
         self.fleet = with_catalog(with_other_hosts(self.fleet, everyone), everyone)
         self.tell("", f"ask the servers for their leader, for up to {QUORUM_SECONDS:g} s")
-        self._ask_other_servers()
-        for datacenter in self.fleet.datacenters:
-            self._observe_servers(datacenter)
+        with self._servers() as watch:
+            watch.ask_left_out()
+            for datacenter in self.fleet.datacenters:
+                watch.observe(datacenter)
         self.tell("", "")
-
-    def _ask_other_servers(self) -> None:
-        """Ask the servers that --limit leaves out, on which the quorum and the advised commands depend."""
-        others = [name for name, target in self.fleet.targets.items() if target.is_server and not target.is_chosen]
-        self._ask_views([name for name in others if not self.fleet.is_unreachable(name)])
-        self.fleet = replace(self.fleet, silent_servers=tuple(name for name in others if name not in self.fleet.views))
-
-    def _observe_servers(self, datacenter: str) -> None:
-        """Ask for the servers' views; wait for an election or a new voter, unless the deploy is refused anyway."""
-        servers = servers_to_ask(self.fleet, datacenter)
-        if not servers or not all(map(self.fleet.takes_part, self.fleet.servers(datacenter))):
-            self._ask_views(servers)
-            return
-        self.note_views(self.settled_views(self._data_of(servers)))
-        deadline = time.monotonic() + min(_VOTE_SECONDS, QUORUM_SECONDS)
-        while restart_refusal(self.fleet, datacenter) and time.monotonic() < deadline:
-            self.tell("", f"wait until the cluster can spare a server, for up to {_VOTE_SECONDS:g} s")
-            time.sleep(1)
-            self._ask_views(
-                [name for name in self.fleet.all_servers(datacenter) if not self.fleet.is_unreachable(name)]
-            )
-
-    def _ask_views(self, servers: Sequence[str]) -> None:
-        if servers:
-            self.note_views(ask(self._data_of(servers), view_of, silent)[0])
-
-    def _data_of(self, names: Sequence[str]) -> Hosts:
-        everyone = {**self.everyone, **self.hosts}
-        return {name: everyone[name] for name in names}
 
     def make_plan(self) -> None:
         """Make the plan, and show it."""
@@ -238,36 +206,11 @@ class Rollout:
         while checked != self.pending[0]:
             checked = self.pending[0]
             before = leaders_of(self.fleet), self.fleet.down_servers()
-            self._await_servers(checked)
+            with self._servers() as watch:
+                reason = watch.await_turn(checked, [name for name, outcome in self.done.items() if outcome.changed])
+            halt_before(checked.name, reason)
             if before != (leaders_of(self.fleet), self.fleet.down_servers()):
                 self.plan_again()
-
-    def _await_servers(self, wave: Wave) -> None:
-        """Wait for what a wave needs of the servers, or stop."""
-        for servers in wave.leaders_before:
-            reason, _ = self._await_views(self._data_of(servers), self._fresh_views(servers), why_leaderless)
-            halt_before(wave.name, reason)
-        for servers in wave.quorums_before:
-            self._await_hidden_vote(servers)
-            reason, _ = self.settled_quorum(self._data_of(servers), self._fresh_views(servers))
-            halt_before(wave.name, reason)
-        # A server that was outside the cluster may have a vote to lose by now.
-        down = self.fleet.down_servers()
-        self._ask_views([name for name in wave.hosts if name in down])
-
-    def _await_hidden_vote(self, servers: Names) -> None:
-        """Give the server of the last turn the time to get its vote back, if no token may read who votes."""
-        views = self.fleet.views_of(servers).values()
-        is_hidden = all(view.healthy is None for view in views)
-        has_changed = any(name in self.done and self.done[name].changed for name in servers)
-        if is_hidden and has_changed and max([len(servers), *(view.peers for view in views)]) >= FEWEST:
-            self.tell("", f"wait {_VOTE_SECONDS:g} s for the last server's vote, which only operator:read would show")
-            time.sleep(min(_VOTE_SECONDS, QUORUM_SECONDS))
-
-    def _fresh_views(self, servers: Names) -> dict[str, View]:
-        """Return the servers' views, if each of them has just given one."""
-        is_fresh = time.monotonic() < self.fresh_until and self._just_asked.issuperset(servers)
-        return self.fleet.views_of(servers) if is_fresh else {}
 
     def wave(self, names: Sequence[str], title: str) -> list[Outcome]:
         """Deploy to these hosts in parallel."""
@@ -335,8 +278,8 @@ class Rollout:
             self.plan_again()
         # The quorum was healthy before a member's turn, and stays so if its agent has not stopped.
         if wave.quorum_after and not (wave.quorums_before and outcomes[0].has_same_agent):
-            why_not = partial(why_unsettled, servers=len(wave.quorum_after))
-            reason, _ = self._await_views(self._data_of(wave.quorum_after), None, why_not)
+            with self._servers() as watch:
+                reason = watch.await_voters(wave.quorum_after)
             if reason:
                 raise HaltError(f"stopped after the servers: {reason}")
 
@@ -380,39 +323,35 @@ class Rollout:
 
     def settled_views(self, servers: Hosts) -> dict[str, View]:
         """Return the servers' views of the cluster, after waiting for a running election."""
-        deadline = time.monotonic() + QUORUM_SECONDS
-        while True:
-            views, _ = ask(servers, view_of, silent)
-            if not leaderless_servers(views) or time.monotonic() > deadline:
-                return views
-            time.sleep(1)
+        with self._servers() as watch:
+            watch.await_election(servers)
+        return dict(watch.fresh)
 
     def settled_quorum(self, servers: Hosts, views: Mapping[str, View] | None = None) -> tuple[str, str]:
         """Wait until the cluster of these servers bears a restart; return why not, empty if it does, and the leader.
 
         ``views`` are answers that the servers have just given.
         """
-        datacenters = {target.datacenter for name, target in self.fleet.targets.items() if name in servers}
-        expected = max(map(self.fleet.expected_servers, datacenters), default=0)
-        return self._await_views(servers, views, partial(quorum_of, servers=len(servers), expected=expected))
+        with self._servers() as watch:
+            reason = watch.await_quorum(servers, views or {})
+        return reason, next((name for name, view in watch.fresh.items() if view.is_leader), "")
 
-    def _await_views(
-        self, servers: Hosts, views: Mapping[str, View] | None, why_not: Callable[[Sequence[View]], str]
-    ) -> tuple[str, str]:
-        """Ask the servers until ``why_not`` finds no fault in their views; return its last answer, and the leader."""
-        deadline = time.monotonic() + QUORUM_SECONDS
-        step = f"wait until the servers are a healthy quorum, for up to {QUORUM_SECONDS:g} s"
-        self.tell("", step)
-        while True:
-            views = views or ask(servers, view_of, silent)[0]
-            reason = why_not(list(views.values()))
-            if not reason or time.monotonic() > deadline:
-                self.note_views(views)
-                self.tell("", "")
-                return reason, next((name for name, view in views.items() if view.is_leader), "")
-            self.tell("", f"{step}: {reason}")
-            views = None
-            time.sleep(1)
+    @contextmanager
+    def _servers(self) -> Iterator[ServerWatch]:
+        """Give what asks the servers, and keep their answers afterwards."""
+        fresh = self.fleet.views_of(self._just_asked) if time.monotonic() < self.fresh_until else {}
+        watch = ServerWatch(
+            fleet=self.fleet,
+            hosts={**self.everyone, **self.hosts},
+            ask=lambda servers: ask(servers, view_of, silent)[0],
+            tell=self.tell,
+            seconds=QUORUM_SECONDS,
+            fresh=fresh,
+        )
+        yield watch
+        self.fleet = watch.fleet
+        if watch.fresh is not fresh:
+            self.note_views(watch.fresh)
 
     def note_views(self, views: Mapping[str, View]) -> None:
         """Take these answers as the servers' present views."""
@@ -454,18 +393,6 @@ def halt_before(what: str, reason: str) -> None:
 def not_allowed(risks: Sequence[Risk]) -> str:
     """Return why refused risks stop the deploy; empty if there is none."""
     return f"the plan has {count_of(len(risks), 'risk')} that you have not allowed" if risks else ""
-
-
-def servers_to_ask(fleet: Fleet, datacenter: str) -> Names:
-    """Return the servers whose views the plan needs: the chosen ones if one changes, others if no leader is seen."""
-    hosts = fleet.datacenters[datacenter]
-    if chosen := fleet.servers(datacenter):
-        is_needed = any(name in fleet.changing or fleet.is_unreachable(name) for name in chosen)
-        return tuple(filter(fleet.takes_part, chosen)) if is_needed else ()
-    has_leader = any(seen.sees_leader for name, seen in fleet.observed.items() if name in hosts)
-    is_needed = any(target.needs_leader for name, target in fleet.changing.items() if name in hosts)
-    answering = tuple(name for name in fleet.all_servers(datacenter) if not fleet.is_unreachable(name))
-    return answering if is_needed and not has_leader else ()
 
 
 def leaders_of(fleet: Fleet) -> set[str]:

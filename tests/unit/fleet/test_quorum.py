@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from consul_docker_host.fleet import rollout
+from consul_docker_host.fleet import rollout, server_watch
 from consul_docker_host.fleet.closing import closing_lines
 from consul_docker_host.fleet.hosts import Observed, PackageChange
 from consul_docker_host.fleet.inventory import Asked
@@ -103,7 +103,7 @@ def deploy(monkeypatch):
         hosts = {name: everyone[name] for name in inventory if name in (asked.limit or inventory)}
         observed = {name: cluster.observed(name, change) for name in inventory}
         monkeypatch.setattr(rollout, "ask", cluster.ask)
-        monkeypatch.setattr(rollout, "time", SimpleNamespace(monotonic=lambda: cluster.now, sleep=cluster.sleep))
+        monkeypatch.setattr(server_watch, "time", SimpleNamespace(monotonic=lambda: cluster.now, sleep=cluster.sleep))
         monkeypatch.setattr(rollout, "with_other_hosts", lambda fleet, _: replace(fleet, observed=observed))
         monkeypatch.setattr(rollout, "run_steps", lambda chosen, *_, **__: cluster.change(chosen))
         monkeypatch.setattr(rollout, "confirmed", lambda outcomes, *_: outcomes)
