@@ -6,14 +6,18 @@ import shlex
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from consul_docker_host.core.invocation import command
-from consul_docker_host.fleet.inventory import Asked
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.plan import NO_LEADER, Fallback, Plan
 from consul_docker_host.fleet.risks import Verdict, listed
 from consul_docker_host.fleet.waves import DEFAULT
 from pyinfra_deploy.script import printable
+
+if TYPE_CHECKING:
+    # Importing this module patches the standard library for gevent.
+    from consul_docker_host.fleet.inventory import Asked
 
 INTERRUPTED = "interrupted"
 

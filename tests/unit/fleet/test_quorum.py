@@ -10,7 +10,6 @@ import pytest
 from consul_docker_host.fleet import rollout, server_watch
 from consul_docker_host.fleet.closing import closing_lines
 from consul_docker_host.fleet.hosts import Observed, PackageChange
-from consul_docker_host.fleet.inventory import Asked
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.plan import unknown_things
 from consul_docker_host.fleet.session import silent
@@ -22,6 +21,19 @@ ROLLBACK = "./inv deploy.rollback --inventory fleet.py"
 UPGRADE = {"packages": (PackageChange(name="consul", before="1.14.1", after="1.14.11"),), "restarts": ()}
 RELEASE = {"keeps_consul": True, "restarts": ("shop",)}
 KINDS = ("current", "drops 429", "no operator:read", "reads only its node")
+
+
+@dataclass
+class Options:
+    """The fields of inventory.Asked, whose module would patch this process for gevent."""
+
+    action: str = "deploy"
+    inventory: str = "fleet.py"
+    limit: str = ""
+    waves: str = "1,10%"
+    dry: bool = False
+    allow: tuple[str, ...] = ()
+    to: str = ""
 
 
 @dataclass
@@ -96,8 +108,7 @@ class Cluster:
 @pytest.fixture
 def deploy(monkeypatch):
     def run(cluster, change, inventory="abc", *, data=None, **options):
-        usual = {"action": "deploy", "inventory": "fleet.py", "limit": "", "waves": "1,10%", "dry": False}
-        asked = Asked(**usual | options, json=False)
+        asked = Options(**options)
         shared = {"cdh_applications": ["shop"], "cdh_protect": True, "cdh_join": ["a"], **(data or {})}
         everyone = {name: shared | {"cdh_role": "client" if name == "w" else "server"} for name in inventory}
         hosts = {name: everyone[name] for name in inventory if name in (asked.limit or inventory)}
