@@ -225,9 +225,15 @@ class Rollback(Rollout):
         reason = f"{NOT_KEPT} {release.number}"
         return replace(outcome, state=State.FAILED, step="", reason=reason, advice=REBUILD.format(release.name))
 
+    def untried(self, name: str, state: State) -> Outcome:
+        """Return the result of a host without a turn, whose version is known even if it was not compared."""
+        outcome = super().untried(name, state)
+        installed = self.histories[name].installed if name in self.histories else None
+        return replace(outcome, before=installed.version, after=installed.version) if installed else outcome
+
     def applications(self, name: str) -> tuple[str, ...]:
         """Return the applications that a host is to run, whatever the inventory says."""
-        return tuple(sorted(self.fleet.wanted(name)))
+        return tuple(sorted(self.fleet.wanted(name))) if name in self.fleet.observed else ()
 
 
 def without_local_package(data: Mapping[str, Any]) -> dict[str, Any]:

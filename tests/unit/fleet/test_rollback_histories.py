@@ -203,6 +203,7 @@ def test_a_mistyped_secret_takes_no_release_back(fleet):
     assert "deploy.rollback" not in ends(1, fleet.deploy())
     ends(1, fleet.deploy(limit="a"))
     assert "what it has changed: the secret API_KEY of shop;" in refused(fleet)
+    assert {each["before"] for each in fleet.rollback(json=True).report["hosts"]} == {"1.1.0"}
     assert "mistyped" not in str(fleet.hosts["a"].files[RECORD])
     fleet.change_secret()
     ends(0, fleet.deploy())
