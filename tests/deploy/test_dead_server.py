@@ -130,7 +130,8 @@ def test_a_release_and_its_rollback_stop_with_a_true_plan_and_a_command_that_wor
 
 def test_consul_is_upgraded_once_the_server_is_back(fleet, newer_consul):
     power_on(fleet.hosts[2])
-    fleet.hosts[2].wait_until(f"{NAME} check", 180)
+    # A warning exits with 1, and these hosts have no upstream DNS server.
+    fleet.hosts[2].wait_until(f"{NAME} check; [ $? -le 1 ]", 180)
     before = dict(consuls(fleet))
     build(fleet, "1.2.0", ROOT)
     write(fleet, fleet.hosts, cdh_consul=newer_consul)
