@@ -86,6 +86,7 @@ class HostState:
             lacking=tuple(application_secrets.missing_variables(self.data)),
             packages=tuple(self.packages()),
             keeps_programs=files is not None and self.keeps_programs(files),
+            keeps_settings=self._keeps_host_settings(),
             keeps_consul=self.keeps_consul(files),
             upgrades_unmanaged_server=self._upgrades_unmanaged_server(),
         )
@@ -168,12 +169,15 @@ class HostState:
         if self.data["cdh_role"] != "server":
             return False
         harmless = {"package", *_BESIDE_CONSUL, *self._application_secrets()}
-        if all(key_of(line[1:]) == SETTINGS[KEY] for line in self.differences.get(SETTINGS_FILE, ())):
+        if self._keeps_host_settings():
             harmless.add(SETTINGS_FILE)
         # A package in a repository cannot be read. If it restarts Consul, the host itself waits for the quorum.
         has_same_files = all(map(belongs_to_applications, files or ())) and not self.installed.other
         is_harmless = has_same_files and self._has_same_settings() and harmless.issuperset(self.differences)
         return is_harmless and self.is_consul_settled()
+
+    def _keeps_host_settings(self) -> bool:
+        return all(key_of(line[1:]) == SETTINGS[KEY] for line in self.differences.get(SETTINGS_FILE, ()))
 
     def _has_same_settings(self) -> bool:
         if self.package is None or "package" not in self.differences:

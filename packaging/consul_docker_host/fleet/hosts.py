@@ -79,6 +79,7 @@ class Observed:
     lacking: Names = ()  # a line for each application that would lack a variable
     packages: tuple[PackageChange, ...] = ()
     keeps_programs: bool = False  # Consul, dnsmasq and the registrar keep running
+    keeps_settings: bool = False  # no host setting changes but the choice of applications
     keeps_consul: bool = False  # nothing that is known to change restarts Consul
     upgrades_unmanaged_server: bool = False  # its running server gets a new Consul before the host has our package
     sees_leader: bool = False

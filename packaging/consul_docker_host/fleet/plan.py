@@ -11,7 +11,7 @@ from consul_docker_host.fleet.hosts import Fleet, Names, PackageChange
 from consul_docker_host.fleet.outcome import State, bad_names
 from consul_docker_host.fleet.quorum import FEWEST, leaderless_servers, quorum_of, why_none_to_spare
 from consul_docker_host.fleet.risks import Risk, Verdict, data_on, listed, risks_of
-from consul_docker_host.fleet.schedule import REPAIRS, Wave, after, removal_waves, waves_of
+from consul_docker_host.fleet.schedule import Wave, after, gets_only_release, removal_waves, waves_of
 from pyinfra_deploy.host import INSTALL
 
 # The name for --allow with which clients are changed although their cluster has no leader.
@@ -135,7 +135,7 @@ def fallback_of(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str]) ->
 def _may_succeed(fleet: Fleet, host: str, *, is_leaderless: bool) -> bool:
     """Return whether a host can become healthy; without a leader, only one that gets no more than a release."""
     if is_leaderless:
-        return bool(fleet.observed[host].compared.before) and REPAIRS.issuperset(fleet.steps(host))
+        return bool(fleet.observed[host].compared.before) and gets_only_release(fleet, host)
     target = fleet.targets[host]
     return not target.needs_leader or _is_leader_seen(fleet, target.datacenter)
 
@@ -278,5 +278,5 @@ def has_no_leader(fleet: Fleet, datacenter: str) -> bool:
         return False
     needy = [name for name in hosts if name in fleet.changing and hosts[name].needs_leader]
     # Without an answer of a server, a new host or a new setting may be what finds the cluster.
-    members = [name for name in needy if fleet.observed[name].compared.before and REPAIRS.issuperset(fleet.steps(name))]
+    members = [name for name in needy if fleet.observed[name].compared.before and gets_only_release(fleet, name)]
     return bool(needy if views else members)

@@ -20,6 +20,7 @@ from pyinfra_deploy.host import APPLY, INSTALL, WAIT
 
 # The steps that a client can take before its servers, unlike a change of Consul or of the cluster's secrets.
 REPAIRS = frozenset((CHOOSE, WRITE, LOG_IN, INSTALL, COMPOSE, APPLY, WAIT))
+_SETTINGS_STEP = "Set what differs between hosts"
 QUIET = "on which nothing restarts"
 
 
@@ -81,10 +82,17 @@ def next_wave(fleet: Fleet, sizes: Sequence[str]) -> Wave | None:
     return wave and with_quorums_of_quiet_servers(fleet, wave, servers)
 
 
+def gets_only_release(fleet: Fleet, host: str) -> bool:
+    """Return whether nothing changes on a host but the package, its applications and their secrets."""
+    # In a comparison, another choice of applications also shows in the step that writes all settings.
+    harmless = REPAIRS | {_SETTINGS_STEP} if fleet.observed[host].keeps_settings else REPAIRS
+    return harmless.issuperset(fleet.steps(host))
+
+
 def repair_wave(fleet: Fleet, servers: Sequence[str], clients: Sequence[str]) -> Wave | None:
     """Return the turn of a client with a failing application whose last instance may be on one of the servers."""
     for name in clients:
-        if REPAIRS.issuperset(fleet.steps(name)) and fleet.placement.relies_on(name, servers):
+        if gets_only_release(fleet, name) and fleet.placement.relies_on(name, servers):
             title = f"client {name}, whose application fails"
             return Wave(kind=Kind.REPAIR, name=f"client {name}", title=title, hosts=(name,))
     return None
@@ -92,7 +100,7 @@ def repair_wave(fleet: Fleet, servers: Sequence[str], clients: Sequence[str]) ->
 
 def awaited_clients(fleet: Fleet, servers: Sequence[str], clients: Sequence[str]) -> list[str]:
     """Return the clients that a server's applications wait for, unless Consul is to change on the servers."""
-    if not all(REPAIRS.issuperset(fleet.steps(name)) for name in servers):
+    if not all(gets_only_release(fleet, name) for name in servers):
         return []
     updated = [name for name in servers if not fleet.starting(name)]
     awaited = [name for name in clients if any(fleet.placement.waits_for(each, name) for each in updated)]

@@ -176,6 +176,7 @@ def test_clients_without_a_leader_are_refused_unless_a_setting_may_find_one(host
     block = ["# BEGIN deploy: set from the inventory, changed at the next deploy", 'JOIN_TOKEN_FILE="/etc/token"']
     data["fake_responses"]["settings-read.sh"] = ['APPLICATIONS="shop"', *block, "# END deploy"]
     assert "the cluster has no leader" in planned({"a": data})[0].stopped
+    assert "the cluster has no leader" in planned({"a": data | {"cdh_applications": ["db", "shop"]}})[0].stopped
     assert planned({"a": data | {"cdh_may_break": ["joined"]}})[0].stopped == ""
 
 
