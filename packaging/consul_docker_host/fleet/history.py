@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -143,15 +144,19 @@ def _attempts(rollout: Rollout, time: str) -> Iterator[Attempt]:
 
 
 def _new_build(given: Mapping[str, Any], families: Iterable[str]) -> Build | None:
-    """Return the build that a host's data name; None if its package is damaged, which the installation reports."""
+    """Return the build that a host's data name; None if there is no package for these families."""
     data = with_defaults(given)
     name = package_name(data)
-    versions = [str(data["cdh_version"])] if data["cdh_repository_url"] else []
+    if data["cdh_repository_url"]:
+        return Build(name=name, number=str(data["cdh_version"]).removesuffix("-1"))
+    versions = []
     digests = {}
     for family in sorted(families):
-        if package := new_package(data, family):
-            versions.append(operations.package_version(package.path, family, name))
-            digests[family] = content_digest(package.path, family)
+        for path in operations.local_packages(data["cdh_packages"], family, name)[-1:]:
+            versions.append(operations.package_version(path, family, name))
+            # The installation reports a damaged package.
+            with suppress(ValueError):
+                digests[family] = content_digest(path, family)
     return Build(name=name, number=versions[0].removesuffix("-1"), digests=digests) if versions else None
 
 

@@ -71,10 +71,12 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
     good = [each.build for each in good_releases(histories)]
     earlier = [each for each in good if not each.is_same(last.build)]
     is_good = len(earlier) < len(good)
-    is_everywhere = all(last.is_same(each.installed) for each in histories.values() if each.installed)
-    is_accepted = is_good and is_everywhere and last.has_served
-    is_kept = is_accepted or (is_good and (last.is_rollback or not last.has_served))
-    builds = [*earlier, last.build] if is_accepted or last.is_rollback else good if is_kept else earlier
+    installed = [each.installed for each in histories.values() if each.installed]
+    is_canary = last.has_served and bool(last.who) and not all(map(last.is_same, installed))
+    is_accepted = is_good and last.has_served and not is_canary
+    builds = earlier if is_canary else good
+    if is_accepted or last.is_rollback:
+        builds = [*earlier, last.build]
     return Revision(
         **(head.model_dump(include={"number", "id", "ancestors"}) if head else {}),
         build=last.build,
