@@ -53,6 +53,12 @@ class SimulatedFleet(Team):
         self.world.cluster.elect()
         self.world.pass_time()
 
+    def dpkg_finishes(self, host: str) -> None:
+        """Complete an installation; after Ctrl-C, dpkg runs on unless something else ends it."""
+        require(host in self.hosts and self.hosts[host].is_up and self.hosts[host].is_partial)
+        self.hosts[host].configure_pending()
+        self.world.pass_time()
+
     def delete_image(self, name: str, tag: str) -> None:
         """Remove an application's image from the registry and from all hosts."""
         for host in self.hosts.values():

@@ -97,6 +97,11 @@ class Host:
             self._run_unit(name)
         self.unapplied.discard(SETTINGS)
 
+    def configure_pending(self) -> None:
+        if self.is_partial:
+            self.is_partial = False
+            self.apply()
+
     def repeat_failed_units(self) -> None:
         """Do what systemd does after a while; each attempt reads the present files."""
         for name in {*self.errors, *(self.containers.keys() - self.serving())}:
@@ -123,5 +128,5 @@ class Host:
     def _start_error(self, application: Application) -> str:
         values = self.variables(f"{SECRETS}{application.name}.env")
         if missing := [name for name in application.variables if not values.get(name)]:
-            return f"required variable {missing[0]} is missing a value"
+            return f"the variable {missing[0]} has no value"
         return f"{application.image}: manifest unknown" if application.image in self.gone_images else ""

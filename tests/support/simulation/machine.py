@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 NAMES = ("shop", "blog", "wiki", "db")
 VARIABLES = ("API_KEY", "PAY_KEY")
 # A host takes about so many steps in a deploy.
-STEPS_OF_HOST = 9
+STEPS_OF_HOST = 8
 
 
 class FleetLife(RuleBasedStateMachine):
@@ -116,13 +116,15 @@ class FleetLife(RuleBasedStateMachine):
             limit=self._limit(),
             dry=self._chance(0.08),
             old=self.has_colleague and self._chance(0.3),
-            interrupt=self._chance(0.2) and self.random.randint(1, STEPS_OF_HOST * len(self.fleet.hosts)),
+            interrupt=self._chance(0.3) and self.random.randint(1, STEPS_OF_HOST * len(self.fleet.hosts)),
         )
         while (offers := self.fleet.advice()) and self._chance(0.5):
             self._happen("follow_advice", self.random.randrange(len(offers)))
         for name, host in self.fleet.hosts.items():
             if not host.is_up and self._chance(0.4):
                 self._happen("host_up", name)
+            if host.is_partial and self._chance(0.5):
+                self._happen("dpkg_finishes", name)
 
     def _repair(self) -> None:
         """Fix most mistakes in the project, or no later deploy would succeed."""

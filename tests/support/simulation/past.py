@@ -17,6 +17,8 @@ class Past:
     abandoned: dict[str, set[str]] = field(default_factory=dict)
     # The last version that a deploy has brought to all hosts, while only deploys that all hosts saw have followed.
     good: str = ""
+    before_good: str = ""  # the one that was ``good`` before it
+    returning_to: str = ""  # the target of the last command that has changed hosts, if that was a rollback
     has_failed_by_secret: bool = False  # the last deploy has changed nothing else on hosts that served
     has_colleague: bool = False  # 0.6.0 has run a command
 
@@ -28,6 +30,7 @@ class Past:
             self._note_failures(run)
             self._note_serving(run.after)
             self._note_good(run)
+            self.returning_to = ""
         elif run.does("rollback"):
             self._note_rollback(run)
 
@@ -52,13 +55,17 @@ class Past:
         was_good = bool(self.good) and served_version(run.before) == self.good
         self.has_failed_by_secret = is_seen and was_good and is_secret and run.result.code == 1
         if is_seen and run.result.code == 0 and not run.command.limit:
-            self.good = served_version(run.after)
+            if (version := served_version(run.after)) != self.good:
+                self.before_good = self.good if served_version(run.before) in {"", self.good, version} else ""
+                self.good = version
         elif not is_seen or {served_version(run.before), served_version(run.after)} - {"", self.good}:
             self.good = ""
 
     def _note_rollback(self, run: Run) -> None:
         self.good = ""
         self.has_failed_by_secret = False
+        is_seen = not run.command.old and run.answering == set(run.after)
+        self.returning_to = run.target if is_seen and run.installed_on else ""
         for name in run.installed_on:
             if order_of(left := run.before[name].version) > order_of(run.target):
                 self.abandoned[left] = {name} if run.command.old else run.answering

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from tests.support.simulation.builds import PACKAGE
 from tests.support.simulation.cluster import Cluster
 from tests.support.simulation.events import Command
-from tests.support.simulation.host import CONSUL, SECRETS, Container, Host
+from tests.support.simulation.host import CONSUL, SECRETS, SETTINGS, Container, Host
 from tests.support.simulation.past import Past
 from tests.support.simulation.project import Project
 from tests.support.simulation.run import INTERRUPTED, Run
@@ -46,6 +46,8 @@ def plan_names_every_change(run: Run, _: Context) -> Violations:
     for turn in run.turns:
         subjects = [line.partition(": ")[0] for line in turn["differences"]]
         subjects += [each["name"].replace(PACKAGE, "package") for each in (*turn["packages"], *turn["applications"])]
+        # A start or a stop is a change of the setting APPLICATIONS.
+        subjects += [SETTINGS for each in turn["applications"] if each["action"] in {"starts", "stops"}]
         named |= {(turn["host"], each) for each in subjects}
     yield from (f"{what} has changed on {host}" for host, what in run.changes() - named)
 
@@ -114,6 +116,15 @@ def rollback_undoes_unfinished_release(run: Run, context: Context) -> Violations
 
 
 @rule
+def rollback_goes_back_one_release(run: Run, context: Context) -> Violations:
+    past = context.past
+    if _chooses(run) and past.good and past.before_good and run.target not in {past.good, past.before_good}:
+        yield f"it has chosen {run.target}, although {past.before_good} and {past.good} have served"
+    if _chooses(run) and past.returning_to not in {"", run.target}:
+        yield f"it has chosen {run.target} after a rollback to {past.returning_to}"
+
+
+@rule
 def rollback_keeps_release_after_wrong_secret(run: Run, context: Context) -> Violations:
     if _chooses(run) and context.past.has_failed_by_secret and run.installed_on:
         yield f"it has installed {run.target}"
@@ -139,6 +150,14 @@ def rollback_keeps_secrets_and_data(run: Run, _: Context) -> Violations:
         former = run.before[host.name]
         started = host.containers.keys() - {*former.containers, *former.selected(), *run.command.allow}
         yield from (f"{name} has started on {host.name} with other data" for name in started & in_use)
+
+
+@rule
+def rollback_leaves_no_application_without_host(run: Run, context: Context) -> Violations:
+    if run.does("rollback") and run.result.code != INTERRUPTED and not run.stopped:
+        earlier = [_running(hosts) for hosts in context.past.served.get(run.target, ())]
+        lost = _running(run.before).intersection(*earlier) - _running(run.after) if earlier else set()
+        yield from (f"{name} runs nowhere" for name in lost.difference(run.command.allow))
 
 
 @rule
@@ -193,6 +212,10 @@ def repeated_rollback_changes_nothing(run: Run, context: Context) -> Violations:
         again = context.probe(replace(run.command, interrupt=0))
         if again.changes() or again.result.code:
             yield f"the second rollback ends with {again.result.code}, and changes {sorted(again.changes())}"
+
+
+def _running(hosts: dict[str, Host]) -> set[str]:
+    return {name for host in hosts.values() for name in host.containers}
 
 
 def _chooses(run: Run) -> bool:

@@ -137,7 +137,7 @@ class Scripts:
     def install_sh(self, _family, *arguments):
         host = self.host
         content = self._content(arguments[-1])
-        self._configure_pending()
+        host.configure_pending()
         if "/consul_" in arguments[-1]:
             host.consul = content.decode()
             host.restart_agent()
@@ -147,12 +147,7 @@ class Scripts:
         host.installed_at = int(self.world.now)
         host.is_partial = True
         self.world.trace.step(host, "postinst")
-        self._configure_pending()
-
-    def _configure_pending(self):
-        if self.host.is_partial:
-            self.host.is_partial = False
-            self.host.apply()
+        host.configure_pending()
 
     # Consul
 
