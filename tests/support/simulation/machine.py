@@ -35,7 +35,8 @@ class FleetLife(RuleBasedStateMachine):
         self.project = self.fleet.project
         self.has_colleague = self._chance(0.3)
 
-    @rule(number=st.integers())
+    # Hypothesis takes larger numbers also from the modules that are loaded, and then a seed would not repeat a run.
+    @rule(number=st.integers(0, 99))
     def next_day(self, number: int):
         self.random.seed(f"{self.random.random()} {number}")
         weights = {
