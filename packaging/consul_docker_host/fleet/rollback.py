@@ -210,7 +210,10 @@ class Rollback(Rollout):
         if way is None:
             return seen
         names = way.applications(current.name)
-        lacking = (line for name in names for line in _unset_variables(name, way.required[name]))
+        # An application that leaves a server may stay there, with the former package, until it serves elsewhere.
+        interim = seen.started if self.fleet.targets[current.name].is_server and seen.packages else None
+        needed = [name for name in way.required if name in (*names, *(interim or ()))]
+        lacking = (line for name in needed for line in _unset_variables(name, way.required[name]))
         return replace(seen, applications=names, lacking=tuple(lacking))
 
     def outcomes(self) -> tuple[Outcome, ...]:

@@ -258,3 +258,10 @@ def test_without_a_record_the_catalog_tells_that_a_database_is_on_a_dead_host(tm
         host.files = {path: content for path, content in host.files.items() if not path.startswith(DIRECTORY)}
     fleet.move_application("db", "b")
     assert "the node a, which runs it by Consul's catalog" in ends(1, fleet.deploy())
+
+
+def test_an_application_that_leaves_a_server_needs_its_variables_until_then(fleet):
+    fleet.move_application("shop", "s1")
+    fleet.rename_variable("shop", "PAY_KEY")
+    ends(0, fleet.deploy())
+    assert f"shop needs API_KEY, which {SHOP_SECRETS} lacks on s1" in refused(fleet)
