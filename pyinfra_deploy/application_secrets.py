@@ -13,8 +13,10 @@ from typing import Any
 
 from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
+from pyinfra.context import host
 
 from pyinfra_deploy import host_code, operations
+from pyinfra_deploy.applications import STATES
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import (
     APPLICATION_SECRETS,
@@ -63,6 +65,13 @@ def files_of(data: Mapping[str, Any], settings: str | None = None) -> dict[str, 
     return {path: str(source) for path, source in (files | dict(data[SECRET_FILES] or ())).items()}
 
 
+def files_of_host(data: Mapping[str, Any]) -> dict[str, str]:
+    """Return the files that the host gets. An application that leaves a server runs there until it serves elsewhere."""
+    running = host.connector_data.get(STATES, ()) if data["cdh_role"] == "server" else ()
+    paths = {*files_of(data, own_settings()), *map(ENV_FILE.format, running)}
+    return {path: source for path, source in files_of(data).items() if path in paths}
+
+
 def owners_of(data: Mapping[str, Any]) -> dict[str, int]:
     """Return the user ID for each path of secret_owners: by the package, or by cdh.toml if it is in a repository."""
     if data["cdh_repository_url"] and (project := project_of(data)):
@@ -106,7 +115,7 @@ def require_fit(data: Mapping[str, Any]) -> None:
 
 def write(data: Mapping[str, Any], family: str) -> list[OperationMeta]:
     """Add the steps that the host's data ask for."""
-    files = files_of(data, own_settings())
+    files = files_of_host(data)
     steps = [private_files(files=files, owners=owners_of(data), name=WRITE)] if files else []
     return [*steps, registry_logins(logins=data[LOGINS], family=family, name=LOG_IN)] if data[LOGINS] else steps
 

@@ -223,7 +223,7 @@ def chosen_applications(selection: object, shipped: Names, started: Collection[s
 
 def new_secrets(data: Mapping[str, Any]) -> Values:
     """Return the variables in the local files that the host is to get for its applications."""
-    files = application_secrets.files_of(data, application_secrets.own_settings())
+    files = application_secrets.files_of_host(data)
     names = (Path(path).stem for path in files)
     paths = {name: files[ENV_FILE.format(name)] for name in names if ENV_FILE.format(name) in files}
     return {name: values_in(secret_text(Path(path))) for name, path in paths.items()}
