@@ -9,6 +9,7 @@ def test_the_plan_names_the_new_secret_of_an_application_that_leaves_a_server(tm
     fleet.deploy()
     fleet.change_secret()
     fleet.move_application("shop", "a")
-    (server,) = fleet.deploy().report["plan"]["waves"][0]["hosts"]
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["last-instance"]
+    (server,) = fleet.deploy(allow=("shop",)).report["plan"]["waves"][0]["hosts"]
     assert [(each["action"], each["variables"]) for each in server["applications"]] == [("restarts", ["API_KEY"])]
     assert "shop" in fleet.serving()["a"]
