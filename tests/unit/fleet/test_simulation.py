@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import secrets
+import sys
 
 import pytest
 
@@ -37,7 +38,8 @@ def test_short_simulation_breaks_no_rule(tmp_path):
 def test_long_simulation_breaks_no_rule(tmp_path, capsys):
     seed = int(os.environ.get(SEED) or secrets.randbelow(1_000_000))
     with capsys.disabled():
-        print(f"{SEED}={seed}")
+        # A worker of xdist has no standard output.
+        print(f"{SEED}={seed}", file=sys.stderr)
     assert_no_rule_breaks(Search(directory=tmp_path, seed=seed, events=10_000))
 
 
