@@ -70,6 +70,9 @@ class Rotation:
         if not self.expel:
             return
         members = json.loads(first_answer(server, Api, silent, stdin="", path="agent/members") or "[]")
+        if not members:
+            reason = f"{next(iter(server))} does not list the cluster's members; run consul-docker-host check there"
+            raise StoppedError(f"nothing is changed, because {reason}")
         signs = {*self.expel, *(each["Addr"] for each in members if each["Name"] in self.expel)}
         for name, data in group.items():
             if signs & {name, name.partition(".")[0], *(data.get(key) for key in NAMING_KEYS)}:

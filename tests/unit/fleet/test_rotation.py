@@ -57,3 +57,9 @@ def test_an_expelled_host_must_not_be_in_the_inventory(monkeypatch, name, data):
     expelling.refuse_expelled(HOSTS, HOSTS)
     with pytest.raises(StoppedError, match=f"remove {name} from the inventory"):
         expelling.refuse_expelled({**HOSTS, name: data}, HOSTS)
+
+
+def test_nobody_is_expelled_without_the_list_of_members(monkeypatch):
+    monkeypatch.setattr(rotation, "first_answer", lambda *_, **__: "")
+    with pytest.raises(StoppedError, match="a does not list the cluster's members"):
+        rotation_of(monkeypatch, {}, expel=["web-3"]).refuse_expelled(HOSTS, {"a": HOSTS["a"]})
