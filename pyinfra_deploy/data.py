@@ -42,6 +42,7 @@ OPEN_GOSSIP = "cdh_open_gossip"
 GOSSIP_KEYS = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"] == "gossip-key-file")
 SECURE = "cdh_secure_cluster"
 PROTECT = "cdh_protect"
+FLEET = "cdh_fleet"
 APPLICATIONS = "cdh_applications"
 APPLICATION_SECRETS, SECRET_FILES, LOGINS = "cdh_application_secrets", "cdh_secret_files", "cdh_registry_logins"
 # Not a key of an inventory: the deploy adds the Project to a host's data.
@@ -61,6 +62,7 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
         False,
         "True: a risk in the deploy's plan, such as a downgrade, stops the deploy. False: it is a warning.",
     ),
+    FLEET: ("", "The name of the fleet. Hosts adopt it, and are then refused in an inventory with another name."),
     "cdh_package_name": ("", "The package to deploy; empty: package.name of cdh.toml, or else consul-docker-host."),
     "cdh_packages": (
         "dist",

@@ -21,6 +21,8 @@ from pyinfra_deploy.revision import Build, Record, record_in
 
 DIRECTORY = f"/var/lib/{NAME}-releases"
 RECORD = f"{DIRECTORY}/revision.json"
+# Like the data, and unlike DIRECTORY, it outlasts a removal.
+DATA_ID = f"/var/lib/{NAME}-data-id"
 FILE = re.compile(r"[0-9a-f]{64}\.(deb|rpm)")
 # A host keeps so many packages that have served, and remembers so many other deploys.
 KEPT_PACKAGES = 5
@@ -86,6 +88,7 @@ class History:
     installed: Release | None = None
     partial: str = ""  # the version whose installation has not ended
     record: Record = field(default_factory=Record)
+    data_id: str = ""
 
     @property
     def releases(self) -> tuple[Release, ...]:
@@ -174,28 +177,29 @@ class KeptReleases(FactBase[tuple[str, tuple[Release, ...]]]):
         return "", ()
 
 
-class _KeptRecord(FactBase[Record]):
-    """The host's copy of the fleet's record."""
+class _Text(FactBase[str]):
+    """The text of a file."""
 
-    def command(self) -> str:
+    def command(self, path: str) -> str:
         """Print the file."""
-        return script.command("settings-read.sh", RECORD)
-
-    def process(self, output: list[str]) -> Record:
-        """Return the parsed file."""
-        return record_in("\n".join(output))
+        return script.command("settings-read.sh", path)
 
     @staticmethod
-    def default() -> Record:
-        """Return the value for a host without the file."""
-        return Record()
+    def default() -> str:
+        """Return the text of a missing file."""
+        return ""
 
 
 def history_questions(data: Mapping[str, Any]) -> list[Question]:
     """Return what read_history asks."""
     name = package_name(data)
     installed: Question = InstalledPackage, {"manager": data["cdh_manager"], "package": name}
-    return [installed, (Content, {"package": name}), (KeptReleases, {}), (_KeptRecord, {})]
+    return [
+        installed,
+        (Content, {"package": name}),
+        (KeptReleases, {}),
+        *((_Text, {"path": path}) for path in (RECORD, DATA_ID)),
+    ]
 
 
 def read_history(data: Mapping[str, Any]) -> History:
@@ -204,7 +208,13 @@ def read_history(data: Mapping[str, Any]) -> History:
     ask_at_once(history_questions(data))
     have = operations.installed(data["cdh_manager"], name)
     time, recorded = known(KeptReleases)
-    history = History(family=have.family, recorded=recorded, partial=have.partial, record=known(_KeptRecord))
+    history = History(
+        family=have.family,
+        recorded=recorded,
+        partial=have.partial,
+        record=record_in(known(_Text, path=RECORD)),
+        data_id=script.one_line(known(_Text, path=DATA_ID)),
+    )
     if not (have.version or have.other):
         return history
     installed = Release(

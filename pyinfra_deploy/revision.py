@@ -1,4 +1,4 @@
-"""The format of revision.json, in which every host has the fleet's last deploy, and where a rollback leads from there.
+"""The format of revision.json, in which every host has the fleet's name, its last deploy, and where its data is.
 
 It is a file of its own, because release 0.6.0 drops from history.json what it does not know. It has the names of
 secrets, and neither their values nor their digests.
@@ -67,12 +67,26 @@ class Revision(Recorded):
     changes: Texts = ()
 
 
+class Holding(Recorded):
+    """Where an application's data is. It is no part of a revision, because it must never go back."""
+
+    datacenter: Text
+    application: Text
+    number: int = 0  # counts its changes
+    holders: dict[Text, Text] = {}  # by host, the ID of its data; a replacement has the name, but not the ID
+    outdated: Texts = ()  # the IDs of the hosts that have a former copy
+    is_filled: bool = False  # a deploy has seen files in its storage
+
+
 class Record(Recorded):
     """The whole file. By ``seen``, the time of the host's last release, a change without a revision is noticed."""
 
     version: int = 1
     revision: Revision | None = None
     seen: Text = ""
+    data: tuple[Holding, ...] = ()
+    fleet: Text = ""  # the value of cdh_fleet that the host has adopted
+    inventory: Text = ""  # the name of the file with which it was last deployed
 
 
 def record_in(text: str) -> Record:

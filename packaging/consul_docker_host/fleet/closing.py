@@ -64,7 +64,7 @@ def next_step(asked: Asked, plan: Plan, result: str) -> str:
         remedy = plan.refusal.remedy.replace("repeat the deploy", f"repeat the {asked.action}")
         return f"{remedy}; {_fallback_step(asked, plan.fallback)}" if plan.fallback else remedy
     if refused := plan.with_verdict(Verdict.REFUSED):
-        allowing = command_line(asked, [*asked.allow, *(risk.subject for risk in refused)])
+        allowing = command_line(asked, [*asked.allow, *(risk.allowance for risk in refused)])
         return f"correct the cause; or to accept the risk, run: {allowing}"
     if result == "failed":
         return f"correct the cause; to continue with the hosts that still differ, run: {again}"
@@ -73,7 +73,7 @@ def next_step(asked: Asked, plan: Plan, result: str) -> str:
 
 def _fallback_step(asked: Asked, fallback: Fallback) -> str:
     """Return the command for the hosts that can be changed while servers are down, with what it accepts."""
-    allowed = [*asked.allow, *(risk.subject for risk in fallback.risks)]
+    allowed = [*asked.allow, *(risk.allowance for risk in fallback.risks)]
     purpose = "to go on with the hosts that can be changed now"
     if fallback.is_leaderless:
         allowed.append(NO_LEADER)

@@ -90,7 +90,7 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
             show_plan=(lambda _line: None) if asked.json else show_line,
             prepare=keys.prepare if is_deploy else str,
         )
-        recorder = Recorder(say=show_line)
+        recorder = Recorder(say=show_line, inventory=Path(asked.inventory).name)
         if not is_removal:
             rollout.begin = partial(begin, rollout, keys, recorder)
         try:

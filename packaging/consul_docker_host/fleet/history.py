@@ -19,16 +19,17 @@ from pyinfra.context import host as current
 from consul_docker_host.fleet import revisions
 from consul_docker_host.fleet.lock import deployer
 from consul_docker_host.fleet.new_package import new_package
+from consul_docker_host.fleet.next_record import NextRecord
 from consul_docker_host.fleet.next_revision import Attempt, histories_of
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.rollout import Rollout
 from consul_docker_host.fleet.session import Session, ask, complaint_of, connector_arguments, silent, still_connected
 from pyinfra_deploy import operations, releases
 from pyinfra_deploy.content import content_digest
-from pyinfra_deploy.data import with_defaults
+from pyinfra_deploy.data import FLEET, with_defaults
 from pyinfra_deploy.host import INSTALL, host_data, package_name
 from pyinfra_deploy.releases import History, Release, Result
-from pyinfra_deploy.revision import Build, Record, Revision
+from pyinfra_deploy.revision import Build, Revision
 from pyinfra_deploy.rollback import GOAL, WANTED
 
 Hosts = Mapping[str, Mapping[str, Any]]
@@ -40,34 +41,42 @@ class Recorder:
 
     say: Callable[[str], None]
     has_former: bool = False
+    inventory: str = ""
     time: str = field(init=False, default="")
     _begun: list[tuple[Attempt, Revision]] = field(init=False, default_factory=list)
+    _records: NextRecord = field(init=False, repr=False, compare=False)
 
     def is_due(self, rollout: Rollout) -> bool:
         """Return whether the hosts' record differs from what it would be after this deploy."""
-        return any(map(_has_news, _attempts(rollout, self.time)))
+        return any(map(_has_news, _attempts(rollout, self.time))) or bool(self._records_of(rollout).differing())
+
+    def _records_of(self, rollout: Rollout) -> NextRecord:
+        names = {name: str(data.get(FLEET) or "") for name, data in rollout.hosts.items()}
+        return NextRecord(rollout.fleet, names, self.inventory)
 
     def begin(self, rollout: Rollout) -> None:
-        """Give the revision to every host that answers, and the package to each one that is to install it.
+        """Give the record to every host that answers, and the package to each one that is to install it.
 
         So every host can tell that the deploy has not finished, even if the host on which it failed is down.
         """
         self.time = releases.timestamp(datetime.now(UTC))
-        for attempt in filter(_has_news, _attempts(rollout, self.time)):
-            self._begun.append((attempt, _signed(attempt.begun())))
-        self._note_former(revision for _, revision in self._begun)
-        for attempt, revision in self._begun:
-            self.on_hosts(_keepers(rollout, attempt), partial(self._note_begin, rollout, attempt, revision))
+        self._records = self._records_of(rollout)
+        attempts = filter(_has_news, _attempts(rollout, self.time))
+        self._begun = [(attempt, _signed(attempt.begun())) for attempt in attempts]
+        self._use(self._begun)
+        self.on_hosts(self._keepers(rollout), partial(self._note_begin, rollout))
 
-    def _note_begin(self, rollout: Rollout, attempt: Attempt, revision: Revision, opened: Session, host: Host) -> None:
-        history = attempt.histories[host.name]
-        _write_revision(opened, host, history, revision)
-        if INSTALL not in attempt.fleet.steps(host.name):
+    def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
+        history = self._records.histories[host.name]
+        if self._records.ids[host.name] != history.data_id:
+            _write_text(opened, host, releases.DATA_ID, self._records.ids[host.name])
+        self._write_record(opened, host, history)
+        if INSTALL not in rollout.fleet.steps(host.name):
             return
         release = self.new_release(history.family)
         if not release.is_same(history.installed):
-            entries = with_next(history, release, has_served=_has_accepted(history, attempt.previous))
-            write(opened, host, entries, rollout.uploaded.get(host.name))
+            has_served = any(_has_accepted(history, each.previous) for each, _ in self._begun)
+            write(opened, host, with_next(history, release, has_served=has_served), rollout.uploaded.get(host.name))
 
     def new_release(self, family: str) -> Release:
         """Return the current host's entry for this deploy."""
@@ -98,32 +107,44 @@ class Recorder:
 
     def finish(self, rollout: Rollout) -> None:
         """Record how the deploy has ended, unless it has ended before its first wave."""
+        if not self._begun:
+            return
         outcomes = {each.host: each for each in rollout.outcomes()}
+        has_stopped = bool(rollout.stopped)
+        self._records.note_end(rollout.fleet, outcomes)
+        self._use(
+            [
+                (each, _signed(each.ended(begun, rollout.fleet, outcomes, has_stopped=has_stopped)))
+                for each, begun in self._begun
+            ]
+        )
         lost = {name for name, each in outcomes.items() if each.step == "connect"}
-        ended = []
-        for attempt, begun in self._begun:
-            revision = _signed(attempt.ended(begun, rollout.fleet, outcomes, has_stopped=bool(rollout.stopped)))
-            ended.append(revision)
-            hosts = {name: data for name, data in _keepers(rollout, attempt).items() if name not in lost}
-            self.on_hosts(hosts, partial(self._note_end, rollout, outcomes, revision))
-        self._note_former(ended)
+        hosts = {name: data for name, data in self._keepers(rollout).items() if name not in lost}
+        self.on_hosts(hosts, partial(self._note_end, outcomes, has_stopped=has_stopped))
 
-    def _note_end(
-        self, rollout: Rollout, outcomes: Mapping[str, Outcome], revision: Revision, opened: Session, host: Host
-    ) -> None:
+    def _note_end(self, outcomes: Mapping[str, Outcome], opened: Session, host: Host, *, has_stopped: bool) -> None:
         with still_connected(host):
             history = releases.read_history(host_data())
-        _write_revision(opened, host, history, revision)
+        self._write_record(opened, host, history)
         state = outcomes[host.name].state if host.name in outcomes else State.OK
         # A canary has not served yet: it must not push out a kept package, nor be what release 0.6.0 returns to.
-        if state is State.OK and not rollout.stopped and not _has_accepted(history, revision):
+        if state is State.OK and not has_stopped and not _has_accepted(history, self._records.revisions.get(host.name)):
             return
-        entries = concluded(history, self.time, state, has_stopped=bool(rollout.stopped))
+        entries = concluded(history, self.time, state, has_stopped=has_stopped)
         if history.recorded and entries != history.releases:
             write(opened, host, releases.pruned(entries, history.installed))
 
-    def _note_former(self, found: Iterable[Revision]) -> None:
-        self.has_former = any(not each.is_accepted and revisions.goal_of(each) for each in found)
+    def _use(self, found: list[tuple[Attempt, Revision]]) -> None:
+        """Put these revisions into the records of their hosts."""
+        self._records.revisions = {name: revision for attempt, revision in found for name in attempt.histories}
+        self.has_former = any(not each.is_accepted and revisions.goal_of(each) for _, each in found)
+
+    def _keepers(self, rollout: Rollout) -> Hosts:
+        everyone = {**rollout.everyone, **rollout.hosts}
+        return {name: everyone[name] for name in self._records.differing()}
+
+    def _write_record(self, opened: Session, host: Host, history: History) -> None:
+        _write_text(opened, host, releases.RECORD, self._records.of(host.name, history).model_dump_json())
 
     def on_hosts(self, hosts: Hosts, work: Callable[[Session, Host], None]) -> None:
         """Change the record of these hosts, and warn of those on which that fails."""
@@ -171,11 +192,6 @@ def _has_news(attempt: Attempt) -> bool:
     return any(getattr(ended, key) != getattr(last, key) for key in ("build", "target", "is_accepted", "is_sound"))
 
 
-def _keepers(rollout: Rollout, attempt: Attempt) -> Hosts:
-    everyone = {**rollout.everyone, **rollout.hosts}
-    return {name: everyone[name] for name in attempt.histories}
-
-
 def _signed(revision: Revision) -> Revision:
     return revisions.numbered(revision, secrets.token_hex(6)).model_copy(update={"who": deployer()})
 
@@ -220,9 +236,9 @@ def write(opened: Session, host: Host, entries: tuple[Release, ...], package: st
     _store(opened, host, command, text)
 
 
-def _write_revision(opened: Session, host: Host, history: History, revision: Revision) -> None:
-    text = Record(revision=revision, seen=history.last_time).model_dump_json() + "\n"
-    _store(opened, host, operations.writing(releases.RECORD, text, mode="0644", owner="root:root"), text)
+def _write_text(opened: Session, host: Host, path: str, line: str) -> None:
+    text = f"{line}\n"
+    _store(opened, host, operations.writing(path, text, mode="0644", owner="root:root"), text)
 
 
 def _store(opened: Session, host: Host, command: StringCommand, text: str) -> None:

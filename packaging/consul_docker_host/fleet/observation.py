@@ -15,7 +15,6 @@ from consul_docker_host.fleet.host_state import HostState
 from consul_docker_host.fleet.hosts import Fleet, Names, Observed
 from consul_docker_host.fleet.outcome import Outcome
 from consul_docker_host.fleet.placement import Application
-from consul_docker_host.fleet.risks import data_on
 from consul_docker_host.fleet.session import Session, ask, silent, still_connected
 from pyinfra_deploy import operations
 from pyinfra_deploy.applications import LAST_CHECK
@@ -99,7 +98,7 @@ def with_catalog(fleet: Fleet, everyone: Hosts) -> Fleet:
         members = [name for name in hosts if name in fleet.observed and fleet.observed[name].sees_leader]
         new = {name for host in hosts for name in fleet.starting(host) if name in hosts[host].with_data}
         new -= {name for host in hosts for name in fleet.running(host)}
-        new -= {name for host in hosts for name in fleet.starting(host) if data_on(fleet, host, name)}
+        # The record knows more, but the deploys of release 0.6.0 are not in it.
         if members and new:
             # Under ACLs, a server may read the most.
             asked = max(members, key=lambda name: hosts[name].is_server)

@@ -54,7 +54,7 @@ def risk_lines(risks: Mapping[Risk, Verdict], *verdicts: Verdict) -> Iterator[st
         if verdict in verdicts:
             yield printable(f"{verdict}: {risk.text}")
             if verdict is Verdict.REFUSED:
-                yield f"  {risk.remedy}; or if you mean it, add: --allow {risk.subject}"
+                yield f"  {risk.remedy}; or if you mean it, add: --allow {risk.allowance}"
 
 
 def plan_as_json(plan: Plan) -> dict[str, Any]:
@@ -62,6 +62,8 @@ def plan_as_json(plan: Plan) -> dict[str, Any]:
     waves = zip(plan.waves, plan.changes, strict=True)
     return {
         "waves": [{"title": wave.title, "hosts": [asdict(each) for each in changes]} for wave, changes in waves],
-        "risks": [{**asdict(risk), "verdict": verdict} for risk, verdict in plan.risks.items()],
+        "risks": [
+            {**asdict(risk), "verdict": verdict, "allow": risk.allowance} for risk, verdict in plan.risks.items()
+        ],
         "unknown": list(plan.unknown),
     }

@@ -7,14 +7,18 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TypeVar
 
+from consul_docker_host.fleet.holders import id_of, is_spread, recalled, without_data
 from consul_docker_host.fleet.hosts import Fleet, Names
 from consul_docker_host.fleet.instances import Instances
 from consul_docker_host.fleet.schedule import Wave, after
 from pyinfra_deploy.data import APPLICATIONS
+from pyinfra_deploy.revision import Holding
 from pyinfra_deploy.versions import version_key
 
 # So many hosts are named in one message.
 NAMED = 5
+_CORRECT = f"correct the addresses or {APPLICATIONS} in the inventory"
+_RESTORE = f"{_CORRECT}; if the data is gone, follow \"The database's host is lost\" in the manual's page on databases"
 Key = TypeVar("Key")
 
 
@@ -22,6 +26,7 @@ class Code(StrEnum):
     """The kind of a risk."""
 
     DATA_LEFT_BEHIND = "data-left-behind"
+    OUTDATED_DATA = "outdated-data"
     SECRET_EMPTIED = "secret-emptied"  # noqa: S105 - a name
     ONLY_COPY_STOPS = "only-copy-stops"
     DOWNGRADE = "downgrade"
@@ -30,7 +35,7 @@ class Code(StrEnum):
 
 
 # No script relies on these by intent, so they stop a deploy also without cdh_protect.
-ALWAYS_REFUSED = (Code.DATA_LEFT_BEHIND, Code.SECRET_EMPTIED)
+ALWAYS_REFUSED = (Code.DATA_LEFT_BEHIND, Code.OUTDATED_DATA, Code.SECRET_EMPTIED)
 
 
 class Verdict(StrEnum):
@@ -43,7 +48,7 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Risk:
-    """A risk on some ``hosts``; ``subject`` is the application or package that --allow takes."""
+    """A risk on some ``hosts``; ``subject`` is the application or package, whose name allows all of its risks."""
 
     code: Code
     subject: str
@@ -51,9 +56,14 @@ class Risk:
     text: str
     remedy: str
 
+    @property
+    def allowance(self) -> str:
+        """The value of --allow that accepts only this kind of risk."""
+        return f"{self.subject}:{self.code}"
+
     def verdict(self, fleet: Fleet, allowed: Collection[str]) -> Verdict:
         """Return what it means with these names of --allow."""
-        if self.subject in allowed:
+        if self.subject in allowed or self.allowance in allowed:
             return Verdict.ALLOWED
         is_protected = any(fleet.targets[host].is_protected for host in self.hosts)
         return Verdict.REFUSED if is_protected or self.code in ALWAYS_REFUSED else Verdict.WARNING
@@ -75,27 +85,66 @@ def risks_of(fleet: Fleet, waves: Sequence[Wave]) -> Iterator[Risk]:
 def data_left_behind(fleet: Fleet, datacenter: str, name: str) -> Risk | None:
     """Return the risk that an application starts on a host without the data that it has on another one.
 
-    If several hosts keep running it with data, each has its own by intent, and a further one is no risk.
+    If several hosts each have their own by intent, a further one or a replacement is no risk.
     """
+    holding = recalled(fleet).get((datacenter, name)) or Holding(datacenter=datacenter, application=name)
+    if is_spread(fleet, holding):
+        return None
+    return _by_record(fleet, holding) or _by_catalog(fleet, datacenter, name) or _by_hosts(fleet, datacenter, name)
+
+
+def _by_record(fleet: Fleet, holding: Holding) -> Risk | None:
+    new = without_data(fleet, holding)
+    where = listed([_holder(fleet, holding, host) for host in holding.holders])
+    return _start_without(fleet, holding.application, new, where) if new else None
+
+
+def _holder(fleet: Fleet, holding: Holding, host: str) -> str:
+    """Return a host of the record, with what has become of it."""
+    name = holding.application
+    if found := next((each for each in fleet.targets if id_of(fleet, each) == holding.holders[host]), ""):
+        return places(fleet, [found], name) if data_on(fleet, found, name) else f"{found}, whose storage is empty now"
+    if host not in fleet.targets:
+        return f"{host}, a host that the inventory lacks"
+    return f"{host}, a host that {'has been replaced' if is_known(fleet, host) else 'does not answer'}"
+
+
+def _by_catalog(fleet: Fleet, datacenter: str, name: str) -> Risk | None:
+    new = [host for host in fleet.datacenters[datacenter] if name in fleet.starting(host)]
+    nodes = fleet.in_catalog.get((datacenter, name), ())
+    if not new or len(nodes) != 1:
+        return None
+    where = f"the node {nodes[0]}, which runs it by Consul's catalog, but is not among the hosts that answer"
+    return _start_without(fleet, name, new, where)
+
+
+def _start_without(fleet: Fleet, name: str, new: Sequence[str], where: str) -> Risk:
+    """Return the risk of a start without the data that was last at some place, which may be gone."""
+    if all(data_on(fleet, host, name) for host in new):
+        code = Code.OUTDATED_DATA
+        text = f"{name} would run on {places(fleet, new, name)} with a copy that may be outdated; its data was last on"
+    else:
+        code = Code.DATA_LEFT_BEHIND
+        text = f"{name} would start on {listed(new)} without its data, which was last on"
+    return Risk(code=code, subject=name, hosts=tuple(new), text=f"{text} {where}", remedy=_RESTORE)
+
+
+def _by_hosts(fleet: Fleet, datacenter: str, name: str) -> Risk | None:
     hosts = fleet.datacenters[datacenter]
     holders = [host for host in hosts if data_on(fleet, host, name)]
     # What a host has left earlier counts only while the application has data nowhere else.
     sources = [host for host in holders if name in fleet.running(host)] or holders
     new = tuple(host for host in hosts if name in fleet.starting(host) and host not in sources)
-    nodes = fleet.in_catalog.get((datacenter, name), ())
     leaving = [host for host in sources if name not in fleet.wanted(host)]
-    if new and len(nodes) == 1:
-        where = f"the node {nodes[0]}, which runs it by Consul's catalog, but is not among the hosts that answer"
-    elif new and (leaving or len(sources) == 1):
-        where = places(fleet, leaving or sources, name)
-    else:
+    if not new or not (leaving or len(sources) == 1):
         return None
+    where = places(fleet, leaving or sources, name)
     return Risk(
         code=Code.DATA_LEFT_BEHIND,
         subject=name,
         hosts=new,
         text=f"{name} would start on {listed(new)} without its data, which stays on {where}",
-        remedy=f"correct the addresses or {APPLICATIONS} in the inventory",
+        remedy=_CORRECT,
     )
 
 
