@@ -12,7 +12,7 @@ from consul_docker_host.fleet.risks import listed
 from pyinfra_deploy.releases import Release, Result
 from pyinfra_deploy.revision import Accepted, Build, Revision
 
-REBUILD = "build the former version from its commit, and deploy it with --allow {}"
+REBUILD = "build the former version from its commit, and deploy it with --allow {}:downgrade"
 
 
 class NoWayBackError(Exception):

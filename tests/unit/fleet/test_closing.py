@@ -81,7 +81,7 @@ def test_a_risk_is_a_warning_at_both_ends_or_with_protection_a_refusal_with_its_
     lines = deploy(tmp_path, NEWER, cdh_protect=True)
     assert [line for line in lines if line.startswith("==") or risk in line] == [f"refused: {risk}"]
     assert lines[-2:] == [
-        f"next: correct the cause; or to accept the risk, run: {AGAIN} --allow consul-docker-host",
+        f"next: correct the cause; or to accept the risk, run: {AGAIN} --allow consul-docker-host:downgrade",
         "1",
     ]
 

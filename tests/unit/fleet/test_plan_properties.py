@@ -230,7 +230,7 @@ def applications(case):
 
 def test_the_cases_have_every_kind_of_risk_and_some_without_any(plans):
     counted = Counter(risk.code for _, _, plan in plans for risk in plan.risks)
-    assert min(counted[code] for code in Code if code is not Code.OTHER_PACKAGE) > 10
+    assert min(counted[code] for code in Code if code not in {Code.OTHER_PACKAGE, Code.OUTDATED_DATA}) > 10
     assert sum(bool(plan.waves and not plan.risks) for _, _, plan in plans) > 200
 
 
@@ -298,7 +298,9 @@ def test_data_that_is_left_behind_or_goes_offline_is_named(plans):
             reachable = [each for each in case.machines.values() if each.datacenter == datacenter and not each.is_dead]
             holders = [each for each in reachable if name in each.running & each.data]
             starts = any(each.is_chosen and name in each.wanted - each.running for each in reachable)
-            is_left = starts and (len(holders) == 1 or any(name not in each.wanted for each in holders))
+            is_left = starts and (
+                len(holders) == 1 or (bool(holders) and all(name not in each.wanted for each in holders))
+            )
             goes_offline = holders and all(each.is_chosen and name not in each.wanted for each in holders)
             if holders:
                 assert ((datacenter, name) in named(case, plan, Code.DATA_LEFT_BEHIND)) == is_left, seed

@@ -207,7 +207,7 @@ def test_without_a_leader_the_command_is_for_the_clients(deploy):
 def test_the_command_names_the_risk_that_it_accepts(deploy):
     (advice,) = deploy(Cluster(dead="c"), RELEASE, "ac").advice
     assert "the last serving instance of shop" in advice
-    assert advice.endswith(f"run: {DEPLOY} --limit a --allow shop")
+    assert advice.endswith(f"run: {DEPLOY} --limit a --allow shop:last-instance")
 
 
 def test_a_server_whose_repair_fails_can_be_left_out(deploy):
