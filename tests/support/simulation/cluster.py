@@ -17,7 +17,7 @@ FAILED = 4
 class Cluster:
     """The hosts that have joined, and the holder of the deploy's lock."""
 
-    ca_digest: str = "c" * 64
+    ca_digest: str = ""
     members: list[Host] = field(default_factory=list)
     leader: Host | None = None
     lock: str = ""
@@ -39,9 +39,16 @@ class Cluster:
         return len(self.alive) == len(self.peers)
 
     def join(self, host: Host, role: str) -> None:
+        """Add a member, which takes the place of a failed one of its name."""
+        self.members = [each for each in self.members if each.name != host.name]
+        host.cluster = self.ca_digest
         host.role = role
         host.agent_starts += 1
         self.members.append(host)
+        self.elect()
+
+    def prune(self, host: Host) -> None:
+        self.members.remove(host)
         self.elect()
 
     def elect(self, resigning: Host | None = None) -> None:

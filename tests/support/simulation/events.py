@@ -10,6 +10,8 @@ from functools import cached_property
 from tests.support.simulation.builds import Application, Build
 from tests.support.simulation.project import MISTYPED, Project
 
+CACHE = "cache"
+
 
 class ImpossibleEventError(Exception):
     """The event needs a host or an application that is not there, or adds one that is."""
@@ -17,7 +19,7 @@ class ImpossibleEventError(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class Command:
-    """A run of `cdh deploy`, `deploy.rollback` or `deploy.status`."""
+    """A run of `cdh deploy`, `deploy.rollback`, `deploy.remove` or `deploy.status`."""
 
     action: str
     limit: str = ""
@@ -74,6 +76,9 @@ class Team(ABC):
     def rollback(self, **options) -> Result:
         return self.run(Command(action="rollback", **options))
 
+    def remove(self, **options) -> Result:
+        return self.run(Command(action="remove", **options))
+
     def status(self, **options) -> Result:
         return self.run(Command(action="status", **options))
 
@@ -87,6 +92,10 @@ class Team(ABC):
         added = Application(name=name, tag=self._next_version(), has_data=has_data)
         self._build([*self.project.build.applications, added])
         self._place(name, hosts)
+
+    def add_cache(self, hosts: str = "a,b") -> None:
+        """Add the application `cache`, of which each host has a volume of its own."""
+        self.add_application(CACHE, hosts, has_data=True)
 
     def remove_application(self, name: str) -> None:
         require(name in self.project.build.by_name)
@@ -130,6 +139,15 @@ class Team(ABC):
         """Add a blank client to the inventory."""
         require(host not in self.project.placement and set(_split(applications)) <= set(self.project.build.by_name))
         self.project.placement[host] = _split(applications)
+
+    def delete_host(self, host: str) -> None:
+        """Delete a host from the inventory, and do nothing to the host."""
+        self.require_hosts(host)
+        del self.project.placement[host]
+
+    def name_fleet(self, name: str = "production") -> None:
+        """Set cdh_fleet; an empty name deletes the key."""
+        self.project.fleet = name
 
     def require_hosts(self, hosts: str) -> None:
         require(set(_split(hosts)) <= set(self.project.placement))

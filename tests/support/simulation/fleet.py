@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from tests.support.simulation.events import Command, Result, Team, require
-from tests.support.simulation.project import first_project, write_changes
+from tests.support.simulation.host import Host
+from tests.support.simulation.project import first_project, staging_project, write_changes
 from tests.support.simulation.seam import current_deploy, old_deploy
 from tests.support.simulation.world import Trace, World
 
@@ -20,28 +21,47 @@ class SimulatedFleet(Team):
         self.world = World()
         self.hosts = self.world.hosts
         self._written: dict[str, bytes] = {}
+        self._slips: dict[str, str] = {}
         for name in self.project.placement:
             self.world.add_host(name)
+
+    def second_fleet(self, name: str = "staging") -> SimulatedFleet:
+        """Return a team with staging.py and blank hosts in the same world; ``name`` is its cdh_fleet."""
+        other = SimulatedFleet(self.directory / "staging", old=self.old)
+        other.project = staging_project()
+        other.world = self.world
+        other.hosts = self.hosts
+        other.name_fleet(name)
+        for host in other.project.placement:
+            self.world.add_host(host)
+        return other
+
+    def slip(self, name: str, host: str) -> None:
+        """Give a name of the inventory the address of another host. With its own name, correct that."""
+        require(name in self.project.placement and host in self.hosts)
+        self.project.more_data.setdefault(name, {})["ssh_hostname"] = self.hosts[host].address
+        self._slips[name] = host
 
     def run(self, command: Command) -> Result:
         files = self.project.files()
         write_changes(self.directory, self._written, files)
         self._written = files
         self.world.builds[self.project.build.deb] = self.project.build
-        self.world.trace = Trace(interrupt=command.interrupt)
+        self.world.trace = Trace(interrupt=command.interrupt, slips=self._slips)
         deploy = old_deploy() if command.old or self.old else current_deploy()
-        result = deploy.run(command, self.world, self.directory)
+        result = deploy.run(command, self.world, self.directory / self.project.inventory)
         self.world.pass_time()
         return result
 
     def add_host(self, host: str, applications: str = "shop") -> None:
         super().add_host(host, applications)
-        self.world.add_host(host)
+        if host not in self.hosts:
+            self.world.add_host(host)
 
     def host_down(self, host: str) -> None:
         require(host in self.hosts and self.hosts[host].is_up)
         self.hosts[host].is_up = False
-        self.world.cluster.elect()
+        self.world.cluster_of(self.hosts[host]).elect()
 
     def host_up(self, host: str) -> None:
         require(host in self.hosts and not self.hosts[host].is_up)
@@ -50,8 +70,40 @@ class SimulatedFleet(Team):
         booted.restart_agent()
         booted.apply()
         booted.unapplied.clear()
-        self.world.cluster.elect()
+        cluster = self.world.cluster_of(booted)
+        if booted.role and booted not in cluster.members:
+            cluster.join(booted, booted.role)
+        cluster.elect()
         self.world.pass_time()
+
+    def prune(self, host: str) -> None:
+        """Run `consul force-leave -prune` for a failed member. If it boots, it joins again."""
+        members = (each for cluster in self.world.clusters.values() if cluster.leader for each in cluster.members)
+        failed = next((each for each in members if each.name == host and not each.is_up), None)
+        require(failed)
+        self.world.cluster_of(failed).prune(failed)
+
+    def replace_host(self, host: str) -> None:
+        """Give a blank host the name and address of this one, which stays a failed member."""
+        require(host in self.hosts)
+        if self.hosts[host].is_up:
+            self.host_down(host)
+        self.hosts[host] = Host(name=host, address=self.hosts[host].address)
+
+    def copy_volume(self, name: str, source: str, target: str) -> None:
+        """Copy an application's data. The copy is stale at once if the application serves on the source."""
+        require(source in self.hosts and self.hosts[source].is_up and name in self.hosts[source].volumes)
+        self._idle_volumes(name, target)[name] = self.hosts[source].volumes[name]
+        self.world.pass_time()
+
+    def delete_volume(self, name: str, host: str) -> None:
+        require(name in self._idle_volumes(name, host))
+        del self.hosts[host].volumes[name]
+
+    def _idle_volumes(self, name: str, host: str) -> dict[str, int]:
+        """Return the volumes of a host that does not run an application; Docker deletes none that is in use."""
+        require(host in self.hosts and self.hosts[host].is_up and name not in self.hosts[host].containers)
+        return self.hosts[host].volumes
 
     def dpkg_finishes(self, host: str) -> None:
         """Complete an installation; after Ctrl-C, dpkg runs on unless something else ends it."""

@@ -15,6 +15,8 @@ RECORDS = "/var/lib/consul-docker-host-releases/"
 UPLOADS = "/var/cache/consul-docker-host/"
 # In ``disturbed``, this stands for the agent.
 CONSUL = "consul"
+# The generation of a volume that has taken no write.
+EMPTY = 0
 
 
 class Container(NamedTuple):
@@ -26,7 +28,7 @@ class Container(NamedTuple):
 
 @dataclass(kw_only=True)
 class Host:
-    """A Debian host with Docker; ``containers`` and ``errors`` are by application."""
+    """A Debian host with Docker; ``containers``, ``errors``, ``volumes`` and ``written`` are by application."""
 
     name: str
     address: str
@@ -39,9 +41,12 @@ class Host:
     consul: str = ""
     agent_starts: int = 0
     role: str = ""  # empty until it has joined
+    cluster: str = ""  # the digest of its CA
+    tokens: int = 0  # the number of join tokens that it has made
     containers: dict[str, Container] = field(default_factory=dict)
     errors: dict[str, str] = field(default_factory=dict)  # why the unit has not replaced the containers
-    volumes: set[str] = field(default_factory=set)
+    volumes: dict[str, int] = field(default_factory=dict)  # the generation of the data; a copy has the same
+    written: dict[str, int] = field(default_factory=dict)  # the last generation that was written here
     gone_images: set[str] = field(default_factory=set)
     disturbed: set[str] = field(default_factory=set)  # what has started or stopped in the present moment
 
@@ -121,7 +126,7 @@ class Host:
         else:
             self.containers[name] = self.wanted(name)
             if self.shipped[name].has_data:
-                self.volumes.add(name)
+                self.volumes.setdefault(name, EMPTY)
         if self.containers.get(name) != former:
             self.disturbed.add(name)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import zlib
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from tests.support.simulation.builds import PACKAGE, Application, Build
@@ -23,6 +23,9 @@ class Project:
     placement: dict[str, tuple[str, ...]]
     secrets: dict[str, dict[str, str]]
     consul: str = "1.14.11-1"
+    inventory: str = INVENTORY
+    fleet: str = ""  # cdh_fleet
+    more_data: dict[str, dict] = field(default_factory=dict)  # further keys of the inventory, by host
 
     def hosts_of(self, application: str) -> list[str]:
         return [host for host, names in self.placement.items() if application in names]
@@ -38,6 +41,8 @@ class Project:
             "cdh_applications": list(self.placement[host]),
             "cdh_application_secrets": {name: f"secrets/{name}.env" for name in self.secrets},
             **({"cdh_role": "server"} if host in self.servers else {}),
+            **({"cdh_fleet": self.fleet} if self.fleet else {}),
+            **self.more_data.get(host, {}),
         }
 
     def files(self) -> dict[str, bytes]:
@@ -46,7 +51,7 @@ class Project:
         tables = "".join(f'[[applications]]\nname = "{name}"\n' for name in self.build.by_name)
         return {
             "cdh.toml": f'[package]\nname = "{PACKAGE}"\n{tables}'.encode(),
-            INVENTORY: f"servers = {servers!r}\nclients = {clients!r}\n".encode(),
+            self.inventory: f"servers = {servers!r}\nclients = {clients!r}\n".encode(),
             f"consul_{self.consul}_amd64.deb": self.consul.encode(),
             f"dist/{PACKAGE}_{self.build.version}_all.deb": self.build.deb,
             **{f"secrets/{name}.env": self.env_file(name).encode() for name in self.secrets},
@@ -63,6 +68,17 @@ def first_project(servers: int) -> Project:
         servers=names,
         placement={**dict.fromkeys(names, ()), "s1": ("db",), "a": ("shop",), "b": ("shop",)},
         secrets={"shop": {"API_KEY": "secret-0"}},
+    )
+
+
+def staging_project() -> Project:
+    """Return version 1.100.0 with other secrets, `shop` on the client x, and `db` on the server t1."""
+    return Project(
+        build=Build(version="1.100.0", applications=first_project(1).build.applications),
+        servers=("t1",),
+        placement={"t1": ("db",), "x": ("shop",)},
+        secrets={"shop": {"API_KEY": "staging-0"}},
+        inventory="staging.py",
     )
 
 

@@ -145,7 +145,7 @@ def rollback_keeps_secrets_and_data(run: Run, _: Context) -> Violations:
     if not run.does("rollback"):
         return
     yield from (f"{what} has changed on {host}" for host, what in run.changes() if what.startswith(SECRETS))
-    in_use = {name for host in run.before.values() for name in host.volumes.intersection(host.containers)}
+    in_use = {name for host in run.before.values() for name in host.volumes.keys() & host.containers.keys()}
     for host in run.after.values():
         former = run.before[host.name]
         started = host.containers.keys() - {*former.containers, *former.selected(), *run.command.allow}

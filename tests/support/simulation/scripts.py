@@ -10,12 +10,13 @@ from dataclasses import dataclass
 from tests.support.simulation.agent import Agent
 from tests.support.simulation.builds import PACKAGE, sha256
 from tests.support.simulation.check import check_of
-from tests.support.simulation.host import SECRETS, Host
+from tests.support.simulation.cluster import Cluster
+from tests.support.simulation.host import RECORDS, SECRETS, Host
 from tests.support.simulation.world import World
 
 # An interruption before any other script leaves the hosts as one before the next of these does.
 STEPS = {
-    *("make-room.sh", "install.sh", "enter.sh", "apply.sh", "healthy.py"),
+    *("make-room.sh", "install.sh", "remove.sh", "enter.sh", "apply.sh", "healthy.py"),
     *("write.sh", "settings-write.sh", "private-write.sh", "releases-write.sh"),
 }
 
@@ -32,6 +33,10 @@ class Scripts:
     host: Host
     stdin: bytes
     text_of: Callable[[str], str]
+
+    @property
+    def cluster(self) -> Cluster:
+        return self.world.cluster_of(self.host)
 
     def run(self, name: str, *arguments: str) -> bytes:
         method = getattr(self, name.replace("-", "_").replace(".", "_"), None)
@@ -141,7 +146,7 @@ class Scripts:
         if "/consul_" in arguments[-1]:
             host.consul = content.decode()
             host.restart_agent()
-            self.world.cluster.elect(resigning=host)
+            self.cluster.elect(resigning=host)
             return
         host.build = self.world.builds[content]
         host.installed_at = int(self.world.now)
@@ -149,28 +154,41 @@ class Scripts:
         self.world.trace.step(host, "postinst")
         host.configure_pending()
 
+    def remove_sh(self, _family, _action, _package):
+        """Stop the applications. Their volumes, Consul and the membership stay."""
+        self.host.build = None
+        self.host.is_partial = False
+        self.host.apply()
+        self.rm("-f", *self.host.files_in(RECORDS))
+
+    def left_sh(self):
+        return ["asked", *(["consul "] if self.host.consul else []), "dockerd "]
+
     # Consul
 
     def agent_py(self, action, *arguments):
-        method = getattr(Agent(self.host, self.world.cluster), action.replace("-", "_"))
+        method = getattr(Agent(self.host, self.cluster), action.replace("-", "_"))
         return self.host.build and method(*arguments)
 
     def member_sh(self, _directory):
         record = json.dumps({"role": self.host.role, "datacenter": "dc1"})
-        return ["asked", self.world.cluster.ca_digest, "complete", record] if self.host.role else "asked"
+        return ["asked", self.cluster.ca_digest, "complete", record] if self.host.role else "asked"
 
     def server_sh(self):
         return ["asked", "server" if self.host.role == "server" else ""]
 
     def token_sh(self, *options):
-        can_invite = self.host.role == "server" and self.world.cluster.leader
-        return can_invite and ("server" if "--server" in options else "client")
+        if self.host.role != "server" or not self.cluster.leader:
+            return ""
+        self.host.tokens += 1
+        return f"{'server' if '--server' in options else 'client'}-{self.host.cluster}"
 
     def enter_sh(self, _directory, action, *_source):
-        role = "server" if action == "init" else self.stdin.decode().strip()
+        token = f"server-{self.world.new_cluster().ca_digest}" if action == "init" else self.stdin.decode().strip()
+        role, _, digest = token.partition("-")
         if not role:
             raise ScriptError("the join token is empty")
-        self.world.cluster.join(self.host, role)
+        self.world.clusters[digest].join(self.host, role)
         self.host.apply()
 
     def started_sh(self):
@@ -191,12 +209,12 @@ class Scripts:
         self.host.unapplied.clear()
 
     def check_sh(self, _program):
-        return self.host.build and json.dumps(check_of(self.host, self.world.cluster))
+        return self.host.build and json.dumps(check_of(self.host, self.cluster))
 
     def healthy_py(self, seconds, may, must, _pull):
         if not self.host.build:
             raise ScriptError("check: gives no answer -> consul-docker-host check")
-        check = check_of(self.host, self.world.cluster)
+        check = check_of(self.host, self.cluster)
         bad = [
             f"{line['name']}: {line['text']} -> {line['remedy']}"
             for line in check["links"]

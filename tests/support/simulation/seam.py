@@ -30,7 +30,6 @@ from tests.support.releases import export_release
 from tests.support.simulation import shortcuts
 from tests.support.simulation.events import Command, Result
 from tests.support.simulation.modules import OtherModules, our_modules
-from tests.support.simulation.project import INVENTORY
 from tests.support.simulation.scripts import ScriptError, Scripts
 from tests.support.simulation.world import World
 
@@ -79,26 +78,26 @@ class Deploy:
             self.local_files = self._cached(READERS)
             self.patches = [*self._patches(), *shortcuts.of_pyinfra()]
 
-    def run(self, command: Command, world: World, directory: Path) -> Result:
+    def run(self, command: Command, world: World, inventory: Path) -> Result:
         self.world = world
         stdout = io.StringIO()
         stderr = io.StringIO()
         with (
             self.imported(),
             _patched(self.patches),
-            self._as_new_process(directory),
+            self._as_new_process(inventory.parent),
             contextlib.redirect_stdout(stdout),
             contextlib.redirect_stderr(stderr),
         ):
-            code = self._drive(command)
+            code = self._drive(command, inventory.name)
         if world.trace.errors:
             raise world.trace.errors[0]
         return Result(code=code, stdout=stdout.getvalue(), stderr=stderr.getvalue())
 
-    def _drive(self, command: Command) -> int:
+    def _drive(self, command: Command, inventory: str) -> int:
         options = {name: getattr(command, name) for name in ("action", "limit", "to", "allow", "dry", "json")}
         try:
-            return self.real.drive(self.real.Asked(inventory=INVENTORY, waves=self.real.DEFAULT, **options))
+            return self.real.drive(self.real.Asked(inventory=inventory, waves=self.real.DEFAULT, **options))
         except self.real.BuildError as error:
             sys.stderr.write(f"{error}\n")
             return 1
@@ -160,13 +159,15 @@ class Deploy:
 
 def _connect(connector, deploy: Deploy) -> None:
     name = connector.host.name
-    if not deploy.world.hosts[name].is_up:
+    if not deploy.world.reached_as(name).is_up:
         raise ConnectError(f"ssh: connect to host {name} port 22: No route to host")
 
 
 def _execute(connector, deploy: Deploy, command, source, **_arguments):
     world = deploy.world
-    scripts = Scripts(world, world.hosts[connector.host.name], source.read() if source else b"", deploy.real.text_of)
+    host = world.reached_as(connector.host.name)
+    world.trace.round_trips[host.name] += 1
+    scripts = Scripts(world, host, source.read() if source else b"", deploy.real.text_of)
     lines = (command if isinstance(command, str) else command.get_raw_value()).splitlines()
     connector.complaint = ""
     try:
