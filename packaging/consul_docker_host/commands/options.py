@@ -75,7 +75,7 @@ HELP = {
     "deploy.rollback.to": "version to return to (default: the last one that served, or the one before a good deploy)",
     "deploy.rotate.force": "go on without members that are down or do not take the new secrets",
     "waves": "number or percentage of clients for each wave, separated by commas; then up to 50 at once",
-    "allow": "accept the risks of this application or package; no-leader: go on without one; may be repeated",
+    "allow": "accept the risk NAME:RISK, or all of an application or package NAME, or no-leader; may be repeated",
     "dry": "change nothing; print what would be done",
     "json": "print only the report, as JSON",
     "suite": "Debian suite: bookworm or trixie (default: trixie)",
