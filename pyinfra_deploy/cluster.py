@@ -134,11 +134,12 @@ def fault(data: Mapping[str, Any], member: Member | None, entry: Entry, settings
     if not member.cluster and operations.former_lines(settings, ("ROLE", *DECIDED.values())):
         # The deploy would remove the role and the secrets with which the host works in its present cluster.
         remedy = f"remove the key, or give that cluster up: {NAME} leave on the host, then {command()} deploy.remove"
-        return f"was deployed without {SECURE}, and an existing cluster is not converted; {remedy}"
+        reason = f"was deployed without {SECURE}, and an existing cluster is not converted"
+        return f"{reason}; check its address, {remedy}"
     if entry.refusal and (not member.cluster or member.is_forming):
         return f"is not a member yet, and {entry.refusal}"
     if member.cluster and entry.cluster not in {"", member.cluster}:
-        return f"is a member of another cluster than {entry.servers[0]}; to give its cluster up, {LEAVE}"
+        return f"is a member of another cluster than {entry.servers[0]}; check both addresses in the inventory"
     for key, have, wanted in (
         ("cdh_role", member.role, role_of(data)),
         ("cdh_datacenter", member.datacenter, str(data["cdh_datacenter"]).lower()),

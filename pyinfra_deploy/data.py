@@ -52,6 +52,7 @@ JOIN_TOKENS = ("cdh_join_token_file", "cdh_join_token_command")
 # What `init` and `join` decide for a host, beside its role and datacenter.
 DECIDED = {"cdh_bootstrap_expect": "BOOTSTRAP_EXPECT", "cdh_acl": "ACL", **SECRETS}
 PACKAGE_NAME = re.compile(r"[a-z0-9][a-z0-9.+-]+")
+_FLEET_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 # The keys that only a deploy has, each with its default and its meaning.
 DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
     SECURE: (
@@ -207,7 +208,7 @@ def is_ours(name: str) -> bool:
 
 
 def name_mistakes(host: str, given: Mapping[str, Any], *, arguments: Iterable[str] = ()) -> list[str]:
-    """Return the mistakes that also matter to a removal: unknown keys, and the package's name.
+    """Return the mistakes that also matter to a removal: unknown keys, and the names of package and fleet.
 
     ``arguments`` are keyword arguments, which must be our keys even without the prefix.
     """
@@ -216,6 +217,9 @@ def name_mistakes(host: str, given: Mapping[str, Any], *, arguments: Iterable[st
     package = given.get("cdh_package_name")
     if package and not PACKAGE_NAME.fullmatch(str(package)):
         faults.append(("cdh_package_name", f"{package!r} is not a package name such as acme-docker-host"))
+    fleet = given.get(FLEET)
+    if fleet not in ("", None) and not (isinstance(fleet, str) and _FLEET_NAME.fullmatch(fleet)):
+        faults.append((FLEET, f'{fleet!r} is not a name such as "shop-staging"; use letters, digits, ".", "_" and "-"'))
     return [f"{host}: {name}: {reason}" for name, reason in faults]
 
 

@@ -78,7 +78,8 @@ def entry_for(chosen: Hosts, servers: Members, clients: Members) -> Entry:
         *(f"server {name} does not answer, and may have one" for name, each in servers.items() if each is None),
         *(f"--limit leaves out server {name}" for name in servers if name not in chosen),
         *(
-            f"client {name} has one, without servers: restore its backup on a server, or let its clients leave"
+            f"client {name} has one, without servers: check its address in the inventory; if that is right, "
+            "restore the cluster's backup on a server, or let its clients leave"
             for name, each in clients.items()
             if each and each.cluster
         ),

@@ -5,13 +5,14 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
+from consul_docker_host.fleet.admission import Admission
 from consul_docker_host.fleet.closing import INTERRUPTED, closing_lines
 from consul_docker_host.fleet.cluster import add_entries, secure_servers
 from consul_docker_host.fleet.connections import close_all
@@ -23,7 +24,7 @@ from consul_docker_host.fleet.lock import lock_clusters
 from consul_docker_host.fleet.new_key import make_keys
 from consul_docker_host.fleet.outcome import as_json, summary
 from consul_docker_host.fleet.placement import multiplied_data
-from consul_docker_host.fleet.plan import NO_LEADER
+from consul_docker_host.fleet.plan import NO_LEADER, Plan
 from consul_docker_host.fleet.plan_report import plan_as_json, risk_lines
 from consul_docker_host.fleet.progress import shown
 from consul_docker_host.fleet.risks import Verdict
@@ -112,16 +113,34 @@ def begin(rollout: Rollout, keys: GossipKeys, recorder: Recorder) -> str:
 
 def run_rollout(rollout: Rollout, asked: Asked, recorder: Recorder) -> None:
     """Run the rollout under the clusters' lock, unless neither a host nor the record needs anything."""
+    admission = Admission(asked, rollout.hosts, {**rollout.everyone, **rollout.hosts}, rollout.say)
+    rollout.steps = partial(admission.checking, rollout.steps)
     may_be_unchanged = asked.action == "deploy" and not asked.dry and names_all_keys(rollout.hosts)
     is_unchanged = may_be_unchanged and rollout.is_up_to_date()
     if is_unchanged and not recorder.is_due(rollout):
         return
+    rollout.tell("", "ask all hosts for their fleet")
+    refusal = admission.refusal()
+    rollout.tell("", "")
+    if refusal:
+        rollout.plan = Plan(refusal=refusal)
+        rollout.stop(f"{refusal.reason}\nstopped before the first host")
+        return
+    _forget(rollout, admission.ignored)
     with guarded({**rollout.hosts, **rollout.secure_servers}, asked, rollout.say) as rollout.fault:
         if is_unchanged:
             recorder.begin(rollout)
         else:
             rollout.run()
         recorder.finish(rollout)
+
+
+def _forget(rollout: Rollout, names: set[str]) -> None:
+    """Go on as if the inventory lacked these hosts outside of --limit."""
+    rollout.everyone = {name: data for name, data in rollout.everyone.items() if name not in names}
+    targets = {name: each for name, each in rollout.fleet.targets.items() if name not in names}
+    observed = {name: each for name, each in rollout.fleet.observed.items() if name not in names}
+    rollout.fleet = replace(rollout.fleet, targets=targets, observed=observed)
 
 
 def report(asked: Asked, rollout: Rollout, messages: Sequence[str], left: Sequence[str], *, has_former: bool) -> int:
@@ -181,6 +200,10 @@ class GossipKeys:
 
 def rotate(asked: Asked, hosts: Hosts) -> int:
     """Replace the clusters' secrets, print the result and return the exit code."""
+    if refusal := Admission(asked, hosts, hosts, say).refusal():
+        say(refusal.reason)
+        say(f"stopped: nothing is changed; {refusal.remedy}")
+        return 1
     expel = [name.strip() for name in asked.expel.split(",") if name.strip()]
     stopped = ""
     with shown(list(hosts), quiet=None) as (show_step, show_line), guarded(hosts, asked, show_line):

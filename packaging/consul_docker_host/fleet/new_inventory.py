@@ -8,10 +8,14 @@ import shlex
 import sys
 from collections.abc import Mapping
 from pathlib import Path
+from urllib.parse import quote
 
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say
+from consul_docker_host.core.workspace import Workspace
+from pyinfra_deploy.project import read_project
+from pyinfra_deploy.repository import NAME
 
 HOST = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._:-]*[A-Za-z0-9])?")
 USER = re.compile(r"[a-z_][a-z0-9_-]*")
@@ -23,7 +27,8 @@ QUESTIONS = {
 }
 TEXT = '''"""The hosts of {command} deploy --inventory {name}; {command} deploy.keys lists every key."""
 
-SHARED = {{"ssh_user": {user}, {sudo}"cdh_secure_cluster": True, "cdh_protect": True}}
+# Hosts remember cdh_fleet, and an inventory with another name cannot change them. Give a copy its own name.
+SHARED = {{"ssh_user": {user}, {sudo}"cdh_fleet": "{fleet}", "cdh_secure_cluster": True, "cdh_protect": True}}
 
 # cdh_applications names the applications of cdh.toml that a group runs; without the key, its hosts run all of them.
 # For one host, write ("ADDRESS", {{"cdh_applications": ["db", "shop"]}}) in place of its address.
@@ -41,12 +46,22 @@ def make_inventory(
     given = {"servers": servers, "clients": clients, "user": user}
     if not servers and sys.stdin.isatty():
         given = {name: value or input(QUESTIONS[name]).strip() for name, value in given.items()}
-    text = inventory_text(path.name, applications=applications, **given)
+    text = inventory_text(path.name, applications=applications, fleet=_fleet_name(path), **given)
     path.write_text(text, encoding="utf-8")
     say(f"{path}: written; next:")
     for name in (*names_in(given["servers"]), *names_in(given["clients"])):
         say(f"  ssh {given['user'] or 'root'}@{name} true    # compare and accept its key, once")
     say(f"  {command()} deploy --inventory {shlex.quote(str(path))} --dry")
+
+
+def _fleet_name(path: Path) -> str:
+    """Return a name from the project and the file. It is not random, because a script may write the file anew."""
+    project = Workspace().own
+    file = path.resolve().with_suffix("")
+    root = project.resolve() if project and file.is_relative_to(project.resolve()) else file.parent
+    package = read_project(project).package_name
+    text = f"{root.name if package == NAME else package}-{file.relative_to(root)}"
+    return "-".join(re.findall(r"[A-Za-z0-9]+", quote(text, safe=" /+"))) or "fleet"
 
 
 def names_in(text: str) -> list[str]:
@@ -55,7 +70,7 @@ def names_in(text: str) -> list[str]:
 
 
 def inventory_text(
-    name: str, *, servers: str, clients: str, user: str, applications: Mapping[str, bool] | None = None
+    name: str, *, servers: str, clients: str, user: str, applications: Mapping[str, bool] | None = None, fleet: str = ""
 ) -> str:
     """Return the inventory; BuildError has every mistake in the answers.
 
@@ -79,7 +94,8 @@ def inventory_text(
     mistakes.refuse()
     sudo = "" if user == "root" else '"_sudo": True, '
     values = placed(chosen, others, applications or {})
-    return TEXT.format(command=command(), name=name, sudo=sudo, user=json.dumps(user), **values)
+    fleet = fleet or _fleet_name(Path(name))
+    return TEXT.format(command=command(), name=name, fleet=fleet, sudo=sudo, user=json.dumps(user), **values)
 
 
 def placed(servers: list[str], clients: list[str], applications: Mapping[str, bool]) -> dict[str, str]:

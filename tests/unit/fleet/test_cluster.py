@@ -30,7 +30,7 @@ def test_hosts_join_by_the_servers_that_are_members(chosen, members, entry):
         ({}, {}, 'the inventory has no host with cdh_role = "server"'),
         ({"a": NEW, "b": None}, {}, "server b does not answer, and may have one"),
         ({"a": NEW, "c": NEW}, {}, "--limit leaves out server c"),
-        ({"a": NEW}, {"x": Member(cluster="ours", role="client")}, "client x has one, without servers: restore"),
+        ({"a": NEW}, {"x": Member(cluster="ours", role="client")}, "client x has one, without servers: check"),
     ],
 )
 def test_no_cluster_is_started_if_there_may_be_one(servers, clients, reason):

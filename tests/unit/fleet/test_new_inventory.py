@@ -17,19 +17,33 @@ from tests.unit.fleet.kit import with_drive
 
 
 def test_the_answers_make_an_inventory(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    path = tmp_path / "fleet.py"
+    path = tmp_path / "My shop" / "fleet.py"
+    path.parent.mkdir()
     make_inventory(path, servers="10.0.0.1, 10.0.0.2,10.0.0.3", clients="web-1", user="deploy")
     names: dict[str, Any] = {}
     exec(path.read_text(), names)  # noqa: S102 - pyinfra does the same
     hosts, data = names["servers"]
     assert hosts == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
     shared = {"ssh_user": "deploy", "_sudo": True, "cdh_secure_cluster": True, "cdh_protect": True}
+    shared["cdh_fleet"] = "My-shop-fleet"
     assert data == {**shared, "cdh_role": "server"}
     assert mistakes("10.0.0.1", data) == []
     assert names["clients"] == (["web-1"], shared)
-    assert f"./inv deploy --inventory {path} --dry" in capsys.readouterr().out
+    assert f"./inv deploy --inventory '{path}' --dry" in capsys.readouterr().out
     with pytest.raises(BuildError, match=r"fleet\.py: exists"):
         make_inventory(path, servers="a", clients="", user="")
+
+
+@pytest.mark.parametrize(
+    ("package", "file", "name"),
+    [("shop", "fleet.py", "shop-fleet"), ("shop", "staging.py", "shop-staging"), ("c++", "eu/fleet.py", "c-eu-fleet")],
+)
+def test_the_fleet_is_named_after_the_package_and_the_file(tmp_path, package, file, name):
+    (tmp_path / "eu").mkdir()
+    (tmp_path / "cdh.toml").write_text(f'[package]\nname = "{package}"\n')
+    with started_as(Invocation(command="cdh", project=tmp_path)):
+        make_inventory(tmp_path / file, servers="s", clients="", user="")
+    assert f'"cdh_fleet": "{name}"' in (tmp_path / file).read_text()
 
 
 def test_all_mistakes_are_reported_and_nothing_is_written(tmp_path: Path) -> None:
