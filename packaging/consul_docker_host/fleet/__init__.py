@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import json
+import os
 import sys
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError, Mistakes, ReportedError, ReportedInterrupt
 from consul_docker_host.core.invocation import IS_INSTALLED, command
-from consul_docker_host.core.run import follow
+from consul_docker_host.core.report import is_terminal
+from consul_docker_host.core.run import follow, has_terminal
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.fleet.waves import parse_sizes
 from pyinfra_deploy import sources
 
 DEPLOY_SECONDS = 24 * 3600.0
+# The process has no standard input, so this variable names the terminal at which a person answers.
+TERMINAL = "CONSUL_DOCKER_HOST_TERMINAL"
 sources.COMMANDS.append(command)
 
 
@@ -32,6 +36,8 @@ def start(
     asked = {"action": action, "inventory": inventory, "limit": limit, "waves": waves, "dry": dry, "json": as_json}
     way = {"command": command(), "project": str(work.own.absolute()) if work.own else ""}
     paths = {} if IS_INSTALLED else {"PYTHONPATH": f"{work.packaging}:{work.root}"}
+    if is_terminal() and os.isatty(0) and has_terminal():
+        paths[TERMINAL] = "/dev/tty"
     # With -P, no file in the working directory can take the place of a module that the deploy imports.
     argv = [sys.executable, "-P", "-m", "consul_docker_host.fleet", json.dumps(asked | more | way)]
     # Relative paths in the inventory start at the user's working directory, which may not be the project.
@@ -42,7 +48,7 @@ def start(
     if code == 130:
         raise ReportedInterrupt
     # These end with their counts and the next step.
-    if code == 1 and action in {"deploy", "remove", "rollback"}:
+    if code == 1 and action in {"deploy", "remove", "rollback", "status"}:
         raise ReportedError(f"{action} failed", hint="see the messages above")
     if code:
         raise BuildError(f"{action} failed", hint="see the messages above")

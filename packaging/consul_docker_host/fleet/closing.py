@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from consul_docker_host.core.invocation import command
+from consul_docker_host.fleet.fleet_warnings import warning_lines
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.plan import NO_LEADER, Fallback, Plan
 from consul_docker_host.fleet.risks import Verdict, listed
@@ -25,7 +26,7 @@ INTERRUPTED = "interrupted"
 def closing_lines(
     asked: Asked, plan: Plan, outcomes: Sequence[Outcome], stopped: str, *, has_former: bool = False
 ) -> list[str]:
-    """Return the counts and the next step.
+    """Return the warnings, the counts and the next step.
 
     ``stopped`` is why the deploy has ended early, and ``has_former`` whether a rollback would undo it.
     """
@@ -33,7 +34,9 @@ def closing_lines(
     result = INTERRUPTED if stopped.startswith(INTERRUPTED) else "finished" if is_ok else "failed"
     counts = ", ".join(f"{count} {word}" for word, count in Counter(map(word_of, outcomes)).items())
     title = "dry run" if asked.dry else asked.action
-    lines = [f"{title} {result}: {counts}", f"next: {next_step(asked, plan, result)}"]
+    # Those of a removal are of use only before it.
+    warnings = () if asked.action == "remove" else warning_lines(plan.warnings)
+    lines = [*warnings, f"{title} {result}: {counts}", f"next: {next_step(asked, plan, result)}"]
     if plan.fallback and not plan.refusal:
         lines.append(f"  {_fallback_step(asked, plan.fallback)}")
     if has_former and not is_ok and asked.action == "deploy":
@@ -94,6 +97,8 @@ def after_success(asked: Asked, plan: Plan, again: str) -> str:
         when = " once all servers are back" if plan.down_servers else ""
         unlimited = command_line(replace(asked, limit=""), ())
         steps.append(f"--limit has left out {listed(plan.left_out)}; to include every host{when}, run: {unlimited}")
+    if plan.warnings and not steps and asked.action != "remove":
+        return "see the warnings above"
     return "; ".join(steps) or "nothing is left to do"
 
 

@@ -15,6 +15,7 @@ from consul_docker_host.core.report import say
 from consul_docker_host.fleet.admission import Admission
 from consul_docker_host.fleet.closing import INTERRUPTED, closing_lines
 from consul_docker_host.fleet.cluster import add_entries, secure_servers
+from consul_docker_host.fleet.confirmation import confirm_removal
 from consul_docker_host.fleet.connections import close_all
 from consul_docker_host.fleet.gossip import change_keys, names_all_keys
 from consul_docker_host.fleet.history import Recorder
@@ -54,7 +55,9 @@ def drive(asked: Asked) -> int:
         if asked.action in {"deploy", "status"}:
             add_entries(hosts, everyone)
         if asked.action == "status":
-            return report_status(hosts, as_json=asked.json)
+            return report_status(hosts, as_json=asked.json, everyone=everyone)
+        if asked.action == "remove":
+            confirm_removal(asked, hosts, sizes, everyone)
         return deploy(asked, hosts, sizes, everyone)
     except BuildError as error:
         if asked.json:

@@ -18,7 +18,7 @@ from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS as KEY
 from pyinfra_deploy.data import SETTINGS, applications_of, key_of, secret_text, text_of
-from pyinfra_deploy.facts import SETTINGS_FILE, Check, Installed, IsApplied, RunsServer
+from pyinfra_deploy.facts import SETTINGS_FILE, Check, Installed, IsApplied, Itself, RunsServer
 from pyinfra_deploy.host import applied_paths, host_data, must_be_ok, package_name
 from pyinfra_deploy.index import applications_index
 from pyinfra_deploy.plan_facts import FileDigests, Stored, StoredApplications
@@ -64,6 +64,7 @@ class HostState:
             required=self._required(),
             history=read_history(self.data),
             is_unread=self.is_unread,
+            agent=known(Itself),
             sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
         )
 

@@ -83,6 +83,7 @@ class Observed:
     keeps_consul: bool = False  # nothing that is known to change restarts Consul
     upgrades_unmanaged_server: bool = False  # its running server gets a new Consul before the host has our package
     sees_leader: bool = False
+    agent: Mapping[str, Any] = field(default_factory=dict)  # the fact Itself
     is_unread: bool = False  # it has the package, but has not told what its applications have
     is_postponed: bool = False  # a server that is done, but for applications that start or stop in a later wave
 
@@ -111,6 +112,10 @@ class Fleet:
     def steps(self, host: str) -> Names:
         """Return the steps that would change a host."""
         return self.observed[host].compared.changed if host in self.changing else ()
+
+    def agent(self, host: str) -> Mapping[str, Any]:
+        """Return who a host's agent is; empty if it has not told."""
+        return self.observed[host].agent if host in self.observed else {}
 
     def running(self, host: str) -> set[str]:
         """Return the applications that have containers on a host."""

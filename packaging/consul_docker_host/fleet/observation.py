@@ -20,7 +20,7 @@ from pyinfra_deploy import operations
 from pyinfra_deploy.applications import LAST_CHECK
 from pyinfra_deploy.comparison import ask_at_once, ask_with_next
 from pyinfra_deploy.content import content_digest
-from pyinfra_deploy.facts import Api, Check, Content, HostSettings
+from pyinfra_deploy.facts import Api, Check, Content, HostSettings, Itself
 from pyinfra_deploy.host import host_data, package_name
 from pyinfra_deploy.releases import history_questions
 from pyinfra_deploy.script import one_line
@@ -38,7 +38,7 @@ class Observer:
 
     def steps(self) -> None:
         """Compare the current host, and read its state; a host that the steps refuse still has its data."""
-        ask_with_next(history_questions(host_data()))
+        ask_with_next([*history_questions(host_data()), (Itself, {})])
         try:
             self.compared_steps()
         finally:
@@ -75,7 +75,7 @@ def with_other_hosts(fleet: Fleet, everyone: Hosts) -> Fleet:
 
     def question(_opened: Session, host: Host) -> Observed:
         with still_connected(host):
-            ask_at_once([*history_questions(host_data()), (HostSettings, {}), (Check, {})])
+            ask_at_once([*history_questions(host_data()), (HostSettings, {}), (Check, {}), (Itself, {})])
             return HostState(is_chosen=False).as_found()
 
     others = {name: everyone[name] for name in relevant_hosts(fleet)}

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import NamedTuple
 
+from consul_docker_host.fleet.fleet_warnings import FleetWarning
 from consul_docker_host.fleet.hosts import Fleet, Names, PackageChange
 from consul_docker_host.fleet.outcome import State, bad_names
 from consul_docker_host.fleet.quorum import FEWEST, leaderless_servers, quorum_of, why_none_to_spare
@@ -84,6 +85,7 @@ class Plan:
     left_out: Names = ()
     down_servers: Names = ()
     fallback: Fallback | None = None
+    warnings: tuple[FleetWarning, ...] = ()
 
     def with_verdict(self, verdict: Verdict) -> list[Risk]:
         """Return the risks that have this verdict."""
@@ -156,7 +158,7 @@ def _limited(fleet: Fleet, hosts: Collection[str], *, is_leaderless: bool) -> Fl
 
 
 def removal_plan(fleet: Fleet, sizes: Sequence[str]) -> Plan:
-    """Return the plan of a removal, which the user has asked for by its name, and so has no risks."""
+    """Return the waves of a removal, and their changes."""
     waves = tuple(removal_waves(fleet, sizes))
     return Plan(waves=waves, changes=tuple(changes_of(fleet, waves)))
 

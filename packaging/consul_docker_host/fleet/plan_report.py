@@ -66,4 +66,5 @@ def plan_as_json(plan: Plan) -> dict[str, Any]:
             {**asdict(risk), "verdict": verdict, "allow": risk.allowance} for risk, verdict in plan.risks.items()
         ],
         "unknown": list(plan.unknown),
+        "warnings": [asdict(each) for each in plan.warnings],
     }

@@ -13,17 +13,20 @@ from functools import reduce
 from typing import Any
 
 from consul_docker_host.fleet.cluster import NoTokenError, invited
+from consul_docker_host.fleet.fleet_warnings import differing_versions, found_versions, planned_versions, warning_lines
 from consul_docker_host.fleet.host_state import HostState
 from consul_docker_host.fleet.hosts import Fleet, Observed, target_of
+from consul_docker_host.fleet.members import inventory_warnings
 from consul_docker_host.fleet.observation import Observer, has_other_package, with_catalog, with_other_hosts
 from consul_docker_host.fleet.outcome import Outcome, State, bad_names
 from consul_docker_host.fleet.placement import names_on
-from consul_docker_host.fleet.plan import Plan, fallback_of, make_plan, removal_plan
+from consul_docker_host.fleet.plan import Plan, fallback_of, make_plan
 from consul_docker_host.fleet.plan_report import plan_lines, risk_lines
 from consul_docker_host.fleet.preparation import prepare_hosts
 from consul_docker_host.fleet.quorum import View, view_of
 from consul_docker_host.fleet.quorum import leaderless_servers as leaderless_servers  # noqa: PLC0414 - exported
 from consul_docker_host.fleet.quorum import quorum_of as quorum_of  # noqa: PLC0414 - exported
+from consul_docker_host.fleet.removal_plan import plan_with_risks, to_observe
 from consul_docker_host.fleet.risks import Risk, Verdict, last_instances
 from consul_docker_host.fleet.schedule import Kind, Wave, after, count_of, removal_waves, waves_of
 from consul_docker_host.fleet.server_watch import ServerWatch
@@ -98,6 +101,7 @@ class Rollout:
                 self.run_waves()
         except HaltError as halt:
             self.stop(str(halt))
+        self._note_versions()
 
     def is_up_to_date(self) -> bool:
         """Return whether no host needs anything, and record that; such a deploy changes nothing and needs no lock."""
@@ -113,7 +117,18 @@ class Rollout:
             watch.ask_left_out()
         self.make_plan()
         self.check_plan()
+        self._note_versions()
         return True
+
+    def _note_versions(self) -> None:
+        """Warn of the versions that still differ at the end, or would after a dry run's plan."""
+        if self.is_removal:
+            return
+        versions = found_versions(self.fleet) | {name: each.after for name, each in self.done.items()}
+        if self.dry and not self.stopped:
+            versions |= planned_versions(self.fleet)
+        differing = differing_versions({**self.everyone, **self.hosts}, versions, self.plan.left_out)
+        self.plan = replace(self.plan, warnings=(*self.plan.warnings, *differing))
 
     def observe(self, names: Sequence[str]) -> dict[str, Observed]:
         """Return the state of these hosts, and how each differs from the inventory; change none."""
@@ -163,9 +178,13 @@ class Rollout:
 
     def make_plan(self) -> None:
         """Make the plan, and show it."""
-        self.plan = (
-            removal_plan(self.fleet, self.sizes) if self.is_removal else make_plan(self.fleet, self.sizes, self.allowed)
-        )
+        everyone = {**self.everyone, **self.hosts}
+        if self.is_removal:
+            found = with_other_hosts(to_observe(self.fleet), everyone)
+            self.plan = plan_with_risks(self.fleet, found.observed, self.sizes)
+        else:
+            plan = make_plan(self.fleet, self.sizes, self.allowed)
+            self.plan = replace(plan, warnings=inventory_warnings(self.fleet, everyone))
         self.pending = list(self.plan.waves)
         for line in plan_lines(self.plan):
             self.show_plan(line)
@@ -177,6 +196,10 @@ class Rollout:
         if self.plan.refusal:
             raise HaltError(self.plan.refusal.reason)
         halt_before(FIRST, not_allowed(self.plan.with_verdict(Verdict.REFUSED)))
+        # Otherwise the last lines follow at once, and have them.
+        if self.is_removal or (self.pending and not self.dry):
+            for line in warning_lines(self.plan.warnings):
+                self.say(line)
 
     def prepare_hosts(self) -> None:
         """Upload the package and pull the images; a client on which that fails is left out."""

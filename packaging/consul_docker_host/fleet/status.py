@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
@@ -14,10 +15,16 @@ from consul_docker_host.core.report import say, table
 from consul_docker_host.fleet import running
 from consul_docker_host.fleet.advice import as_root_on, root_shell_lines
 from consul_docker_host.fleet.comparable import EVERYTHING, comparable
+from consul_docker_host.fleet.fleet_warnings import FleetWarning, differing_versions, found_versions, warning_lines
+from consul_docker_host.fleet.hosts import Fleet, Observed, target_of
+from consul_docker_host.fleet.members import inventory_warnings
+from consul_docker_host.fleet.observation import with_other_hosts
 from consul_docker_host.fleet.outcome import HostWarning, Outcome, State, kept_files, warnings_of
-from consul_docker_host.fleet.risks import grouped
+from consul_docker_host.fleet.placement import names_on
+from consul_docker_host.fleet.risks import grouped, listed
 from consul_docker_host.fleet.session import Session, ask, run_steps, silent
 from pyinfra_deploy import operations
+from pyinfra_deploy.data import APPLICATIONS, NOT_SET
 from pyinfra_deploy.facts import Check, Itself
 from pyinfra_deploy.host import WAIT, consul_docker_host, host_data
 from pyinfra_deploy.plan_facts import RunningImages
@@ -29,16 +36,19 @@ NOT_COMPARED = "not compared"
 Row = Mapping[str, Any]
 
 
-def report_status(hosts: Mapping[str, Mapping[str, Any]], *, as_json: bool) -> int:
+def report_status(hosts: Mapping[str, Row], *, as_json: bool, everyone: Mapping[str, Row] | None = None) -> int:
     """Print the tables or the JSON; return 0 if every host is healthy, and differs in nothing that can be compared."""
     parts = {name: comparable(data) for name, data in hosts.items()}
     compared = compare(hosts, {name: each.data for name, each in parts.items() if each.data is not None})
     answers, _ = ask({name: hosts[name] for name in hosts if compared[name].step != "connect"}, look, silent)
     rows = [described(compared[name], answers.get(name) or {}, parts[name].missing) for name in hosts]
-    is_ok = all(row["health"] == "ok" and not row["drift"] and compared[row["host"]].is_good for row in rows)
+    warnings = _fleet_warnings({**(everyone or {}), **hosts}, compared, answers)
+    closing = list(_closing_lines(rows, compared))
+    is_ok = not closing
     if as_json:
         report = {"version": 1, "ok": is_ok, "hosts": rows, "differing_images": running.differing_images(rows)}
-        say(json.dumps(report, indent=2))
+        say(json.dumps({**report, "warnings": [asdict(each) for each in warnings]}, indent=2))
+        sys.stderr.writelines(f"{line}\n" for line in closing)
         return 0 if is_ok else 1
     advised = [as_root_on(name, hosts[name]) for name, seen in answers.items() if seen["reason"]]
     for line in (
@@ -50,9 +60,47 @@ def report_status(hosts: Mapping[str, Mapping[str, Any]], *, as_json: bool) -> i
         *kept_files(list(compared.values())),
         *(line for row in rows for line in reason_lines(row)),
         *root_shell_lines(advised),
+        *warning_lines(warnings),
+        *closing,
     ):
         say(line)
     return 0 if is_ok else 1
+
+
+def _fleet_warnings(
+    everyone: Mapping[str, Row], compared: Mapping[str, Outcome], answers: Mapping[str, Row]
+) -> list[FleetWarning]:
+    """Return the warnings about the whole fleet, for which the hosts outside of --limit are asked too."""
+    targets = {name: target_of(data, is_chosen=name in compared) for name, data in everyone.items()}
+    observed = {name: _observed(each, answers.get(name, {}), everyone[name]) for name, each in compared.items()}
+    fleet = with_other_hosts(Fleet(targets=targets, observed=observed), everyone)
+    return [*inventory_warnings(fleet, everyone), *differing_versions(everyone, found_versions(fleet))]
+
+
+def _observed(compared: Outcome, seen: Row, data: Row) -> Observed:
+    if not seen:
+        return Observed(compared=compared)
+    started = tuple(each["name"] for each in seen["applications"])
+    # Without the inventory's key, the host's own settings may choose its applications.
+    wanted = (*started, *names_on(data)) if data.get(APPLICATIONS, "") in NOT_SET else None
+    agent = seen if "node" in seen else {}
+    return Observed(compared=compared, applications=wanted, started=started, history=seen["history"], agent=agent)
+
+
+def _closing_lines(rows: Sequence[Row], compared: Mapping[str, Outcome]) -> Iterator[str]:
+    """Yield why the status fails; nothing if it does not."""
+    differing = [row for row in rows if row["drift"] and (row["health"] == "ok" or row["drift"] != [WAIT])]
+    differences = ((line, row["host"]) for row in differing for line in row["differences"] or row["drift"])
+    yield from (f"{listed(hosts)}: {line}" for line, hosts in grouped(differences))
+    faults = {
+        "not healthy": [row["host"] for row in rows if row["health"] != "ok"],
+        NOT_COMPARED: [row["host"] for row in rows if row["health"] == "ok" and not compared[row["host"]].is_good],
+        "different from the inventory": [row["host"] for row in differing],
+    }
+    if reasons := [f"{listed(at)} {'is' if len(at) == 1 else 'are'} {fault}" for fault, at in faults.items() if at]:
+        yield f"status failed: {'; '.join(reasons)}"
+    if differing:
+        yield "next: correct the inventory or this checkout, or deploy to change the hosts"
 
 
 def compare(hosts: Mapping[str, Row], usable: Mapping[str, Row]) -> dict[str, Outcome]:
@@ -77,12 +125,14 @@ def look(opened: Session, host: Host) -> dict[str, Any]:
     item = next((each for each in check.get("links", ()) if each["state"] == state != "ok"), None)
     reason = f"{item['name']}: {item['text']} -> {item['remedy']}" if item else ""
     states = operations.application_states(check)
+    history = read_history(host_data())
     found = {
         "health": one_line(state),
         "reason": one_line(reason),
         "warnings": warnings_of(check),
         "applications": running.applications_as_json(states, opened.fact(host, RunningImages) if states else {}),
-        "deploys": running.deploys_as_json(read_history(host_data())),
+        "deploys": running.deploys_as_json(history),
+        "history": history,
     }
     return {**opened.fact(host, Itself), **found}
 

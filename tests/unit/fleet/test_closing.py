@@ -34,6 +34,8 @@ BROKEN = {"healthy.py": {"success": False, "stderr": "dns: no answer\ndns: no an
 def deploy(tmp_path, answers, options=None, *, is_interrupted=False, **data):
     hosts = {f"@fake/{name}": fake(tmp_path, answers | as_it_should_be() | answers, **data) for name in "ab"}
     hosts["@fake/same"] = fake(tmp_path, as_it_should_be())
+    # A fake keeps its version after an installation, so this host is in a group with its own package.
+    hosts["@fake/same"]["cdh_packages"] += "/."
     return with_drive(DEPLOY, json.dumps([hosts, options or {}, is_interrupted])).splitlines()
 
 

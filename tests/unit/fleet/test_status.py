@@ -40,15 +40,15 @@ def test_a_host_that_is_not_ok_has_its_reason(tmp_path, capsys):
     ]
     answers = {"agent.py": json.dumps(ITSELF), "check.sh": json.dumps({"state": "warn", "links": items})}
     assert report_status({"@fake/a": fake(tmp_path, as_it_should_be() | answers)}, as_json=False) == 1
-    last = capsys.readouterr().out.splitlines()[-1]
-    assert last == "@fake/a: backup: is three days old -> consul-docker-host backup"
+    reason = capsys.readouterr().out.splitlines()[-2]
+    assert reason == "@fake/a: backup: is three days old -> consul-docker-host backup"
 
 
 def test_each_warning_about_applications_and_data_is_shown_once(tmp_path, capsys):
     answers = {"agent.py": json.dumps(ITSELF), "check.sh": check_of(KEPT, LEFT)}
     hosts = {"@fake/a": fake(tmp_path, as_it_should_be() | answers)}
     report_status(hosts, as_json=False)
-    assert capsys.readouterr().out.splitlines()[-4:] == [
+    assert capsys.readouterr().out.splitlines()[-5:-1] == [
         "@fake/a: warning: application: shop: keeps its own a.db",
         "  rm  'a.db'",
         "@fake/a: warning: data: db has left db_data",
