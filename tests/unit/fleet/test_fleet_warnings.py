@@ -9,6 +9,7 @@ from consul_docker_host.fleet.fleet_warnings import differing_versions
 from consul_docker_host.fleet.hosts import Fleet, Observed, Target
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.unlisted import ALIVE, FAILED, Node, member_warning, unlisted
+from pyinfra_deploy.facts import Check
 from tests.support.simulation.builds import PACKAGE
 from tests.support.simulation.fleet import SimulatedFleet
 
@@ -150,3 +151,13 @@ def test_a_slip_into_another_fleet_never_advises_to_retire_its_members(fleet, na
     staging.slip("t1", "s1")
     for result in (staging.status(), staging.deploy()):
         assert "lacks the member" not in result.text
+
+
+def test_an_unchanged_deploy_asks_only_one_host_for_the_members(fleet, monkeypatch):
+    fleet.deploy()  # completes the record
+    fleet.deploy()
+    trips = dict(fleet.world.trace.round_trips)
+    monkeypatch.setattr("consul_docker_host.fleet.rollout.inventory_warnings", lambda *_: ())
+    monkeypatch.setattr("consul_docker_host.fleet.host_state.Itself", Check)
+    fleet.deploy()
+    assert [host for host, count in fleet.world.trace.round_trips.items() if count != trips[host]] == ["s1"]
