@@ -116,6 +116,10 @@ class SimulatedFleet(Team):
         for host in self.hosts.values():
             host.gone_images.add(f"registry.example/{name}:{tag}")
 
+    def listed(self) -> dict[str, Host]:
+        """Return the hosts that the inventory has."""
+        return {name: self.hosts[name] for name in self.project.placement}
+
     def versions(self) -> dict[str, str]:
         return {name: host.version for name, host in self.hosts.items()}
 

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
+from tests.support.simulation.database import DATABASE
+from tests.support.simulation.events import CACHE
 from tests.support.simulation.history import Event
 from tests.support.simulation.project import MISTYPED
 
@@ -34,6 +36,11 @@ class FleetLife(RuleBasedStateMachine):
         self.fleet = self.search.begin(servers=self.random.choice((1, 1, 3)))
         self.project = self.fleet.project
         self.has_colleague = self._chance(0.3)
+        # Release 0.6.0 refuses the key cdh_fleet.
+        if not self.has_colleague and not self.search.old and self._chance(0.7):
+            self._happen("name_fleet")
+        if self._chance(0.3):
+            self._happen("add_cache", self._placement(CACHE))
 
     # Hypothesis takes larger numbers also from the modules that are loaded, and then a seed would not repeat a run.
     @rule(number=st.integers(0, 99))
@@ -49,6 +56,10 @@ class FleetLife(RuleBasedStateMachine):
             self.host_goes_down: 3,
             self.deploy_or_status: 2,
             self.rollback: 2,
+            self.host_is_lost: 3,
+            self.retire_client: 1,
+            self.move_data: 2,
+            self.staging_slips: 2,
         }
         (happen,) = self.random.choices(list(weights), list(weights.values()))
         happen()
@@ -63,13 +74,13 @@ class FleetLife(RuleBasedStateMachine):
     def add_or_remove_application(self):
         name = self.random.choice(NAMES)
         if name not in self.project.build.by_name:
-            self._edit("add_application", name, self._placement(name), has_data=name == "db")
+            self._edit("add_application", name, self._placement(name), has_data=name == DATABASE)
         elif len(self.project.build.applications) > 1:
             self._edit("remove_application", name)
 
     def rename_or_move_application(self):
         name = self._application()
-        if name != "db" and self._chance(0.5):
+        if name not in {DATABASE, CACHE} and self._chance(0.5):
             self._edit("rename_application", name, self.random.choice(NAMES[:-1]))
         else:
             self._edit("move_application", name, self._placement(name))
@@ -100,6 +111,59 @@ class FleetLife(RuleBasedStateMachine):
         versions = [build.version for build in self.fleet.world.builds.values()]
         self._command("rollback", to=self._chance(0.15) and self.random.choice(versions))
 
+    def host_is_lost(self):
+        host = self.random.choice([self._hosts(1), *self.project.hosts_of(DATABASE)])
+        self._happen("host_down", host)
+        if self._chance(0.6):
+            self._happen("prune", host)
+        if self._chance(0.6):
+            self._edit("replace_host", host)
+            return
+        has_database = host in self.project.hosts_of(DATABASE)
+        self._delete(host)
+        if has_database:
+            self._happen("move_application", DATABASE, self._hosts(1))
+        self._command("deploy")
+
+    def retire_client(self):
+        host = self._hosts(1)
+        if host in self.project.servers:
+            self._happen("remove", dry=True)
+            return
+        if self._chance(0.7):
+            self._happen("remove", limit=host)
+        if self._chance(0.5):
+            self._delete(host)
+        self._command("deploy")
+
+    def move_data(self):
+        """Stop the database, copy its volume and start it elsewhere; the team may forget each step."""
+        target = self._hosts(1)
+        for source in self.project.hosts_of(DATABASE)[:1]:
+            if self._chance(0.5):
+                self._happen("move_application", DATABASE, "")
+                self._happen("deploy", allow=(f"{DATABASE}:only-copy-stops",))
+            if self._chance(0.7):
+                self._happen("copy_volume", DATABASE, source, target)
+            if self._chance(0.3):
+                self._happen("delete_volume", DATABASE, source)
+        self._edit("move_application", DATABASE, target)
+
+    def staging_slips(self):
+        name = self.project.fleet and self.random.choice(("staging", "staging", self.project.fleet, ""))
+        self._happen("add_staging", name, is_blank=name == "staging" and self._chance(0.5))
+        for action in ("deploy", self.random.choice(("deploy", "rollback", "remove"))):
+            slip = self.random.choice(("t1", "x")), self._hosts(1)
+            limit = self._chance(0.4) and self.random.choice(("t1", "x"))
+            allow = action != "remove" and self._chance(0.5) and (DATABASE, "shop")
+            self._happen("staging_slips", action, *slip, limit=limit, allow=allow)
+
+    def _delete(self, host: str) -> None:
+        """Delete a host from the inventory, if two hosts and most of the servers remain."""
+        servers = set(self.project.servers).intersection(self.project.placement) - {host}
+        if len(self.project.placement) > 2 and len(servers) > len(self.project.servers) // 2:
+            self._happen("delete_host", host)
+
     def _edit(self, event: str, *arguments, **options) -> None:
         if not self._happen(event, *arguments, **options) or self._chance(0.25):
             return
@@ -117,11 +181,11 @@ class FleetLife(RuleBasedStateMachine):
             limit=self._limit(),
             dry=self._chance(0.08),
             old=self.has_colleague and self._chance(0.3),
-            interrupt=self._chance(0.3) and self.random.randint(1, STEPS_OF_HOST * len(self.fleet.hosts)),
+            interrupt=self._chance(0.3) and self.random.randint(1, STEPS_OF_HOST * len(self.fleet.listed())),
         )
         while (offers := self.fleet.advice()) and self._chance(0.5):
             self._happen("follow_advice", self.random.randrange(len(offers)))
-        for name, host in self.fleet.hosts.items():
+        for name, host in self.fleet.listed().items():
             if not host.is_up and self._chance(0.4):
                 self._happen("host_up", name)
             if host.is_partial and self._chance(0.5):
@@ -139,8 +203,8 @@ class FleetLife(RuleBasedStateMachine):
         return self.search.happen(Event(event, arguments, {key: value for key, value in options.items() if value}))
 
     def _limit(self) -> str:
-        living = [name for name, host in self.fleet.hosts.items() if host.is_up]
-        if len(living) < len(self.fleet.hosts) and self._chance(0.5):
+        living = [name for name, host in self.fleet.listed().items() if host.is_up]
+        if len(living) < len(self.fleet.listed()) and self._chance(0.5):
             return ",".join(living)
         return self._hosts(self.random.randint(1, 2)) if self._chance(0.12) else ""
 
@@ -149,7 +213,8 @@ class FleetLife(RuleBasedStateMachine):
         return self.random.choices(applications, [1 if each.has_data else 3 for each in applications])[0].name
 
     def _placement(self, name: str) -> str:
-        return self._hosts(1 if name == "db" else self.random.choice((1, 2, 2, 3)))
+        counts = {DATABASE: (1,), CACHE: (2, 3)}.get(name, (1, 2, 2, 3))
+        return self._hosts(min(self.random.choice(counts), len(self.project.placement)))
 
     def _hosts(self, count: int) -> str:
         return ",".join(sorted(self.random.sample(list(self.project.placement), count)))

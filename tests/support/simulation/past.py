@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from tests.support.simulation.database import Database
+from tests.support.simulation.events import CACHE
 from tests.support.simulation.host import SECRETS, Host
 from tests.support.simulation.run import Run
 
 
 @dataclass
 class Past:
-    """Each mapping is by version. ``failed`` and ``abandoned`` have the hosts that can know it."""
+    """``served``, ``failed`` and ``abandoned`` are by version; the last two have the hosts that can know it."""
 
     served: dict[str, list[dict[str, Host]]] = field(default_factory=dict)  # the hosts, whenever all have served it
     failed: dict[str, set[str]] = field(default_factory=dict)
@@ -21,6 +23,15 @@ class Past:
     returning_to: str = ""  # the target of the last command that has changed hosts, if that was a rollback
     has_failed_by_secret: bool = False  # the last deploy has changed nothing else on hosts that served
     has_colleague: bool = False  # 0.6.0 has run a command
+    database: Database = field(default_factory=Database)
+    caches: set[str] = field(default_factory=set)  # the hosts that last ran the cache together
+    names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
+
+    def forget(self, host: str) -> None:
+        """Note that a host has lost its record."""
+        self.names.pop(host, None)
+        for knowing in (*self.failed.values(), *self.abandoned.values(), self.database.witnesses):
+            knowing.discard(host)
 
     def note(self, run: Run) -> None:
         """Learn from a command."""
@@ -33,6 +44,11 @@ class Past:
             self.returning_to = ""
         elif run.does("rollback"):
             self._note_rollback(run)
+        elif run.does("remove"):
+            for name in run.installed_on:
+                self.forget(name)
+        if run.does("deploy") or run.does("rollback"):
+            self.caches = {name for name, host in run.after.items() if CACHE in host.containers} or self.caches
 
     def _note_serving(self, hosts: dict[str, Host]) -> None:
         if version := served_version(hosts):

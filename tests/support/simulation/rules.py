@@ -7,12 +7,16 @@ from dataclasses import dataclass, replace
 
 from tests.support.simulation.builds import PACKAGE
 from tests.support.simulation.cluster import Cluster
-from tests.support.simulation.events import Command
-from tests.support.simulation.host import CONSUL, SECRETS, SETTINGS, Container, Host
+from tests.support.simulation.database import DATABASE
+from tests.support.simulation.events import CACHE, Command
+from tests.support.simulation.host import CONSUL, EMPTY, SECRETS, SETTINGS, Container, Host
+from tests.support.simulation.ordinary import is_ordinary
 from tests.support.simulation.past import Past
 from tests.support.simulation.project import Project
 from tests.support.simulation.run import INTERRUPTED, Run
 
+EMPTY_START = "data-left-behind"
+STALE_START = "outdated-data"
 Violations = Iterator[str]
 RULES: list[Callable[[Run, Context], Violations]] = []
 
@@ -36,7 +40,7 @@ def rule(function):
 
 @rule
 def refusal_and_dry_run_change_nothing(run: Run, _: Context) -> Violations:
-    if not run.does("deploy") and not run.does("rollback"):
+    if not any(map(run.does, ("deploy", "rollback", "remove"))):
         yield from (f"{what} has changed on {host}" for host, what in run.changes(with_records=True))
 
 
@@ -70,12 +74,48 @@ def lock_is_released(_: Run, context: Context) -> Violations:
 @rule
 def application_on_two_hosts_keeps_serving(run: Run, _: Context) -> Violations:
     staying = {name for host in run.after.values() if host.is_up for name in host.containers}
-    for name in staying.difference(run.command.allow):
+    for name in staying - run.allowed("last-instance"):
         if sum(name in host.serving() for host in run.before.values()) < 2:
             continue
         for moment in run.moments:
             if not any(name in moment.serving[host] - moment.disturbed[host] for host in run.after):
                 yield f"{name} has served on no host"
+
+
+@rule
+def no_empty_or_stale_database_starts_unasked(run: Run, context: Context) -> Violations:
+    database = context.past.database
+    is_reached = database.is_reached(run)
+    is_running = is_reached and any(DATABASE in host.containers for host in run.before.values() if host.is_up)
+    if database.current <= {EMPTY} or not (is_running or run.answering & database.witnesses):
+        return
+    for name, former in run.before.items():
+        generation = former.volumes.get(DATABASE, EMPTY)
+        # An interrupted command that has selected it was asked, and a boot would also start it.
+        is_started = DATABASE in run.after[name].containers.keys() - {*former.containers, *former.selection()}
+        if not is_started or generation in database.current:
+            continue
+        if generation == EMPTY and DATABASE not in run.allowed(EMPTY_START):
+            yield f"it has started empty on {name}"
+        # To start a copy beside a holder that answers also leaves the data behind.
+        codes = (STALE_START, EMPTY_START) if is_reached else (STALE_START,)
+        if generation != EMPTY and DATABASE not in run.allowed(*codes):
+            yield f"it has started with a stale copy on {name}"
+
+
+@rule
+def no_host_of_another_fleet_changes(run: Run, _: Context) -> Violations:
+    for before, after in run.foreign:
+        if changed := [key for key, value in vars(before).items() if value != getattr(after, key)]:
+            yield f"{before.name} differs in {', '.join(changed)}"
+
+
+@rule
+def ordinary_deploy_passes_without_warning(run: Run, context: Context) -> Violations:
+    if is_ordinary(run, context.project, context.past):
+        yield from run.warnings
+        if run.result.code:
+            yield f"it has ended with {run.result.code}"
 
 
 @rule
@@ -148,8 +188,12 @@ def rollback_keeps_secrets_and_data(run: Run, _: Context) -> Violations:
     in_use = {name for host in run.before.values() for name in host.volumes.keys() & host.containers.keys()}
     for host in run.after.values():
         former = run.before[host.name]
-        started = host.containers.keys() - {*former.containers, *former.selected(), *run.command.allow}
-        yield from (f"{name} has started on {host.name} with other data" for name in started & in_use)
+        started = host.containers.keys() - {
+            *former.containers,
+            *former.selected(),
+            *run.allowed(EMPTY_START, STALE_START),
+        }
+        yield from (f"{name} has started on {host.name} with other data" for name in started & in_use - {CACHE})
 
 
 @rule
@@ -157,7 +201,7 @@ def rollback_leaves_no_application_without_host(run: Run, context: Context) -> V
     if run.does("rollback") and run.result.code != INTERRUPTED and not run.stopped:
         earlier = [_running(hosts) for hosts in context.past.served.get(run.target, ())]
         lost = _running(run.before).intersection(*earlier) - _running(run.after) if earlier else set()
-        yield from (f"{name} runs nowhere" for name in lost.difference(run.command.allow))
+        yield from (f"{name} runs nowhere" for name in lost - run.allowed("only-copy-stops", "last-instance"))
 
 
 @rule

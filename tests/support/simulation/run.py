@@ -15,13 +15,15 @@ INTERRUPTED = 130
 
 @dataclass(frozen=True, kw_only=True)
 class Run:
-    """A command that was run with --json."""
+    """A command that was run with --json. ``before`` and ``after`` have its own fleet's hosts in the inventory."""
 
     command: Command
     result: Result
     before: dict[str, Host]
     after: dict[str, Host]
     moments: list[Moment]
+    unlisted: list[Host]  # the members of its cluster that the inventory lacks
+    foreign: list[tuple[Host, Host]]  # each host of the other fleet, before and after
 
     @property
     def chosen(self) -> list[str]:
@@ -60,6 +62,14 @@ class Run:
         return [each for each in self.result.report.get("plan", {}).get("risks", ()) if each["verdict"] == "refused"]
 
     @property
+    def warnings(self) -> list[str]:
+        """All warnings and risks, wherever the report has them."""
+        plan = self.result.report.get("plan", {})
+        of_hosts = (each for host in self.result.report["hosts"] for each in host.get("warnings", ()))
+        texts = [each["text"] for each in (*plan.get("risks", ()), *plan.get("warnings", ()), *of_hosts)]
+        return texts + [line for line in (*self.messages, *self.result.stderr.splitlines()) if "warning:" in line]
+
+    @property
     def target(self) -> str:
         """The version that a rollback has announced."""
         found = re.search(r"rollback: to \S+ (\d+\.\d+\.\d+)", "\n".join(self.messages))
@@ -73,6 +83,11 @@ class Run:
     def does(self, action: str) -> bool:
         """Return whether it is this action, and neither dry nor refused."""
         return self.command.action == action and not self.command.dry and not self.is_refused
+
+    def allowed(self, *codes: str) -> set[str]:
+        """Return the names of which --allow accepts all risks, or one with these codes."""
+        values = (each.partition(":") for each in self.command.allow)
+        return {name for name, _, code in values if not code or code in codes}
 
     def changes(self, *, with_records: bool = False) -> set[tuple[str, str]]:
         """Return each host with what has changed there: "package", "consul", an application or a path."""

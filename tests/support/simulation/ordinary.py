@@ -1,0 +1,47 @@
+"""Tell an ordinary, correct deploy: of a working project to all hosts of a healthy fleet, in which no data moves."""
+
+from __future__ import annotations
+
+from tests.support.simulation.database import DATABASE
+from tests.support.simulation.events import CACHE
+from tests.support.simulation.host import Host
+from tests.support.simulation.past import Past
+from tests.support.simulation.project import MISTYPED, Project
+from tests.support.simulation.run import Run
+
+
+def is_ordinary(run: Run, project: Project, past: Past) -> bool:
+    """Blank hosts are ordinary, both new ones and those that replace a host without the database."""
+    command = run.command
+    if command.action != "deploy" or command.limit or command.interrupt or run.unlisted:
+        return False
+    names = {*project.build.by_name, *(name for host in run.before.values() for name in host.containers)}
+    return (
+        _works(project)
+        and all(map(_is_healthy, run.before.values()))
+        and all(_stays(name, run, project, past) for name in names)
+    )
+
+
+def _works(project: Project) -> bool:
+    return all(
+        project.hosts_of(each.name) and not each.fails_on and MISTYPED not in project.env_file(each.name)
+        for each in project.build.applications
+    )
+
+
+def _is_healthy(host: Host) -> bool:
+    is_settled = not (host.is_partial or host.errors or host.unapplied)
+    return host.is_up and is_settled and host.serving() == set(host.selected()) == set(host.containers)
+
+
+def _stays(name: str, run: Run, project: Project, past: Past) -> bool:
+    """Return whether an application keeps its hosts, or is new, or has no data and leaves the project."""
+    wanted = set(project.hosts_of(name))
+    running = {host.name for host in run.before.values() if name in host.containers}
+    if name == DATABASE:
+        holders = {host.name for host in past.database.holders}
+        return not holders or running == wanted == holders
+    if name == CACHE and past.caches:
+        return bool(running) and running <= wanted and (running == wanted or len(past.caches & wanted) > 1)
+    return running <= wanted or not wanted
