@@ -140,7 +140,9 @@ class FleetLife(RuleBasedStateMachine):
         """Stop the database, copy its volume and start it elsewhere; the team may forget each step."""
         target = self._hosts(1)
         for source in self.project.hosts_of(DATABASE)[:1]:
-            if self._chance(0.5):
+            if source not in self.project.servers and self._chance(0.3):
+                self._happen("remove", limit=source)
+            elif self._chance(0.5):
                 self._happen("move_application", DATABASE, "")
                 self._happen("deploy", allow=(f"{DATABASE}:only-copy-stops",))
             if self._chance(0.7):

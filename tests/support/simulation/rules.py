@@ -89,6 +89,9 @@ def no_empty_or_stale_database_starts_unasked(run: Run, context: Context) -> Vio
     is_running = is_reached and any(DATABASE in host.containers for host in run.before.values() if host.is_up)
     if database.current <= {EMPTY} or not (is_running or run.answering & database.witnesses):
         return
+    # The team has let several hosts keep their own data, and one of them goes on.
+    if len(database.holders) > 1 and any(DATABASE in host.serving() for host in database.holders):
+        return
     for name, former in run.before.items():
         generation = former.volumes.get(DATABASE, EMPTY)
         # An interrupted command that has selected it was asked, and a boot would also start it.
