@@ -48,7 +48,7 @@ class Recorder:
 
     def is_due(self, rollout: Rollout) -> bool:
         """Return whether the hosts' record differs from what it would be after this deploy."""
-        return any(map(_has_news, _attempts(rollout, self.time))) or bool(self._records_of(rollout).differing())
+        return any(map(_has_news, _attempts(rollout, self.time))) or self._records_of(rollout).has_news()
 
     def _records_of(self, rollout: Rollout) -> NextRecord:
         names = {name: str(data.get(FLEET) or "") for name, data in rollout.hosts.items()}

@@ -38,6 +38,10 @@ class NextRecord:
             host: now.running(host) | (now.starting(host) if host in failed else set()) for host in self._running
         }
         self._data = holders.holdings(self._data, self._fleet, running, self.ids)
+        # A new volume counts as filled until a deploy finds it empty.
+        for key, entry in self._data.items():
+            if any(entry.application in now.running(host) - self._fleet.running(host) for host in entry.holders):
+                self._data[key] = entry.model_copy(update={"is_filled": True, "number": entry.number + 1})
 
     def of(self, host: str, history: History) -> Record:
         """Return the record of a host that has this history now."""
@@ -48,6 +52,12 @@ class NextRecord:
         if host in self._names:
             update |= {"fleet": self._names[host] or record.fleet, "inventory": self._inventory or record.inventory}
         return record.model_copy(update=update)
+
+    def has_news(self) -> bool:
+        """Return whether a record must change even if no host does; whether a volume is empty can wait."""
+        minor = {"data": {"__all__": {"number", "is_filled"}}}
+        pairs = ((self.of(host, history), history.record) for host, history in self.histories.items())
+        return any(new.model_dump(exclude=minor) != old.model_dump(exclude=minor) for new, old in pairs)
 
     def differing(self) -> list[str]:
         """Return the hosts whose record was another one before the deploy."""

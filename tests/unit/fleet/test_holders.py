@@ -135,3 +135,15 @@ def test_one_of_several_holders_can_be_replaced(fleet, hosts):
 def test_the_narrow_allowance_accepts_no_emptied_secret(fleet):
     fleet.project.secrets["shop"] = {"API_KEY": ""}
     assert refused(fleet, allow=("shop:data-left-behind",)) == "shop:secret-emptied"
+
+
+def test_the_first_files_in_a_volume_are_no_reason_for_an_unchanged_deploy_to_write(fleet):
+    before = fleet.world.snapshot()
+    ends(0, fleet.deploy())
+    assert fleet.world.snapshot() == before
+
+
+def test_a_new_volume_counts_as_filled_until_a_deploy_has_seen_it(fleet):
+    ends(0, fleet.remove(limit="a"))
+    fleet.delete_volume("db", "a")
+    assert refused(fleet) == EMPTY
