@@ -139,7 +139,8 @@ class FleetLife(RuleBasedStateMachine):
     def move_data(self):
         """Stop the database, copy its volume and start it elsewhere; the team may forget each step."""
         target = self._hosts(1)
-        for source in self.project.hosts_of(DATABASE)[:1]:
+        # The deploy cannot tell where a copy comes from, so the team copies only from the right host.
+        for source in [host.name for host in self.fleet.past.database.holders[:1]]:
             if source not in self.project.servers and self._chance(0.3):
                 self._happen("remove", limit=source)
             elif self._chance(0.5):

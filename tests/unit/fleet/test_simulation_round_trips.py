@@ -14,8 +14,6 @@ FOR_THE_MEMBERS = Counter(s1=2)
 
 def round_trips_of_unchanged_deploy(fleet):
     assert fleet.deploy().code == 0
-    # The next deploy records once that the new volume has files.
-    assert fleet.deploy().code == 0
     before = fleet.world.snapshot()
     assert fleet.deploy().code == 0
     assert fleet.world.snapshot() == before
