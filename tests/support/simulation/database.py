@@ -25,9 +25,10 @@ class Database:
         started = [host for host in running if host.name not in self._running and host not in self.holders]
         self._running = {host.name for host in running}
         staying = [host for host in self.holders if host in running and (host.is_up or not started)]
-        if (holders := [*staying, *started] or self.holders) != self.holders:
-            self.holders = holders
+        holders = [*staying, *started] or self.holders
+        if started or any(host.is_up and host not in holders for host in self.holders):
             self.witnesses = set()
+        self.holders = holders
         self.current = {host.volumes.get(DATABASE, host.written.get(DATABASE, EMPTY)) for host in self.holders}
         return bool(started)
 
