@@ -39,7 +39,7 @@ class FleetLife(RuleBasedStateMachine):
         # Release 0.6.0 refuses the key cdh_fleet.
         if not self.has_colleague and not self.search.old and self._chance(0.7):
             self._happen("name_fleet")
-        if self._chance(0.3):
+        if not self.search.keeps_hosts and self._chance(0.3):
             self._happen("add_cache", self._placement(CACHE))
 
     # Hypothesis takes larger numbers also from the modules that are loaded, and then a seed would not repeat a run.
@@ -56,11 +56,9 @@ class FleetLife(RuleBasedStateMachine):
             self.host_goes_down: 3,
             self.deploy_or_status: 2,
             self.rollback: 2,
-            self.host_is_lost: 3,
-            self.retire_client: 1,
-            self.move_data: 2,
-            self.staging_slips: 2,
         }
+        if not self.search.keeps_hosts:
+            weights |= {self.host_is_lost: 3, self.retire_client: 1, self.move_data: 2, self.staging_slips: 2}
         (happen,) = self.random.choices(list(weights), list(weights.values()))
         happen()
 
@@ -216,7 +214,9 @@ class FleetLife(RuleBasedStateMachine):
         return self.random.choices(applications, [1 if each.has_data else 3 for each in applications])[0].name
 
     def _placement(self, name: str) -> str:
-        counts = {DATABASE: (1,), CACHE: (2, 3)}.get(name, (1, 2, 2, 3))
+        if name == DATABASE:
+            return self._hosts(1)
+        counts = (2, 3) if name == CACHE else (1, 2, 2, 3)
         return self._hosts(min(self.random.choice(counts), len(self.project.placement)))
 
     def _hosts(self, count: int) -> str:

@@ -50,6 +50,7 @@ class Search:
     events: int
     old: bool = False
     only: tuple[str, ...] = ()
+    keeps_hosts: bool = False  # leave out lost hosts, volumes and the second fleet, so that releases follow faster
     count: int = 0
     failures: list[Failure] = field(default_factory=list)
     _deployed: dict[int, JudgedFleet] = field(default_factory=dict)
