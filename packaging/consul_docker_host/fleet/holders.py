@@ -55,16 +55,26 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
     if not current and not former.holders:
         current = [host for host in ids if name in fleet.starting(host)] or having
     holders = former.holders
-    outdated = list(former.outdated)
-    is_filled = any(host in having for host in current)
     if current:
         holders = dict(_still_wanted(former, fleet, {ids[host] for host in current}))
         holders |= {host: ids[host] for host in current}
-        outdated += [*former.holders.values(), *(ids[host] for host in having)]
+    copies = (ids[host] for host in having if current or _may_be_older(former, host))
+    outdated = dict.fromkeys((*former.outdated, *former.holders.values(), *copies))
     emptied = {ids[host] for host in ids if host not in having and name in fleet.targets[host].order}
-    outdated = [each for each in dict.fromkeys(outdated) if each not in {*holders.values(), *emptied}]
-    update = {"holders": holders, "outdated": tuple(outdated[-_OUTDATED:])}
-    return former.model_copy(update={**update, "is_filled": is_filled if current else former.is_filled})
+    has_stopped = not current and (former.unseen is not None or set(holders.values()) <= set(ids.values()))
+    silent = (host for host in fleet.targets if not _answers(fleet, host))
+    update = {
+        "holders": holders,
+        "outdated": tuple(each for each in outdated if each not in {*holders.values(), *emptied})[-_OUTDATED:],
+        "unseen": tuple(host for host in silent if _may_be_older(former, host)) if has_stopped else None,
+        "is_filled": any(host in having for host in current) if current else former.is_filled,
+    }
+    return former.model_copy(update=update)
+
+
+def _may_be_older(holding: Holding, host: str) -> bool:
+    """Return whether a new copy on a host may be from before the application stopped. A later one is a move."""
+    return holding.unseen is None or host in holding.unseen
 
 
 def _still_wanted(former: Holding, fleet: Fleet, present: set[str]) -> Iterator[tuple[str, str]]:
@@ -99,12 +109,14 @@ def without_data(fleet: Fleet, holding: Holding) -> list[str]:
     starting = [host for host in hosts if name in fleet.starting(host)]
     wanted = [host for host in hosts if name in fleet.wanted(host)]
     is_superseded = any(name in fleet.running(host) for host in hosts if host not in {*holders, *outdated})
-    if not holding.holders or is_superseded or min(len(holding.holders), len(wanted)) > 1:
+    if not holding.holders or is_superseded:
         return []
     if not holders:
         return starting
+    if min(len(holding.holders), len(wanted)) > 1:
+        return []
+    outdated |= {host for host in having.difference(holders) if _may_be_older(holding, host)}
     if holding.is_filled and not having.intersection(holders):
         return [host for host in starting if host not in having - outdated]
-    # Any other copy was made after the application had stopped, which is how data is moved.
     is_leaving = all(name in fleet.stopping(host) for host in holders)
     return [host for host in (wanted if is_leaving else starting) if host in outdated]

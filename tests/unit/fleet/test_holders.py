@@ -147,3 +147,27 @@ def test_a_new_volume_counts_as_filled_until_a_deploy_has_seen_it(fleet):
     ends(0, fleet.remove(limit="a"))
     fleet.delete_volume("db", "a")
     assert refused(fleet) == EMPTY
+
+
+def test_the_loss_of_all_holders_is_a_risk(fleet):
+    fleet.move_application("db", "a,b")
+    ends(0, fleet.deploy(allow=(EMPTY,)))
+    for host in "ab":
+        lose(fleet, host)
+        fleet.replace_host(host)
+    assert refused(fleet) == EMPTY
+
+
+def stop_while_b_is_down(fleet):
+    fleet.host_down("b")
+    fleet.move_application("db", "")
+    ends(0, fleet.deploy(limit="a", allow=("db",)))
+    fleet.host_up("b")
+
+
+@pytest.mark.parametrize("event", [stop_while_b_is_down, lambda fleet: fleet.remove(limit="a")])
+def test_a_copy_that_may_be_from_before_the_stop_is_outdated(fleet, event):
+    fleet.copy_volume("db", "a", "b")
+    event(fleet)
+    fleet.move_application("db", "b")
+    assert refused(fleet) == OUTDATED
