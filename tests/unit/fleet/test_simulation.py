@@ -46,7 +46,7 @@ def test_long_simulation_breaks_no_rule(tmp_path, capsys):
 @pytest.mark.long
 @pytest.mark.needs("history")
 def test_search_finds_the_faults_of_the_old_rollback(tmp_path):
-    search = Search(directory=tmp_path, seed=1, events=3_000, old=True, keeps_hosts=True, only=FAULTS_OF_OLD_ROLLBACK)
+    search = Search(directory=tmp_path, seed=1, events=5_000, old=True, keeps_hosts=True, only=FAULTS_OF_OLD_ROLLBACK)
     failures = search.run()
     assert set(failures) == set(FAULTS_OF_OLD_ROLLBACK)
     longest = max(search.failures, key=lambda each: len(each.history.events))
