@@ -88,6 +88,10 @@ class FleetLife(RuleBasedStateMachine):
             if self._chance(0.3):
                 self._edit("rename_variable", name, next(each for each in VARIABLES if each not in values))
             else:
+                # Most other events leave something undeployed, and then the secret would never be the only change.
+                if self._chance(0.5):
+                    self._happen("release", name)
+                    self._happen("deploy")
                 self._edit("change_secret", name, mistyped=self._chance(0.5))
 
     def upgrade_consul_or_add_host(self):
@@ -171,7 +175,7 @@ class FleetLife(RuleBasedStateMachine):
         if self._chance(0.2):
             self._happen("deploy", limit=self._hosts(1))
         self._command("deploy")
-        if self._chance(0.3):
+        if self._chance(0.7 if options.get("mistyped") else 0.3):
             self.rollback()
         self._repair()
 
