@@ -13,6 +13,7 @@ import secrets
 import shutil
 import sys
 import time
+from collections.abc import Callable
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -38,6 +39,7 @@ EXAMPLE = ROOT / "docs/examples/shop"
 CUSTOMER = ROOT / "tests/support/programs/customer.py"
 PROGRAMS = """
 ssh() { command ssh -F ssh_config "$@"; }
+ssh-keygen() { command ssh-keygen -f known_hosts "$@"; }
 docker() {
     if [ "$1" = build ]; then tar -C "$4" -c . | ssh "$ENGINE" docker "${@:1:3}" -; else ssh "$ENGINE" docker "$@"; fi
 }
@@ -68,6 +70,7 @@ class Site:
     project: Path
     password: str
     addresses: dict[str, str]
+    blank_host: Callable[[str], Host]
     printed: list[str] = field(default_factory=list)
     secrets: set[str] = field(default_factory=set)
     customer: Consumer | None = None
@@ -141,9 +144,9 @@ class Site:
         """Return the lines of a query's result."""
         return self.database.output(["docker", "exec", "db-postgres-1", "psql", "-Atc", statement]).splitlines()
 
-    def lost(self):
+    def lost(self, since=0):
         """Return the acknowledged writes that the database does not have."""
-        written = [each for each in self.customer.since(0) if each["order"]]
+        written = [each for each in self.customer.since(since) if each["order"]]
         rows = set(self.sql("SELECT id, item FROM orders"))
         assert written
         return [each for each in written if "|".join(each["order"]) not in rows]
@@ -198,16 +201,18 @@ def site(lab, upstream, installer, tmp_path_factory):
     lab = replace(lab, has_ptrace=True)
     with ExitStack() as stack:
         registry = stack.enter_context(database.running_registry(lab, password))
-        hosts = {
-            name: stack.enter_context(lab.host(image, name=name, resolv_conf=upstream.resolv_conf))
-            for name in ("server", "web", "database", "engine")
-        }
-        for host in hosts.values():
+
+        def blank_host(name):
+            host = stack.enter_context(lab.host(image, name=name, resolv_conf=upstream.resolv_conf))
             host.put("/root/.ssh/authorized_keys", key, mode=0o600)
             add_sudo_user(host, key)
             host.put(DOCKER_CONFIG, json.dumps(ROOTS_OWN), mode=0o600)
             database.trust(host, registry)
-        database.load(registry, "postgres:17", hosts["database"], hosts["web"], hosts["engine"])
+            if name != "server":
+                database.load(registry, "postgres:17", host)
+            return host
+
+        hosts = {name: blank_host(name) for name in ("server", "web", "database", "engine")}
         database.load(registry, "python:3.13-slim", hosts["engine"])
         addresses = {f"10.0.0.{number}": host.address() for number, host in enumerate(hosts.values(), 1)}
         login = {'"ssh_user": "root",': f'"ssh_user": "{SUDO_USER}", "_sudo": True,'}
@@ -217,7 +222,7 @@ def site(lab, upstream, installer, tmp_path_factory):
         (project.parent / "bin/cdh").touch(mode=0o755)
         (project.parent / "bin/cdh").write_text(LAUNCHER)
         write_ssh_config(project)
-        site = Site(**hosts, project=project, password=password, addresses=addresses)
+        site = Site(**hosts, project=project, password=password, addresses=addresses, blank_host=blank_host)
         site.shell("for host in 10.0.0.1 10.0.0.2 10.0.0.3; do ssh $host true; done")
         site.follow("mkdir -m 700 secrets", stdin=f"{password}\n")
         site.follow("docker login")

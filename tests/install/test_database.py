@@ -195,7 +195,7 @@ def test_a_planned_restore_loses_no_write_and_requests_fail_only_meanwhile(site)
     with site.requests("restore") as failed:
         begin = time.monotonic()
         site.follow("read_only")
-        site.follow("pg_restore")
+        site.follow("db pg_restore")
         end = time.monotonic()
     assert site.sql(identity) != former
     assert failed
@@ -251,7 +251,7 @@ def test_no_secret_is_in_a_built_package(site, tmp_path):
 @pytest.mark.long
 def test_an_earlier_dump_does_lose_the_later_writes(site):
     shutil.copy(site.project / "early.dump", site.project / "shop.dump")
-    site.follow("pg_restore")
+    site.follow("db pg_restore")
     lost = site.lost()
     print(f"earlier dump: {len(lost)} acknowledged writes are lost")
     assert lost

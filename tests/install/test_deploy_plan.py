@@ -184,8 +184,8 @@ def test_an_older_package_is_refused_and_without_protection_a_warning_at_both_en
 
 def test_the_database_moves_without_losing_a_write(site):
     with site.requests("move") as failed:
-        site.follow("--allow db")
-        site.follow("docker volume create")
+        site.follow("--allow db:only-copy-stops")
+        site.follow("echo copied")
         site.follow(f"sed -i '/{WEB}/")
         site.web, site.database = site.database, site.web
         end = time.monotonic()

@@ -104,7 +104,8 @@ def load(registry, tag, *hosts):
     registry.run(f"mkdir -p /srv/{name}/usr/bin")
     for script, text in scripts.items():
         registry.put(f"/srv/{name}/usr/bin/{script}", text, mode=0o755)
-    root = registry.output_bytes(f"bash -c 'sh /srv/pack {name} {paths}'")
+    registry.run(["bash", "-c", f"[ -e /srv/{name}.tar ] || sh /srv/pack {name} {paths} >/srv/{name}.tar"], seconds=120)
+    root = registry.output_bytes(f"cat /srv/{name}.tar")
     print(f"{tag} has {len(root) / 1e6:.0f} MB")
     for host in hosts:
         host.put("/var/tmp/image.tar", root)
