@@ -36,6 +36,14 @@ ADD_DB = f"""sed -i '/{WEB}/s/\\["shop"]/["db", "shop"]/' fleet.py"""
 UNPROTECT = "sed -i /cdh_protect/d fleet.py"
 LEFT_BEHIND = f"db would start on {WEB} without its data, which stays on {DATABASE} (volume db_data)"
 ONLY_COPY = f"db would stop on {DATABASE} (volume db_data), and no other host runs it with that data"
+BY_CATALOG = f"db would start on {WEB} without its data, which was last on the node database"
+EMPTIED = "db needs DB_PASSWORD"
+CODES = {
+    LEFT_BEHIND: "data-left-behind",
+    BY_CATALOG: "data-left-behind",
+    ONLY_COPY: "only-copy-stops",
+    EMPTIED: "secret-emptied",
+}
 OTHER_PROJECT = """
 mkdir wiki && echo 'services: {wiki: {image: "postgres:17"}}' >wiki/compose.yaml
 printf '[package]\\nname = "wiki-host"\\nversion = "2.0.0"\\n' >cdh.toml
@@ -73,9 +81,9 @@ def has(site, result, text):
 def test_the_shop_runs_on_hosts_of_the_last_release(site, tmp_path):
     site.shell("rm -r dist; cdh build", source=export_release(SIXTH, tmp_path / "source"))
     site.shell(DEPLOY)
-    # The deploy of that release kept no package.
+    # The deploy of that release kept no package and no record.
     for host in (site.server, *site.clients):
-        host.run(["rm", "-r", releases.DIRECTORY])
+        host.run(["rm", "-rf", releases.DIRECTORY, releases.DATA_ID])
     assert "code" not in json.loads(site.web.output([NAME, "check", "--json"]))["links"][0]
     site.open_shop()
 
@@ -87,9 +95,9 @@ def test_the_shop_runs_on_hosts_of_the_last_release(site, tmp_path):
         pytest.param(SWAP, f" --limit {WEB}", LEFT_BEHIND, id="only the new host"),
         pytest.param(SWAP, f" --limit {DATABASE}", ONLY_COPY, id="only the former host"),
         pytest.param(ADD_DB, "", LEFT_BEHIND, id="a second database"),
-        pytest.param(f"{ADD_DB}; sed -i '/{DATABASE}/d' fleet.py", "", "stays on the node database", id="a lost line"),
+        pytest.param(f"{ADD_DB}; sed -i '/{DATABASE}/d' fleet.py", "", BY_CATALOG, id="a lost line"),
         pytest.param("""sed -i 's/"db", "shop"]/"shop"]/' fleet.py""", "", ONLY_COPY, id="db deleted"),
-        pytest.param(f"echo DB_PASSWORD= >secrets/db.env; {UNPROTECT}", "", "db needs DB_PASSWORD", id="no password"),
+        pytest.param(f"echo DB_PASSWORD= >secrets/db.env; {UNPROTECT}", "", EMPTIED, id="no password"),
         pytest.param(OTHER_PROJECT, "", ONLY_COPY, id="another project"),
     ],
 )
@@ -99,7 +107,8 @@ def test_a_slip_stops_the_deploy_before_any_change(site, slip, options, refusal)
         site.shell(slip)
         refused = site.shell(f"{DEPLOY}{options}", code=1)
     assert has(site, refused, refusal)
-    assert has(site, refused, f"next: correct the cause; or to accept the risk, run: {DEPLOY}{options} --allow db")
+    allowing = f"{DEPLOY}{options} --allow db:{CODES[refusal]}"
+    assert has(site, refused, f"next: correct the cause; or to accept the risk, run: {allowing}")
     assert (failed, state_of(site)) == ([], before)
 
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 import time
 from dataclasses import dataclass, field
 
 import pytest
 
+from pyinfra_deploy.releases import RECORD
 from tests.install.shop_site import DEPLOY, site, step_with
 from tests.support.packages import NAME
 
@@ -16,6 +18,19 @@ __all__ = ["site"]  # pytest finds the fixture here
 RESTORE = "--name restore"
 ALLOW = "--allow db:outdated-data"
 ORDERS = "SELECT id, item FROM orders"
+STATUS = "cdh deploy.status --inventory fleet.py"
+WEB, NEW = "10.0.0.2", "10.0.0.4"
+COPY_FOR_STAGING = """
+cp -a . ../staging && cd ../staging
+echo DB_PASSWORD=of-staging | tee secrets/db.env >secrets/shop.env
+echo REPORT_TOKEN=of-staging >>secrets/shop.env
+cdh build --version 2.0.0
+"""
+# The address of the server is that of production's.
+WRITE_STAGING = """
+sed 's/shop-fleet/shop-staging/; /^clients/,$d' fleet.py >staging.py
+echo 'clients = ({clients}, dict(SHARED, cdh_registry_logins=LOGIN))' >>staging.py
+"""
 
 
 @dataclass
@@ -130,3 +145,45 @@ def test_a_repeated_restore_leaves_the_serving_database_alone(site, loss):
     assert site.containers("db-postgres-1", "{{.State.StartedAt}}") == before
     assert site.lost(loss.moment) == []
     assert [secret for secret in site.secrets if any(secret in text for text in site.printed)] == []
+
+
+@pytest.fixture(scope="module")
+def staging(site):
+    """Give a copy of the project with another version and other secrets."""
+    site.shell(COPY_FOR_STAGING)
+    return site.project.parent / "staging"
+
+
+def state_of(site):
+    """Return what a refused deploy must leave as it is."""
+    files = f"find {RECORD} /etc/default/{NAME} /etc/{NAME} -type f -exec sha256sum {{}} +"
+    look = f"dpkg-query --show {NAME} && docker ps --quiet && {files}"
+    cluster = site.server.output(f"{NAME} token --list && {NAME} consul catalog nodes")
+    return [cluster, *(host.output(look) for host in (site.server, *site.clients))]
+
+
+@pytest.mark.parametrize("clients", ["[]", f'["{NEW}"]'], ids=["alone", "beside a new host"])
+def test_stagings_inventory_cannot_change_a_host_of_production(site, staging, clients):
+    before, server = state_of(site), site.server.address()
+    site.shell(WRITE_STAGING.format(clients=clients), checkout=staging)
+    refused = site.shell("cdh deploy --inventory staging.py --allow db", code=1, checkout=staging).stdout
+    assert f'{server} belongs to the fleet "shop-fleet", but staging.py describes the fleet "shop-staging"' in refused
+    assert f"next: check the address of {server} in staging.py" in refused
+    assert state_of(site) == before
+    assert not has_package(site.engine)
+
+
+def test_a_host_that_the_inventory_lacks_is_named_and_the_printed_commands_retire_it(site, loss):
+    site.shell(f"sed -i '/{WEB}/d' fleet.py")
+    warning = f"warning: the inventory lacks the member web ({site.web.address()}), which serves shop\n"
+    reports = [site.shell(command).stdout for command in (DEPLOY, STATUS)]
+    by_deploy, by_status = (re.findall(r"(?m)^    (ssh .*)$", each.partition(warning)[2]) for each in reports)
+    assert by_deploy
+    assert by_deploy == by_status
+    assert site.web.address() in resolved(site, "shop")
+    site.shell("\n".join(by_deploy))
+    site.server.wait_until(lambda: resolved(site, "shop") == {site.database.address()}, 60, what="web has left DNS")
+    assert site.web.output("docker ps --quiet") == ""
+    assert "warning" not in site.shell(STATUS).stdout
+    wait_for_orders(site)
+    assert site.lost(loss.moment) == []
