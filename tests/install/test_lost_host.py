@@ -99,7 +99,7 @@ def test_the_host_dies_after_a_dump_and_a_blank_one_gets_its_address(site, loss)
     assert site.database.address() == address
     site.follow("ssh-keygen -R")
     site.server.wait_until(lambda: not resolved(site, "db"), 60, what="Consul notices the loss")
-    assert "force-leave -prune database" in site.server.run([NAME, "check"], check=False).stdout
+    assert re.search(r"database +\S+ +failed", site.server.output(f"{NAME} consul members"))
 
 
 def test_the_deploy_refuses_an_empty_database(site, loss):
