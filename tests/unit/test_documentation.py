@@ -34,7 +34,7 @@ SEPARATORS = re.compile(r"&&|\|\||[;|]|\$\(|^\s*sudo |\)|^[A-Z_]+=\S+ (?=\S)")
 OTHER_VARIABLES = re.compile(
     r"DOCKER_(AUTH_)?CONFIG|REGISTRY_(USER|PASSWORD)|DEPLOY_(INVENTORY|SSH_KEY|SECRETS)|"
     r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
-    "|(DB_)?PASSWORD|REPORT_TOKEN|SSH_ASKPASS|NAME|COMPOSE_.*"
+    "|(DB_)?PASSWORD|POSTGRES_USER|REPORT_TOKEN|SSH_ASKPASS|NAME|COMPOSE_.*"
 )
 # Files that a host has from the installation or later, and not from the package.
 MADE = re.compile(

@@ -78,7 +78,9 @@ def member_warning(node: Node, fleet: Fleet, hosts: _Hosts, asked: str) -> Fleet
         verb = "serves" if node.status == ALIVE else "is registered with"
         facts.append(f"{verb} {', '.join(node.applications)}")
     if node.status == ALIVE:
-        remedy = "add it to the inventory, unless it is managed elsewhere; or to retire it, run:"
+        with_data = [name for name in node.applications if any(name in fleet.targets[host].with_data for host in hosts)]
+        first = f"first move the data of {', '.join(with_data)}, and then " if with_data else ""
+        remedy = f"add it to the inventory, unless it is managed elsewhere; or to retire it, {first}run:"
         commands = tuple(_leaving(node, fleet, hosts, asked))
     else:
         facts.insert(0, "is down")

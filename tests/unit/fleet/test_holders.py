@@ -171,3 +171,8 @@ def test_a_copy_that_may_be_from_before_the_stop_is_outdated(fleet, event):
     event(fleet)
     fleet.move_application("db", "b")
     assert refused(fleet) == OUTDATED
+
+
+def test_the_advice_to_retire_a_holder_begins_with_its_data(fleet):
+    fleet.delete_host("a")
+    assert "or to retire it, first move the data of db, and then run:" in ends(0, fleet.deploy())
