@@ -20,6 +20,7 @@ from pyinfra_deploy.versions import is_within, newest_within, version_key
 # The key of a host's data that has the project's consul.version; it is not one for inventories.
 SETTING = "consul_docker_host_consul_version"
 INSTALL = "Install Consul"
+PIN = "Pin Consul"
 
 
 class OtherConsulError(DeployError):
@@ -52,7 +53,7 @@ def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
     done = [operations.install_consul(source=source, manager=manager, name=INSTALL)] if source else []
     can_pin = given != CONSUL_LATER and not have.is_zypper
     if can_pin and (version := pin_for(given, setting, known(ConsulPin, family=have.family))):
-        pin(version=version, family=have.family, name="Pin Consul")
+        pin(version=version, family=have.family, name=PIN)
     return done
 
 

@@ -80,7 +80,9 @@ def _may_be_older(holding: Holding, host: str) -> bool:
 def _still_wanted(former: Holding, fleet: Fleet, present: set[str]) -> Iterator[tuple[str, str]]:
     """Yield the holders that are down or being replaced, and to which the inventory still gives the application."""
     for host, ident in former.holders.items():
-        if ident not in present and host in fleet.targets and former.application in fleet.wanted(host):
+        # A rollback says nothing about the inventory.
+        is_wanted = host in fleet.targets and (fleet.is_rollback or former.application in fleet.wanted(host))
+        if is_wanted and ident not in present:
             yield host, ident
 
 
@@ -91,7 +93,10 @@ def is_spread(fleet: Fleet, holding: Holding) -> bool:
     having = [host for host in hosts if name in fleet.running(host) and name in fleet.observed[host].data]
     current = [host for host in having if id_of(fleet, host) not in holding.outdated]
     silent = [host for host in holding.holders if host in hosts and not _answers(fleet, host)]
-    goes_on = any(name in fleet.wanted(host) for host in (*current, *silent))
+    starting = [host for host in hosts if name in fleet.starting(host)]
+    holders = [host for host in starting if id_of(fleet, host) in holding.holders.values()]
+    resuming = [host for host in holders if name in fleet.observed[host].data] if len(starting) > 1 else []
+    goes_on = any(name in fleet.wanted(host) for host in (*current, *silent, *resuming))
     return goes_on and max(len(current), len(holding.holders)) > 1
 
 

@@ -13,6 +13,7 @@ from consul_docker_host.fleet.outcome import State, bad_names
 from consul_docker_host.fleet.quorum import FEWEST, leaderless_servers, quorum_of, why_none_to_spare
 from consul_docker_host.fleet.risks import Risk, Verdict, data_on, listed, risks_of
 from consul_docker_host.fleet.schedule import Wave, after, gets_only_release, removal_waves, waves_of
+from pyinfra_deploy import consul
 from pyinfra_deploy.host import INSTALL
 
 # The name for --allow with which clients are changed although their cluster has no leader.
@@ -280,5 +281,9 @@ def has_no_leader(fleet: Fleet, datacenter: str) -> bool:
         return False
     needy = [name for name in hosts if name in fleet.changing and hosts[name].needs_leader]
     # Without an answer of a server, a new host or a new setting may be what finds the cluster.
-    members = [name for name in needy if fleet.observed[name].compared.before and gets_only_release(fleet, name)]
+    servers = fleet.all_servers(datacenter)
+    # Another Consul may repair a client's agent, but brings no server back.
+    futile = (consul.INSTALL, consul.PIN) if servers and all(map(fleet.is_unreachable, servers)) else ()
+    installed = (name for name in needy if fleet.observed[name].compared.before)
+    members = [name for name in installed if gets_only_release(fleet, name, besides=futile)]
     return bool(needy if views else members)

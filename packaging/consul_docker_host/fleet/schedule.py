@@ -82,11 +82,11 @@ def next_wave(fleet: Fleet, sizes: Sequence[str]) -> Wave | None:
     return wave and with_quorums_of_quiet_servers(fleet, wave, servers)
 
 
-def gets_only_release(fleet: Fleet, host: str) -> bool:
-    """Return whether nothing changes on a host but the package, its applications and their secrets."""
+def gets_only_release(fleet: Fleet, host: str, besides: Names = ()) -> bool:
+    """Return whether nothing changes on a host but the package, its applications, their secrets, and these steps."""
     # In a comparison, another choice of applications also shows in the step that writes all settings.
     harmless = REPAIRS | {_SETTINGS_STEP} if fleet.observed[host].keeps_settings else REPAIRS
-    return harmless.issuperset(fleet.steps(host))
+    return harmless.union(besides).issuperset(fleet.steps(host))
 
 
 def repair_wave(fleet: Fleet, servers: Sequence[str], clients: Sequence[str]) -> Wave | None:

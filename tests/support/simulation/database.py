@@ -17,6 +17,7 @@ class Database:
     holders: list[Host] = field(default_factory=list)  # several only while the team lets it run twice
     current: set[int] = field(default_factory=set)  # the generations that they had before the present command
     witnesses: set[str] = field(default_factory=set)  # the hosts that a deploy could tell about the holders
+    together: set[str] = field(default_factory=set)  # the hosts, also replaced ones, on which it is to run twice
     _running: set[str] = field(default_factory=set)
 
     def watch(self, hosts: list[Host]) -> bool:
@@ -29,6 +30,8 @@ class Database:
         if started or any(host.is_up and host not in holders for host in self.holders):
             self.witnesses = set()
         self.holders = holders
+        if len(holders) > 1:
+            self.together = {host.name for host in holders}
         self.current = {host.volumes.get(DATABASE, host.written.get(DATABASE, EMPTY)) for host in self.holders}
         return bool(started)
 
@@ -37,6 +40,8 @@ class Database:
         if run.does("deploy"):
             # The team may return to a host that it had given up, where the database still runs.
             self._running -= run.answering.intersection(wanted)
+        if run.does("deploy") and run.result.code == 0 and not run.command.old:
+            self.together.intersection_update(wanted)
         has_moved = self.watch(hosts)
         is_told = has_moved or (run.does("deploy") and run.result.code == 0)
         if is_told and not run.command.old and all(host.is_up and host.name in run.after for host in self.holders):

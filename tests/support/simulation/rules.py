@@ -90,7 +90,7 @@ def no_empty_or_stale_database_starts_unasked(run: Run, context: Context) -> Vio
     if database.current <= {EMPTY} or not (is_running or run.answering & database.witnesses):
         return
     # The team has let several hosts keep their own data, and one of them goes on.
-    if len(database.holders) > 1 and any(DATABASE in host.serving() for host in database.holders):
+    if len(database.together) > 1 and any(DATABASE in host.serving() for host in database.holders):
         return
     for name, former in run.before.items():
         generation = former.volumes.get(DATABASE, EMPTY)
