@@ -65,6 +65,7 @@ class Recorder:
         self._begun = [(attempt, _signed(attempt.begun())) for attempt in attempts]
         self._use(self._begun)
         self.on_hosts(self._keepers(rollout), partial(self._note_begin, rollout))
+        self._note_former()
 
     def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
         history = self._records.histories[host.name]
@@ -121,6 +122,7 @@ class Recorder:
         lost = {name for name, each in outcomes.items() if each.step == "connect"}
         hosts = {name: data for name, data in self._keepers(rollout).items() if name not in lost}
         self.on_hosts(hosts, partial(self._note_end, outcomes, has_stopped=has_stopped))
+        self._note_former()
 
     def _note_end(self, outcomes: Mapping[str, Outcome], opened: Session, host: Host, *, has_stopped: bool) -> None:
         with still_connected(host):
@@ -137,7 +139,11 @@ class Recorder:
     def _use(self, found: list[tuple[Attempt, Revision]]) -> None:
         """Put these revisions into the records of their hosts."""
         self._records.revisions = {name: revision for attempt, revision in found for name in attempt.histories}
-        self.has_former = any(not each.is_accepted and revisions.goal_of(each) for _, each in found)
+
+    def _note_former(self) -> None:
+        """Note what the hosts know now. Before they do, a rollback would take the last good release back."""
+        found = self._records.revisions.values()
+        self.has_former = any(not each.is_accepted and revisions.goal_of(each) for each in found)
 
     def _keepers(self, rollout: Rollout) -> Hosts:
         everyone = {**rollout.everyone, **rollout.hosts}

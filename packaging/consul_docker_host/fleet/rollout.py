@@ -1,6 +1,6 @@
 """Deploy to a fleet: observe it, make the plan, check its risks, prepare the hosts, and run the waves.
 
-HaltError is the one way to stop. A stopped deploy leaves no state, so the next run resumes where this one stopped.
+HaltError is the one way to stop. The next run compares the hosts again, and so resumes where this one has stopped.
 """
 
 from __future__ import annotations

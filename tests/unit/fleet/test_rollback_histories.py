@@ -265,3 +265,7 @@ def test_an_application_that_leaves_a_server_needs_its_variables_until_then(flee
     fleet.rename_variable("shop", "PAY_KEY")
     ends(0, fleet.deploy())
     assert f"shop needs API_KEY, which {SHOP_SECRETS} lacks on s1" in refused(fleet)
+
+
+def test_no_rollback_is_advised_before_the_hosts_know_of_the_release(fleet):
+    assert "deploy.rollback" not in release(fleet, 130, interrupt="s1 write.sh")
