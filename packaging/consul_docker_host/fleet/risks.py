@@ -73,8 +73,7 @@ def risks_of(fleet: Fleet, waves: Sequence[Wave]) -> Iterator[Risk]:
     """Yield all risks of a deploy in these waves."""
     for datacenter, hosts in fleet.datacenters.items():
         for name in sorted({name for host in hosts for name in fleet.starting(host) | fleet.stopping(host)}):
-            if risk := data_left_behind(fleet, datacenter, name) or only_copy_stops(fleet, hosts, name):
-                yield risk
+            yield from _wrong_data(fleet, datacenter, name) or filter(None, [only_copy_stops(fleet, hosts, name)])
     yield from emptied_secrets(fleet)
     if not fleet.is_rollback:
         yield from downgrades(fleet)
@@ -83,20 +82,24 @@ def risks_of(fleet: Fleet, waves: Sequence[Wave]) -> Iterator[Risk]:
 
 
 def data_left_behind(fleet: Fleet, datacenter: str, name: str) -> Risk | None:
-    """Return the risk that an application starts on a host without the data that it has on another one.
+    """Return the first risk that an application starts on a host without the data that it has on another one."""
+    return next(iter(_wrong_data(fleet, datacenter, name)), None)
 
-    If several hosts each have their own by intent, a further one or a replacement is no risk.
+
+def _wrong_data(fleet: Fleet, datacenter: str, name: str) -> list[Risk]:
+    """Return the risks that an application starts empty, or on an outdated copy.
+
+    If several hosts each have their own data by intent, a further one or a replacement is no risk.
     """
     holding = recalled(fleet).get((datacenter, name)) or Holding(datacenter=datacenter, application=name)
     if is_spread(fleet, holding):
-        return None
-    return _by_record(fleet, holding) or _by_catalog(fleet, datacenter, name) or _by_hosts(fleet, datacenter, name)
-
-
-def _by_record(fleet: Fleet, holding: Holding) -> Risk | None:
-    new = without_data(fleet, holding)
+        return []
     where = listed([_holder(fleet, holding, host) for host in holding.holders])
-    return _start_without(fleet, holding.application, new, where) if new else None
+    risks = [*_start_without(fleet, name, without_data(fleet, holding), where)] or [
+        *_by_catalog(fleet, datacenter, name)
+    ]
+    other = _by_hosts(fleet, datacenter, name, {host for each in risks for host in each.hosts})
+    return [*risks, other] if other else risks
 
 
 def _holder(fleet: Fleet, holding: Holding, host: str) -> str:
@@ -109,34 +112,33 @@ def _holder(fleet: Fleet, holding: Holding, host: str) -> str:
     return f"{host}, a host that {'has been replaced' if is_known(fleet, host) else 'does not answer'}"
 
 
-def _by_catalog(fleet: Fleet, datacenter: str, name: str) -> Risk | None:
+def _by_catalog(fleet: Fleet, datacenter: str, name: str) -> Iterator[Risk]:
     new = [host for host in fleet.datacenters[datacenter] if name in fleet.starting(host)]
     nodes = fleet.in_catalog.get((datacenter, name), ())
-    if not new or len(nodes) != 1:
-        return None
-    where = f"the node {nodes[0]}, which runs it by Consul's catalog, but is not among the hosts that answer"
-    return _start_without(fleet, name, new, where)
+    if len(nodes) == 1:
+        where = f"the node {nodes[0]}, which runs it by Consul's catalog, but is not among the hosts that answer"
+        yield from _start_without(fleet, name, new, where)
 
 
-def _start_without(fleet: Fleet, name: str, new: Sequence[str], where: str) -> Risk:
-    """Return the risk of a start without the data that was last at some place, which may be gone."""
-    if all(data_on(fleet, host, name) for host in new):
-        code = Code.OUTDATED_DATA
-        text = f"{name} would run on {places(fleet, new, name)} with a copy that may be outdated; its data was last on"
-    else:
+def _start_without(fleet: Fleet, name: str, new: Sequence[str], where: str) -> Iterator[Risk]:
+    """Yield the risks of a start without the data that was last at some place, which may be gone."""
+    for has_copy, hosts in grouped((bool(data_on(fleet, host, name)), host) for host in new):
         code = Code.DATA_LEFT_BEHIND
-        text = f"{name} would start on {listed(new)} without its data, which was last on"
-    return Risk(code=code, subject=name, hosts=tuple(new), text=f"{text} {where}", remedy=_RESTORE)
+        text = f"{name} would start on {listed(hosts)} without its data, which"
+        if has_copy:
+            code = Code.OUTDATED_DATA
+            text = f"{name} would run on {places(fleet, hosts, name)} with a copy that may be outdated; its data"
+        yield Risk(code=code, subject=name, hosts=hosts, text=f"{text} was last on {where}", remedy=_RESTORE)
 
 
-def _by_hosts(fleet: Fleet, datacenter: str, name: str) -> Risk | None:
+def _by_hosts(fleet: Fleet, datacenter: str, name: str, named: set[str]) -> Risk | None:
     hosts = fleet.datacenters[datacenter]
     holders = [host for host in hosts if data_on(fleet, host, name)]
     # What a host has left earlier counts only while the application has data nowhere else.
     sources = [host for host in holders if name in fleet.running(host)] or holders
-    new = tuple(host for host in hosts if name in fleet.starting(host) and host not in sources)
+    new = tuple(host for host in hosts if name in fleet.starting(host) and host not in {*sources, *named})
     leaving = [host for host in sources if name not in fleet.wanted(host)]
-    if not new or not (leaving or len(sources) == 1):
+    if not new or not (leaving or len(sources) == 1 or (named and sources)):
         return None
     where = places(fleet, leaving or sources, name)
     return Risk(

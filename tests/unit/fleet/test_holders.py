@@ -176,3 +176,9 @@ def test_a_copy_that_may_be_from_before_the_stop_is_outdated(fleet, event):
 def test_the_advice_to_retire_a_holder_begins_with_its_data(fleet):
     fleet.delete_host("a")
     assert "or to retire it, first move the data of db, and then run:" in ends(0, fleet.deploy())
+
+
+def test_an_outdated_copy_and_an_empty_start_each_need_their_own_allowance(fleet):
+    move(fleet, "a", "b")
+    fleet.move_application("db", "a,s1")
+    assert (refused(fleet, allow=(OUTDATED,)), refused(fleet, allow=(EMPTY,))) == (EMPTY, OUTDATED)
