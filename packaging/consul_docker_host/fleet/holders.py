@@ -92,11 +92,10 @@ def is_spread(fleet: Fleet, holding: Holding) -> bool:
     hosts = fleet.datacenters[holding.datacenter]
     having = [host for host in hosts if name in fleet.running(host) and name in fleet.observed[host].data]
     current = [host for host in having if id_of(fleet, host) not in holding.outdated]
-    silent = [host for host in holding.holders if host in hosts and not _answers(fleet, host)]
     starting = [host for host in hosts if name in fleet.starting(host)]
     holders = [host for host in starting if id_of(fleet, host) in holding.holders.values()]
     resuming = [host for host in holders if name in fleet.observed[host].data] if len(starting) > 1 else []
-    goes_on = any(name in fleet.wanted(host) for host in (*current, *silent, *resuming))
+    goes_on = any(name in fleet.wanted(host) for host in (*current, *resuming))
     return goes_on and max(len(current), len(holding.holders)) > 1
 
 

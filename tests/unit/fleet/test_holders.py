@@ -182,3 +182,11 @@ def test_an_outdated_copy_and_an_empty_start_each_need_their_own_allowance(fleet
     move(fleet, "a", "b")
     fleet.move_application("db", "a,s1")
     assert (refused(fleet, allow=(OUTDATED,)), refused(fleet, allow=(EMPTY,))) == (EMPTY, OUTDATED)
+
+
+def test_a_holder_that_is_down_does_not_excuse_the_loss_of_the_other(fleet):
+    fleet.move_application("db", "a,b")
+    ends(0, fleet.deploy(allow=(EMPTY,)))
+    fleet.host_down("a")
+    fleet.replace_host("b")
+    assert refused(fleet, limit="b") == EMPTY
