@@ -64,13 +64,19 @@ class Recorder:
         attempts = filter(_has_news, _attempts(rollout, self.time))
         self._begun = [(attempt, _signed(attempt.begun())) for attempt in attempts]
         self._use(self._begun)
-        self.on_hosts(self._keepers(rollout), partial(self._note_begin, rollout))
+        keepers = self._keepers(rollout)
+        self._give_ids(keepers)
+        self.on_hosts(keepers, partial(self._note_begin, rollout))
         self._note_former()
+
+    def _give_ids(self, hosts: Hosts) -> None:
+        """Write the new IDs before any record names them: a holder without its ID looks like a replacement."""
+        ids = self._records.ids
+        if new := {name: hosts[name] for name in hosts if ids[name] != self._records.histories[name].data_id}:
+            self.on_hosts(new, lambda opened, host: _write_text(opened, host, releases.DATA_ID, ids[host.name]))
 
     def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
         history = self._records.histories[host.name]
-        if self._records.ids[host.name] != history.data_id:
-            _write_text(opened, host, releases.DATA_ID, self._records.ids[host.name])
         self._write_record(opened, host, history)
         if INSTALL not in rollout.fleet.steps(host.name):
             return

@@ -190,3 +190,9 @@ def test_a_holder_that_is_down_does_not_excuse_the_loss_of_the_other(fleet):
     fleet.host_down("a")
     fleet.replace_host("b")
     assert refused(fleet, limit="b") == EMPTY
+
+
+def test_no_record_names_an_id_that_its_host_has_not_got(fleet):
+    fleet.add_application("queue", "b", has_data=True)
+    ends(130, fleet.deploy(interrupt="b write.sh"))
+    ends(0, fleet.deploy())
