@@ -76,7 +76,9 @@ def with_other_hosts(fleet: Fleet, everyone: Hosts) -> Fleet:
     def question(_opened: Session, host: Host) -> Observed:
         with still_connected(host):
             ask_at_once([*history_questions(host_data()), (HostSettings, {}), (Check, {}), (Itself, {})])
-            return HostState(is_chosen=False).as_found()
+            found = HostState(is_chosen=False).as_found()
+        # In a rollback, the inventory may name applications that the former package lacks.
+        return replace(found, applications=None) if fleet.is_rollback else found
 
     others = {name: everyone[name] for name in relevant_hosts(fleet)}
     if not others:

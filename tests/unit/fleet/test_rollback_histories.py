@@ -269,3 +269,9 @@ def test_an_application_that_leaves_a_server_needs_its_variables_until_then(flee
 
 def test_no_rollback_is_advised_before_the_hosts_know_of_the_release(fleet):
     assert "deploy.rollback" not in release(fleet, 130, interrupt="s1 write.sh")
+
+
+def test_a_host_outside_of_the_limit_awaits_no_application_of_the_undone_release(fleet):
+    fleet.add_application("blog", "a,b")
+    ends(0, fleet.deploy(limit="a"))
+    assert rolled_back(fleet, limit="a") == "1.1.0"
