@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from consul_docker_host.fleet import drive
 from consul_docker_host.fleet.risks import Risk, Verdict
 from tests.support.simulation.judged import BrokenRuleError, JudgedFleet
+from tests.support.simulation.seam import current_deploy
 
 
 def lose_database(fleet, **options):
@@ -66,7 +66,8 @@ def test_allowing_another_risk_does_not_ask_for_the_start(tmp_path, monkeypatch,
 
 
 def test_a_needless_warning_breaks_the_rule(tmp_path, monkeypatch):
-    monkeypatch.setattr(drive, "multiplied_data", lambda _: ["warning: needless"])
+    current_deploy()  # imports the deploy without the patches of gevent
+    monkeypatch.setattr("consul_docker_host.fleet.drive.multiplied_data", lambda _: ["warning: needless"])
     with pytest.raises(BrokenRuleError, match="ordinary_deploy_passes_without_warning"):
         JudgedFleet(tmp_path).deploy()
 
