@@ -46,7 +46,11 @@ else
     # dpkg sorts the packages by their dependencies itself.
     dpkg --install ./*.deb
 fi
-[ -z "$is_new" ] || consul-docker-host docker-dns new || :
+if [ -n "$is_new" ]; then
+    consul-docker-host docker-dns new || :
+    # docker-logs.sh looks for this file.
+    : >new-docker
+fi
 systemctl --quiet enable image-first-boot.service image-first-boot-done.service
 if [ -n "$(ls preload)" ]; then
     mkdir -p /var/lib/consul-docker-host/preload

@@ -1,6 +1,9 @@
 # shellcheck shell=sh disable=SC2154,SC1091,SC2015
 # Installs Docker and Consul where they are missing. $url is Consul's archive, $keys its keys.
 has docker && has consul || refresh
+has docker || has dockerd || {
+    . ./docker-logs.sh
+}
 has docker || add docker.io
 # Debian 13 has the command in a package of its own.
 has docker || add docker-cli

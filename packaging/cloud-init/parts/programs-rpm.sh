@@ -39,6 +39,7 @@ if ! has docker; then
             060A61C51B558A7F742B77AAC52FEB6B621E9F35 "$major"
     fi
     add $docker
+    . ./docker-logs.sh
     systemctl enable --now docker
 fi
 if ! has consul; then

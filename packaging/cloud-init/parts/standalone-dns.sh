@@ -1,6 +1,3 @@
-# shellcheck shell=sh disable=SC2154
-# Before Docker is installed on a standalone host: its containers get the DNS server $dns.
-has docker || [ -e /etc/docker/daemon.json ] || {
-    mkdir -p /etc/docker
-    echo "{\"dns\": [\"$dns\"]}" >/etc/docker/daemon.json
-}
+# shellcheck shell=sh disable=SC2154,SC2086
+# Gives the containers of a new Docker on a standalone host our DNS server, by the key $dns.
+[ -e $file ] || echo "{$dns}" >$file

@@ -19,6 +19,7 @@ from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image.ordering import order_after_loading
 from consul_docker_host.image.request import Request, require_consul
 from consul_docker_host.image.token_command import programs_of
+from consul_docker_host.snippets.programs import parts, unused_parts
 
 STEP_SECONDS = 600.0
 SCRIPT_SECONDS = 3600.0
@@ -112,12 +113,19 @@ def fill_root(work: Workspace, request: Request, root: Root, *, epoch: int) -> N
         root.step(scripts / "files.sh", epoch=epoch)
     for script in request.scripts:
         _run_script(work, request, root, script, epoch=epoch)
+    _limit_docker_logs(work, root, epoch=epoch)
     if request.consul_version and (version := root.step(scripts / "consul.sh", "version", epoch=epoch).stdout.strip()):
         require_consul(request, version, source=f"--base {request.base}" if request.base else "the image")
     if request.preload:
         order_after_loading(root.tree, (file.path for file in request.files))
     root.step(scripts / "seal.sh", epoch=epoch)
     _warn_of_missing(work, request, root, epoch=epoch)
+
+
+def _limit_docker_logs(work: Workspace, root: Root, *, epoch: int) -> None:
+    part = parts(work.packaging / "cloud-init", "docker-logs", without=unused_parts(""))
+    _stage_file(root.tree / BAKE / "docker-logs.sh", part.encode(), 0o644)
+    root.step(work.packaging / "images" / "docker-logs.sh", epoch=epoch)
 
 
 def _warn_of_missing(work: Workspace, request: Request, root: Root, *, epoch: int) -> None:

@@ -14,6 +14,7 @@ from consul_docker_host.package.plan import Plan
 SCRIPTS = ROOT / "packaging" / "cloud-init"
 HASHICORP = {"deb": "https://apt.releases.hashicorp.com", "rpm": "https://rpm.releases.hashicorp.com"}
 INCLUDE = re.compile(r"(?P<indent> *)\. \./(?P<name>[a-z0-9-]+)\.sh")
+_STANDALONE_PARTS = ("standalone-dns", "standalone-logs")
 VERSION_PARTS = ("pinning", "choose-deb", "choose-rpm")
 
 
@@ -27,10 +28,14 @@ def programs_script(plan: Plan, scripts: Path, family: Format) -> str:
     values = {"url": given[f"CONSUL_{family.upper()}_URL"], "keys": given["CONSUL_KEYS"]}
     values |= version_values(plan.consul_version)
     pinning = (f"pin-{family}", "version") if plan.consul_version else ()
-    dns = {"dns": plan.settings.link.address} if plan.settings and plan.settings.docker.dns_if_new else {}
-    values |= dns
-    names = ("common", "key", family, *pinning, *(["standalone-dns"] if dns else []), f"programs-{family}")
-    return assignments(values) + parts(scripts, *names, without=unused_parts(plan.consul_version))
+    names = ("common", "key", family, *pinning, f"programs-{family}")
+    without = set(unused_parts(plan.consul_version))
+    if plan.settings:
+        values["dns"] = f'"dns": ["{plan.settings.link.address}"]'
+        without.remove("standalone-logs")
+        if plan.settings.docker.dns_if_new:
+            without.remove("standalone-dns")
+    return assignments(values) + parts(scripts, *names, without=without)
 
 
 def consul_values(mirror: str, fingerprints: Sequence[str], version: str = "") -> dict[str, str]:
@@ -46,7 +51,7 @@ def version_values(version: str) -> dict[str, str]:
 
 def unused_parts(version: str, *, has_applications: bool = False) -> tuple[str, ...]:
     """Return the parts that an installer does not need with this consul.version, and for this package."""
-    return (*(() if version else VERSION_PARTS), *(() if has_applications else ("compose",)))
+    return (*_STANDALONE_PARTS, *(() if version else VERSION_PARTS), *(() if has_applications else ("compose",)))
 
 
 def assignments(values: Mapping[str, str]) -> str:

@@ -24,6 +24,8 @@ SERVED = (
     *(f"mirror/{path}/{RPM_INDEX}" for path in ("AmazonLinux/latest", "fedora/10", "RHEL/9", "RHEL/10")),
     f"docker/linux/rhel/10/{RPM_INDEX}",
 )
+ONLY_DNS = '{"dns": ["169.254.1.1"]}\n'
+DNS_AND_LIMIT = '{"dns": ["169.254.1.1"], "log-opts": {"max-size": "10m", "max-file": "3"}}\n'
 DOCKER_KEY = "060A61C51B558A7F742B77AAC52FEB6B621E9F35"
 DOCKER_DEB_KEY = "9DC858229FC7DD38854AE2D88D81803C0EBFCD88"
 KEYS = {"deb": "usr/share/keyrings/hashicorp-archive-keyring.gpg", "rpm": "etc/pki/rpm-gpg/hashicorp"}
@@ -253,8 +255,8 @@ def test_without_the_pinned_key_nothing_is_trusted(machine, keys, served):
     assert not list((machine.root / "etc/apt/sources.list.d").iterdir())
 
 
-@pytest.mark.parametrize(("own", "wanted"), [(None, '{"dns": ["169.254.1.1"]}\n'), ("{}", "{}")])
-def test_a_new_docker_gets_our_dns_unless_the_user_has_a_file(machine, own, wanted):
+@pytest.mark.parametrize(("own", "wanted"), [(None, DNS_AND_LIMIT), (ONLY_DNS, DNS_AND_LIMIT), ("{}", "{}")])
+def test_a_new_docker_gets_our_dns_and_a_log_limit_unless_the_user_has_a_file(machine, own, wanted):
     file = machine.root / "etc/docker/daemon.json"
     if own:
         file.parent.mkdir()
@@ -262,8 +264,26 @@ def test_a_new_docker_gets_our_dns_unless_the_user_has_a_file(machine, own, want
     assert (machine.install("deb").returncode, file.read_text()) == (0, wanted)
 
 
-def test_a_docker_that_was_there_is_not_changed(machine):
-    fake_program(machine.root / "bin", "docker", "")
+@pytest.mark.parametrize("family", KEYS)
+@pytest.mark.parametrize(
+    ("path", "line", "wanted"),
+    [
+        ("etc/sysconfig/docker", "OPTIONS='--selinux-enabled --log-driver=journald'", ONLY_DNS),
+        ("usr/lib/systemd/system/docker.service", "ExecStart=dockerd --log-driver journald", ONLY_DNS),
+        ("etc/systemd/system/docker.service.d/a.conf", "ExecStart=dockerd --log-opt max-size=1g", ONLY_DNS),
+        ("etc/default/docker", "#DOCKER_OPTS=--log-driver=none\nDOCKER_OPTS=--log-level=warn", DNS_AND_LIMIT),
+    ],
+)
+def test_log_options_of_dockerd_s_command_line_take_precedence(machine, family, path, line, wanted):
+    (machine.root / path).parent.mkdir(parents=True)
+    (machine.root / path).write_text(f"{line}\n")
+    assert machine.install(family, "fedora").returncode == 0
+    assert (machine.root / "etc/docker/daemon.json").read_text() == wanted
+
+
+@pytest.mark.parametrize("program", ["docker", "dockerd"])
+def test_a_docker_that_was_there_is_not_changed(machine, program):
+    fake_program(machine.root / "bin", program, "")
     assert (machine.install("deb").returncode, (machine.root / "etc/docker").exists()) == (0, False)
 
 

@@ -30,12 +30,16 @@ SNAP_FILE = "/var/snap/docker/current/config/daemon.json"
 RESTARTS = {FILE: "systemctl restart docker", SNAP_FILE: "snap restart docker"}
 BEFORE, WRITTEN, DIRECTORY_MADE = state.DAEMON_JSON_BEFORE, state.DAEMON_JSON_WRITTEN, state.DOCKER_DIRECTORY_MADE
 OPTION = re.compile(r"--dns([ =]|$)", re.MULTILINE)
+# The file with which our installers limit the logs of a new Docker, and the options that conflict with it.
+_LOG_LIMIT = b'{"log-opts": {"max-size": "10m", "max-file": "3"}}\n'
+_LOG_OPTION = re.compile(r"^[^#\n]*--log-(driver|opt)", re.MULTILINE)
 DOCKERD = ("/usr/bin/dockerd", "/usr/local/bin/dockerd", "/usr/sbin/dockerd")
 COMMAND_LINES = (
     "/etc/default/docker",
     "/etc/sysconfig/docker",
     "/etc/systemd/system/docker.service",
     "/etc/systemd/system/docker.service.d/*.conf",
+    "/usr/lib/systemd/system/docker.service.d/*.conf",
 )
 
 
@@ -43,6 +47,7 @@ def main(host: Host, arguments: list[str]) -> int:
     """Run on, off or status; "new" is for installers, and "remove" turns it off when the package is removed."""
     action = arguments[0]
     if action == "new":
+        _drop_conflicting_log_limit(host)
         return 0 if _serve_new_docker(host) else 1
     if action == "on":
         say(f"docker-dns: {turn_on(host)}")
@@ -68,12 +73,23 @@ def main(host: Host, arguments: list[str]) -> int:
     return 0
 
 
+def _drop_conflicting_log_limit(host: Host) -> None:
+    """Remove the installer's limit if the overlay has since given dockerd log options; it would not start with both."""
+    if not has_option(host, _LOG_OPTION):
+        return
+    was_on = read_bytes(host.path(BEFORE)) == _LOG_LIMIT and turn_off(host)
+    if read_bytes(host.path(FILE)) == _LOG_LIMIT:
+        os.unlink(host.path(FILE))
+    if was_on:
+        turn_on(host)
+
+
 def _serve_new_docker(host: Host) -> bool:
     """Turn the key on for a Docker that an installer has just installed; return whether it is on."""
     if status(host) or not host.built_in.docker_dns_if_new:
         return status(host)
     file, later = find_file(host), f"{PROGRAM} docker-dns on && {RESTARTS[find_file(host)]}"
-    if os.path.lexists(host.path(file)):
+    if os.path.lexists(host.path(file)) and read_bytes(host.path(file)) != _LOG_LIMIT:
         say(f"{file} is yours, so containers need --dns {host.built_in.address}; to make it their default: {later}")
     # While an image is made, the rules are those of another machine.
     elif systemd.is_booted(host) and (stopped := _blocked(host)).is_blocked:
