@@ -8,6 +8,8 @@ Any other failure is left to the application's unit, which pulls as well, and do
 from __future__ import annotations
 
 import base64
+import contextlib
+import hashlib
 import json
 import os
 import re
@@ -21,6 +23,7 @@ from typing import Any
 
 ROOT = os.environ.get("CONSUL_DOCKER_HOST_ROOT", "")
 SECRETS = Path(f"{ROOT}/etc/consul-docker-host/applications")
+_PULLED = Path(f"{ROOT}/var/lib/consul-docker-host-applications/images.pulled")
 # How Docker's two image stores report that a registry has answered, and lacks the image.
 MISSING = re.compile(r"manifest unknown|name unknown|no matching manifest|repository does not exist|: not found$")
 
@@ -64,9 +67,20 @@ def pull(programs: Programs, name: str, files: list[str], directory: Path) -> It
     for image, service in pulled.items():
         if programs.run("docker", "image", "inspect", "--format={{.Id}}", image).returncode:
             done = programs.run(*compose, "pull", "--quiet", service)
+            if not done.returncode:
+                _note_pull(programs, image)
             reason = done.stderr.strip().rpartition("\n")[2]
             if done.returncode and MISSING.search(reason):
                 yield {"application": name, "image": image, "reason": reason}
+
+
+def _note_pull(programs: Programs, image: str) -> None:
+    """Write the record of the host's pulled_images.py, so that a later update removes the image if it never serves."""
+    if ident := programs.run("docker", "image", "inspect", "--format={{.Id}}", image).stdout.strip():
+        record = json.dumps([image, ident]).encode()
+        with contextlib.suppress(OSError):
+            _PULLED.mkdir(mode=0o700, parents=True, exist_ok=True)
+            (_PULLED / f"{hashlib.sha256(record).hexdigest()}.json").write_bytes(record)
 
 
 def is_pulled(service: dict[str, Any]) -> bool:

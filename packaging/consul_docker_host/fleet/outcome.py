@@ -50,6 +50,7 @@ CONNECTING = (
     *((sign, NO_ANSWER) for sign in ("could not connect", "connect to host", "connect failed", "timed out")),
     ("", "make ssh work for this host, with the inventory's ssh_* keys, then rerun the deploy"),
 )
+_NO_SPACE = "free some space on the host (consul-docker-host check names a large log), then rerun the deploy"
 # And these for a step that failed.
 REMEDIES = (
     (
@@ -60,8 +61,8 @@ REMEDIES = (
         "could not connect",
         "the host cannot reach that address: fix its network or package sources, then rerun the deploy",
     ),
-    ("no space left", "free some space on the host, then rerun the deploy"),
-    ("enough free space", "free some space on the host, then rerun the deploy"),
+    ("no space left", _NO_SPACE),
+    ("enough free space", _NO_SPACE),
     ("could not get lock", "another package manager is running: wait for it, then rerun the deploy"),
     ("not signed", KEY_REMEDY),
     ("signature verification failed", KEY_REMEDY),
@@ -76,8 +77,8 @@ REMEDIES = (
 )
 NOT_KEPT = "there is no kept package of"
 OTHERWISE = "fix it on the host and rerun the deploy; it resumes where it stopped"
-# The items of a host's check whose warnings say that an update has left something as it was.
-WARNING_ITEMS = ("application", "data")
+# The items of a host's check whose warnings say that an update has left something as it was, or may soon fail.
+WARNING_ITEMS = ("application", "data", "disk")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -94,7 +95,7 @@ class HostWarning:
 
 
 def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
-    """Return the warnings of a host's check about applications and their data."""
+    """Return the warnings of a host's check about applications, their data and the disks."""
     return tuple(
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())

@@ -92,5 +92,5 @@ def test_a_fault_of_several_hosts_is_printed_once():
     lines = summary([Outcome(host=name, state=State.FAILED, step="Install", reason="no space left") for name in "ab"])
     assert lines[3:] == (
         'a, b: failed at "Install": no space left',
-        "  free some space on the host, then rerun the deploy",
+        "  free some space on the host (consul-docker-host check names a large log), then rerun the deploy",
     )

@@ -17,7 +17,7 @@ def test_the_table_has_versions_changes_and_a_remedy() -> None:
     assert lines[1].split() == ["a", "0.0.9", "->", "0.1.0", "1", "yes", "1.2", "ok"]
     assert lines[3:] == (
         'b: failed at "Install": E: No space left on device',
-        "  free some space on the host, then rerun the deploy",
+        "  free some space on the host (consul-docker-host check names a large log), then rerun the deploy",
     )
 
 
