@@ -43,6 +43,7 @@ GOSSIP_KEYS = tuple(name_in_inventory(key["name"]) for key in KEYS if key["kind"
 SECURE = "cdh_secure_cluster"
 PROTECT = "cdh_protect"
 FLEET = "cdh_fleet"
+INSTALL_MISSING = "cdh_install_missing"
 APPLICATIONS = "cdh_applications"
 APPLICATION_SECRETS, SECRET_FILES, LOGINS = "cdh_application_secrets", "cdh_secret_files", "cdh_registry_logins"
 # Not a key of an inventory: the deploy adds the Project to a host's data.
@@ -64,6 +65,10 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
         "True: a risk in the deploy's plan, such as a downgrade, stops the deploy. False: it is a warning.",
     ),
     FLEET: ("", "The name of the fleet. Hosts adopt it, and are then refused in an inventory with another name."),
+    INSTALL_MISSING: (
+        False,
+        "True: install the Docker, Compose and Consul that a host lacks. It needs consul.version or cdh_consul.",
+    ),
     "cdh_package_name": ("", "The package to deploy; empty: package.name of cdh.toml, or else consul-docker-host."),
     "cdh_packages": (
         "dist",
@@ -77,7 +82,7 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
         "",
         'In place of consul.version: a local deb or rpm, a series or release from a repository of the host, or "none".',
     ),
-    "cdh_extra_packages": ((), 'A list of packages to install in the same step, such as ["docker.io", "consul"].'),
+    "cdh_extra_packages": ((), 'A list of packages to install in the same step, such as ["chrony", "jq"].'),
     APPLICATION_SECRETS: ((), 'The local file with the variables of each application: {"shop": "secrets/shop.env"}.'),
     SECRET_FILES: ((), 'Other local text files, written with mode 0600: {"/etc/shop/tls.key": "secrets/tls.key"}.'),
     LOGINS: (
@@ -103,7 +108,7 @@ CHOICES = {
     "cdh_channel": CHANNELS,
 }
 LINKS: tuple[str, ...] = host_code.items.NAMES
-SWITCHES = (SECURE, PROTECT, OPEN_GOSSIP, "cdh_purge")
+SWITCHES = (SECURE, PROTECT, INSTALL_MISSING, OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")
 
 

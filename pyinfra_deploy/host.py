@@ -11,7 +11,8 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
-from pyinfra_deploy import application_secrets, applications, cluster, consul, operations, secret_data
+from pyinfra_deploy import application_secrets, applications, cluster, consul, operations, programs, secret_data
+from pyinfra_deploy.additions import COMPOSE, CONSUL
 from pyinfra_deploy.comparison import Question, ask_at_once, known
 from pyinfra_deploy.data import (
     CONSUL_LATER,
@@ -42,6 +43,7 @@ from pyinfra_deploy.facts import (
     PlacedFiles,
     RunsServer,
 )
+from pyinfra_deploy.program_facts import FoundPrograms, installs_missing, needs_of
 from pyinfra_deploy.project import ProjectError, read_project
 from pyinfra_deploy.repository import CHANNELS, KEY_FILES, NAME, channels, source_file, source_files, source_text
 
@@ -67,7 +69,8 @@ class MissingConsulError(DeployError):
     def __init__(self, *_: object) -> None:
         super().__init__(
             "Consul is not installed, and no repository of this host has it: set cdh_consul to a package or a version, "
-            'or to "none" if it comes later or runs in a container'
+            'or to "none" if it comes later or runs in a container; to install it from the repository of HashiCorp, '
+            "set consul.version in cdh.toml and cdh_install_missing = True in the inventory"
         )
 
 
@@ -121,12 +124,17 @@ def consul_docker_host(**arguments: object) -> None:
         cluster.require_fit(data)
     application_secrets.require_fit(data)
     family = operations.installed(data["cdh_manager"], package_name(data)).family
-    done = [*consul.install_and_pin(data), *applications.choose(data)]
+    needs = needs_of(data, family)
+    done = programs.install(data, family, needs)
+    if CONSUL not in needs.programs:
+        done += consul.install_and_pin(data)
+    done += applications.choose(data)
     # The installation starts or updates the applications, so it replaces their containers once, with the new secrets.
     done += application_secrets.write(data, family)
     if not host.data.get(WITHOUT_PACKAGE):
         done.append(install(data))
-    applications.add_compose(data, family)
+    if COMPOSE not in needs.programs:
+        applications.add_compose(data, family)
     for target, source in placed.items():
         done.append(operations.secret_file(path=target, source=source, name=f"Write {Path(target).name}"))
     kept = kept_secrets(data)
@@ -137,6 +145,7 @@ def consul_docker_host(**arguments: object) -> None:
     if data[SECURE]:
         done.append(cluster.enter(data))
     operations.apply(paths=applied, after=tuple(done), name=APPLY)
+    programs.finish_docker(data, needs)
     wait_until_healthy(data)
 
 
@@ -171,6 +180,8 @@ def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Questi
     yield Content, {"package": package_name(data)}
     if applications_of(data) != ():
         yield LacksCompose, {}
+    if installs_missing(data):
+        yield FoundPrograms, {}
     yield PlacedFiles, {"paths": operations.WRITTEN}
     yield HostSettings, {}
     yield IsApplied, {"paths": applied}

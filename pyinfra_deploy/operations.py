@@ -20,6 +20,7 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import host_code, script
+from pyinfra_deploy.additions import SUBJECTS, Kind
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.content import content_digest
@@ -88,7 +89,8 @@ class NotOfferedError(DeployError):
     def __init__(self, wanted: str) -> None:
         super().__init__(
             f"no repository of this host has Consul {wanted}: add HashiCorp's, or set cdh_consul to a package "
-            f'({command()} consul makes one), or to "{CONSUL_LATER}" if Consul comes later'
+            f'({command()} consul makes one), or to "{CONSUL_LATER}" if Consul comes later; '
+            "with cdh_install_missing = True, the deploy adds HashiCorp's on a host without Consul"
         )
 
 
@@ -210,6 +212,7 @@ def install_local(
             yield from installing_file(package, have.family, options=("--reinstall",))
         return
     note_new_version(have, version, package_name)
+    _note_missing(have.family, extra)
     yield from installing_file(package, have.family, extra)
 
 
@@ -232,11 +235,17 @@ def has_other_content(have: Installed, digest: str, package_name: str = NAME) ->
     return True
 
 
-def installing_missing(family: str, extra: tuple[str, ...]) -> Commands:
-    """Yield the command that installs the extra packages that the host lacks."""
+def _note_missing(family: str, extra: tuple[str, ...]) -> list[str]:
+    """Return the extra packages that the host lacks, and report them."""
     answer = known(MissingPackages, family=family, packages=extra) if extra else []
     if missing := [package for package in extra if package in answer]:
-        note_difference("extra packages", *missing)
+        note_difference(SUBJECTS[Kind.EXTRA], *missing)
+    return missing
+
+
+def installing_missing(family: str, extra: tuple[str, ...]) -> Commands:
+    """Yield the command that installs the extra packages that the host lacks."""
+    if missing := _note_missing(family, extra):
         yield run_script("install.sh", family, *missing, _timeout=INSTALL_SECONDS)
 
 
@@ -317,6 +326,7 @@ def install_version(version: str, extra: tuple[str, ...] = (), manager: str = ""
             yield run_script("install.sh", have.family, "--reinstall", name, _timeout=INSTALL_SECONDS)
         return
     note_new_version(have, version, package_name)
+    _note_missing(have.family, extra)
     yield run_script("install.sh", have.family, name, *extra, _timeout=INSTALL_SECONDS)
 
 

@@ -12,6 +12,7 @@ from pyinfra_deploy.secret_owners import owned_path, user_id
 from pyinfra_deploy.sources import ROOT, command
 
 FILE = "cdh.toml"
+HASHICORP = {"deb": "https://apt.releases.hashicorp.com", "rpm": "https://rpm.releases.hashicorp.com"}
 
 
 class ProjectError(ValueError):
@@ -28,6 +29,8 @@ class Project:
     applications: tuple[str, ...] | None = None  # None without a cdh.toml: the package may have any
     selection: str = "all"  # the applications that a host runs by default
     secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the hosts, each with its user ID
+    consul_mirror: str = ""
+    consul_keys: tuple[str, ...] = ()  # the fingerprints of the keys that may sign Consul's repository
 
 
 @functools.cache
@@ -35,12 +38,14 @@ def read_project(directory: Path | None) -> Project:
     """Return the settings of the project in a directory; the defaults for None, and if it has no cdh.toml."""
     tables = tomllib.loads((ROOT / "packaging" / "settings.toml").read_text(encoding="utf-8"))
     package, consul, docker, applications = tables["package"], tables["consul"], tables["docker"], None
+    cloud_init = tables["cloud_init"]
     owners: dict[str, int] = {}
     if directory and (path := directory / FILE).exists():
         try:
             own = tomllib.loads(path.read_text(encoding="utf-8-sig"), parse_float=str)
             package, consul = {**package, **own.get("package", {})}, {**consul, **own.get("consul", {})}
             docker = {**docker, **own.get("docker", {})}
+            cloud_init = {**cloud_init, **own.get("cloud_init", {})}
             applications = tuple(str(each["name"]) for each in own.get("applications", ()))
             for each in own.get("applications", ()):
                 owners |= {owned_path(key): user_id(user) for key, user in dict(each.get("secret_owners", {})).items()}
@@ -58,4 +63,12 @@ def read_project(directory: Path | None) -> Project:
         applications=applications,
         secret_owners=tuple(owners.items()),
         selection=" ".join(map(str, selection)) if isinstance(selection, list) else str(selection),
+        consul_mirror=str(cloud_init["consul_mirror"]).rstrip("/"),
+        consul_keys=_fingerprints(cloud_init["consul_key_fingerprint"]),
     )
+
+
+def _fingerprints(value: object) -> tuple[str, ...]:
+    """Return one fingerprint or a list of them, without the spaces that gpg prints."""
+    given = value if isinstance(value, list) else str(value).split(",")
+    return tuple(str(each).replace(" ", "").upper() for each in given)

@@ -14,6 +14,9 @@ FOLDER = Path(__file__).resolve().parent / "scripts"
 LAUNCHER = "python.sh"
 UNUSABLE = "unusable "
 INCLUDE = re.compile(r"^\. \./([a-z-]+\.sh)$", re.MULTILINE)
+_PARTS = ROOT / "packaging/cloud-init/parts"
+_PART = re.compile(r"^ *\. \./parts/([a-z0-9-]+\.sh)$", re.MULTILINE)
+_INNER_PART = re.compile(r"^ *\. \./([a-z0-9-]+\.sh)$", re.MULTILINE)
 
 
 class UnusableHostError(Exception):
@@ -22,8 +25,15 @@ class UnusableHostError(Exception):
 
 @functools.cache
 def text_of(name: str) -> str:
-    """Return a script's text, with that of NAME.sh in place of a line ``. ./NAME.sh``."""
-    return INCLUDE.sub(lambda line: text_of(line[1]), (FOLDER / name).read_text(encoding="utf-8"))
+    """Return a script's text, with that of NAME.sh in place of a line ``. ./NAME.sh`` or ``. ./parts/NAME.sh``."""
+    text = INCLUDE.sub(lambda line: text_of(line[1]), (FOLDER / name).read_text(encoding="utf-8"))
+    return _PART.sub(lambda line: _part(line[1]), text)
+
+
+def _part(name: str) -> str:
+    """Return a part of the installers with those that it includes, but for Compose, which only some hosts get."""
+    text = (_PARTS / name).read_text(encoding="utf-8")
+    return _INNER_PART.sub(lambda line: "" if line[1] == "compose.sh" else _part(line[1]), text)
 
 
 def command(name: str, *arguments: str) -> str:
@@ -35,7 +45,7 @@ def command(name: str, *arguments: str) -> str:
 
 def pin_command(family: str, version: str) -> str:
     """Return the shell command that pins Consul, by the function that the installers use."""
-    text = (ROOT / "packaging/cloud-init/parts" / f"pin-{family}.sh").read_text(encoding="utf-8")
+    text = _part(f"pin-{family}.sh")
     return shlex.join(["sh", "-c", text + text_of("pin.sh"), "pin.sh", version])
 
 

@@ -14,6 +14,7 @@ from consul_docker_host.fleet.hosts import Names, Observed, PackageChange
 from consul_docker_host.fleet.new_package import APPLICATIONS, NewPackage, application_at, new_package
 from consul_docker_host.fleet.outcome import Outcome, State
 from pyinfra_deploy import application_secrets, host_code, operations
+from pyinfra_deploy.additions import SUBJECTS, Addition, Kind, Needs
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS as KEY
@@ -22,6 +23,7 @@ from pyinfra_deploy.facts import SETTINGS_FILE, Check, Installed, IsApplied, Its
 from pyinfra_deploy.host import applied_paths, host_data, must_be_ok, package_name
 from pyinfra_deploy.index import applications_index
 from pyinfra_deploy.plan_facts import FileDigests, Stored, StoredApplications
+from pyinfra_deploy.program_facts import needs_of
 from pyinfra_deploy.releases import read_history
 from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.script import one_line
@@ -30,7 +32,14 @@ from pyinfra_deploy.secret_owners import ENV_FILE
 # By application, the value of each variable.
 Values = dict[str, dict[str, str]]
 # The subjects of differences that never restart Consul.
-_BESIDE_CONSUL = ("registry logins", "Docker Compose 2", "applications with changed files or secrets", "consul's pin")
+_BESIDE_CONSUL = (
+    "registry logins",
+    "Docker Compose 2",
+    "applications with changed files or secrets",
+    "consul's pin",
+    SUBJECTS[Kind.REPOSITORY],
+    SUBJECTS[Kind.PACKAGE],
+)
 # These name each application, so they change when a release adds or removes one.
 _UNITS_WITH_APPLICATIONS = (f"/systemd/system/{NAME}.target", f"/docker.service.d/53-{NAME}-applications.conf")
 
@@ -86,11 +95,17 @@ class HostState:
             emptied={name: names for name in self.secrets if (names := self.emptied(name))},
             lacking=tuple(application_secrets.missing_variables(self.data)),
             packages=tuple(self.packages()),
+            needs=self._needs(),
             keeps_programs=files is not None and self.keeps_programs(files),
             keeps_settings=self._keeps_host_settings(),
             keeps_consul=self.keeps_consul(files),
             upgrades_unmanaged_server=self._upgrades_unmanaged_server(),
         )
+
+    def _needs(self) -> Needs:
+        needs = needs_of(self.data, self.installed.family)
+        extras = (Addition(kind=Kind.EXTRA, name=name) for name in self.differences.get(SUBJECTS[Kind.EXTRA], ()))
+        return replace(needs, additions=(*needs.additions, *extras))
 
     def wanted(self) -> Names | None:
         """Return the applications that the host is to run, as it will choose them itself."""

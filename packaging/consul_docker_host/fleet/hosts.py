@@ -11,6 +11,7 @@ from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.placement import Application, Placement, order_of
 from consul_docker_host.fleet.quorum import View
 from consul_docker_host.fleet.waves import datacenter_of
+from pyinfra_deploy.additions import COMPOSE, DOCKER, Needs
 from pyinfra_deploy.applications import CHOOSE
 from pyinfra_deploy.data import PROTECT, applications_of, with_defaults
 from pyinfra_deploy.host import WAIT, must_be_ok
@@ -78,6 +79,7 @@ class Observed:
     emptied: Mapping[str, Names] = field(default_factory=dict)  # the required secrets that lose their value
     lacking: Names = ()  # a line for each application that would lack a variable
     packages: tuple[PackageChange, ...] = ()
+    needs: Needs = field(default_factory=Needs)
     keeps_programs: bool = False  # Consul, dnsmasq and the registrar keep running
     keeps_settings: bool = False  # no host setting changes but the choice of applications
     keeps_consul: bool = False  # nothing that is known to change restarts Consul
@@ -158,6 +160,10 @@ class Fleet:
     def affected(self, host: str) -> set[str]:
         """Return the applications that start, restart or stop on a host."""
         return self.starting(host) | self.restarting(host) | self.stopping(host)
+
+    def logs_in_early(self, host: str) -> bool:
+        """Return whether a host gets its logins before the first wave, because no application can run there yet."""
+        return not {DOCKER, COMPOSE}.isdisjoint(self.observed[host].needs.programs)
 
     def is_quiet(self, host: str) -> bool:
         """Return whether a host changes, but nothing on it starts, restarts or stops."""

@@ -29,6 +29,8 @@ TEXT = '''"""The hosts of {command} deploy --inventory {name}; {command} deploy.
 
 # Hosts remember cdh_fleet, and an inventory with another name cannot change them. Give a copy its own name.
 SHARED = {{"ssh_user": {user}, {sudo}"cdh_fleet": "{fleet}", "cdh_secure_cluster": True, "cdh_protect": True}}
+# The deploy installs the Docker, Compose and Consul that a host lacks, if cdh.toml has a consul.version.
+SHARED["cdh_install_missing"] = True
 
 # cdh_applications names the applications of cdh.toml that a group runs; without the key, its hosts run all of them.
 # For one host, write ("ADDRESS", {{"cdh_applications": ["db", "shop"]}}) in place of its address.
@@ -49,6 +51,8 @@ def make_inventory(
     text = inventory_text(path.name, applications=applications, fleet=_fleet_name(path), **given)
     path.write_text(text, encoding="utf-8")
     say(f"{path}: written; next:")
+    if not read_project(Workspace().own).consul_version:
+        say("  set consul.version in cdh.toml, or cdh_consul in the inventory, if the hosts lack Docker or Consul")
     for name in (*names_in(given["servers"]), *names_in(given["clients"])):
         say(f"  ssh {given['user'] or 'root'}@{name} true    # compare and accept its key, once")
     say(f"  {command()} deploy --inventory {shlex.quote(str(path))} --dry")

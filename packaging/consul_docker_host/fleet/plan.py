@@ -14,6 +14,7 @@ from consul_docker_host.fleet.quorum import FEWEST, leaderless_servers, quorum_o
 from consul_docker_host.fleet.risks import Risk, Verdict, data_on, listed, risks_of
 from consul_docker_host.fleet.schedule import Wave, after, gets_only_release, removal_waves, waves_of
 from pyinfra_deploy import consul
+from pyinfra_deploy.additions import Addition
 from pyinfra_deploy.host import INSTALL
 
 # The name for --allow with which clients are changed although their cluster has no leader.
@@ -55,6 +56,7 @@ class HostChange:
     packages: tuple[PackageChange, ...]
     applications: tuple[ApplicationChange, ...]
     is_quiet: bool
+    additions: tuple[Addition, ...] = ()
 
 
 class Refusal(NamedTuple):
@@ -196,6 +198,7 @@ def change_of(fleet: Fleet, host: str, staying: Collection[str]) -> HostChange:
         packages=seen.packages,
         applications=tuple(applications),
         is_quiet=fleet.is_quiet(host),
+        additions=seen.needs.additions,
     )
 
 
@@ -226,6 +229,8 @@ def refusals(fleet: Fleet) -> Iterator[Refusal]:
         yield Refusal(
             "stopped before the first host: " + "\n".join(lacking), "add the variables, and repeat the deploy"
         )
+    if unfit := [name for name, seen in chosen.items() if seen.needs.obstacles]:
+        yield set_up_refusal(unfit)
     ill = [seen.compared for name, seen in chosen.items() if fleet.targets[name].is_server]
     if states := bad_names(ill):
         is_down = any(each.state is State.UNREACHABLE for each in ill)
@@ -242,6 +247,14 @@ def refusals(fleet: Fleet) -> Iterator[Refusal]:
             yield Refusal(f"stopped before the first host: {reason}", BRING_BACK)
         elif refusal := _unmanaged_refusal(fleet, datacenter) or restart_refusal(fleet, datacenter):
             yield refusal
+
+
+def set_up_refusal(hosts: Sequence[str]) -> Refusal:
+    """Return the refusal for hosts that cannot get a program or an extra package; their results say why."""
+    return Refusal(
+        f"stopped before the first wave: what {listed(list(hosts))} would need cannot be installed",
+        "correct the cause, and repeat the deploy; or name the other hosts with --limit",
+    )
 
 
 def _unmanaged_refusal(fleet: Fleet, datacenter: str) -> Refusal | None:

@@ -82,7 +82,8 @@ def prepare_hosts(hosts: Mapping[str, Mapping[str, Any]], fleet: Fleet, tell: Te
 
 def to_pull(fleet: Fleet, host: str) -> set[str]:
     """Return the applications whose images a host can pull now; none if it lacks a login, or they are unknown."""
-    if application_secrets.LOG_IN in fleet.steps(host) or fleet.observed[host].restarts is None:
+    lacks_login = application_secrets.LOG_IN in fleet.steps(host) and not fleet.logs_in_early(host)
+    if lacks_login or fleet.observed[host].restarts is None:
         return set()
     return fleet.starting(host) | fleet.restarting(host)
 

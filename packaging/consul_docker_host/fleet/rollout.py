@@ -20,7 +20,7 @@ from consul_docker_host.fleet.members import inventory_warnings
 from consul_docker_host.fleet.observation import Observer, has_other_package, with_catalog, with_other_hosts
 from consul_docker_host.fleet.outcome import Outcome, State, bad_names
 from consul_docker_host.fleet.placement import names_on
-from consul_docker_host.fleet.plan import Plan, fallback_of, make_plan
+from consul_docker_host.fleet.plan import Plan, fallback_of, make_plan, set_up_refusal
 from consul_docker_host.fleet.plan_report import plan_lines, risk_lines
 from consul_docker_host.fleet.preparation import prepare_hosts
 from consul_docker_host.fleet.quorum import View, view_of
@@ -32,6 +32,7 @@ from consul_docker_host.fleet.schedule import Kind, Wave, after, count_of, remov
 from consul_docker_host.fleet.server_watch import ServerWatch
 from consul_docker_host.fleet.server_watch import servers_to_ask as servers_to_ask  # noqa: PLC0414 - exported
 from consul_docker_host.fleet.session import Tell, ask, run_steps, silent
+from consul_docker_host.fleet.set_up import find_extra_packages, install_programs
 from consul_docker_host.fleet.waves import is_sound
 from consul_docker_host.fleet.witness import confirmed
 from pyinfra_deploy.cluster import JOIN
@@ -78,6 +79,7 @@ class Rollout:
     pending: list[Wave] = field(init=False, default_factory=list)
     uploaded: dict[str, str] = field(init=False, default_factory=dict)
     fresh_until: float = field(init=False, default=0.0)
+    _set_up: dict[str, Outcome] = field(init=False, default_factory=dict)  # the hosts that have got programs
     _just_asked: frozenset[str] = field(init=False, default=frozenset())
 
     def __post_init__(self) -> None:
@@ -96,6 +98,7 @@ class Rollout:
             self.make_plan()
             self.check_plan()
             if not self.dry:
+                self._set_up_hosts()
                 self.prepare_hosts()
                 halt_before(FIRST, self.begin())
                 self.run_waves()
@@ -200,6 +203,21 @@ class Rollout:
         if self.is_removal or (self.pending and not self.dry):
             for line in warning_lines(self.plan.warnings):
                 self.say(line)
+
+    def _set_up_hosts(self) -> None:
+        """Install the missing programs, and stop if any host cannot get them or its extra packages."""
+        if names := [name for name in self.fleet.changing if self.fleet.observed[name].needs.programs]:
+            self.say(f"== install the missing programs on {count_of(len(names), 'host')}")
+        outcomes = install_programs(self.hosts, self.fleet, self.tell)
+        self._set_up = {each.host: each for each in outcomes if each.is_good}
+        failed = [each for each in outcomes if not each.is_good]
+        if faults := failed or find_extra_packages(self.hosts, self.fleet, self.tell):
+            for fault in faults:
+                version = self.fleet.observed[fault.host].compared.before
+                self.done[fault.host] = replace(fault, before=version, after=version)
+            refusal = set_up_refusal([each.host for each in faults])
+            self.plan = replace(self.plan, refusal=refusal)
+            raise HaltError(refusal.reason)
 
     def prepare_hosts(self) -> None:
         """Upload the package and pull the images; a client on which that fails is left out."""
@@ -395,7 +413,8 @@ class Rollout:
         waiting = {name: replace(outcome, state=State.WAITING) for name, outcome in self.postponed.items()}
         known = self.done | waiting
         outcomes = (known.get(name) or self.untried(name, State.WAITING) for name in self.hosts)
-        return tuple(replace(outcome, applications=self.applications(outcome.host)) for outcome in outcomes)
+        complete = (each.following(self._set_up[each.host]) if each.host in self._set_up else each for each in outcomes)
+        return tuple(replace(outcome, applications=self.applications(outcome.host)) for outcome in complete)
 
     def untried(self, name: str, state: State) -> Outcome:
         """Return the result of a host that has not finished a turn."""

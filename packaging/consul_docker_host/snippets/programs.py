@@ -10,9 +10,9 @@ from pathlib import Path
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import Plan
+from pyinfra_deploy.project import HASHICORP as HASHICORP  # noqa: PLC0414 - exported
 
 SCRIPTS = ROOT / "packaging" / "cloud-init"
-HASHICORP = {"deb": "https://apt.releases.hashicorp.com", "rpm": "https://rpm.releases.hashicorp.com"}
 INCLUDE = re.compile(r"(?P<indent> *)\. \./(?P<name>[a-z0-9-]+)\.sh")
 _STANDALONE_PARTS = ("standalone-dns", "standalone-logs")
 VERSION_PARTS = ("pinning", "choose-deb", "choose-rpm")

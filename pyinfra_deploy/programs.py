@@ -1,0 +1,57 @@
+"""The steps of cdh_install_missing: install the Docker, Compose and Consul that a host lacks."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from pyinfra.api.exceptions import DeployError
+from pyinfra.api.operation import OperationMeta, operation
+
+from pyinfra_deploy import applications, operations
+from pyinfra_deploy.additions import COMPOSE, CONSUL, DOCKER, SET_UP, SUBJECTS, Needs
+from pyinfra_deploy.comparison import known
+from pyinfra_deploy.program_facts import FoundPrograms, consul_source, installs_missing
+
+_DNS = "Set the DNS of the new Docker"
+
+
+class UnavailableError(DeployError):
+    """The host lacks a program that the deploy cannot install there."""
+
+
+def install(data: Mapping[str, Any], family: str, needs: Needs) -> list[OperationMeta]:
+    """Add the step that installs the missing programs, if there are any."""
+    if needs.obstacles:
+        raise UnavailableError("\n".join(needs.obstacles))
+    if not needs.programs:
+        return []
+    url, version, keys = consul_source(data, family)
+    _note(needs, version)
+    # Compose alone belongs to a release of applications, which is also possible while servers are down.
+    name = applications.COMPOSE if needs.programs == (COMPOSE,) else SET_UP
+    return [_run(script="programs-install.sh", arguments=(url, version, keys, *needs.programs), name=name)]
+
+
+def finish_docker(data: Mapping[str, Any], needs: Needs) -> None:
+    """Add the step for a Docker that this deploy or an interrupted one has installed; it needs our package."""
+    if installs_missing(data) and (DOCKER in needs.programs or "new-docker" in known(FoundPrograms)):
+        _run(script="new-docker.sh", arguments=(), name=_DNS)
+
+
+def _note(needs: Needs, version: str) -> None:
+    lines = {
+        CONSUL: ("consul", f"not installed -> {version}, pinned"),
+        DOCKER: ("Docker", "not installed -> installed"),
+        COMPOSE: ("Docker Compose 2", "not installed -> installed"),
+    }
+    for name in needs.programs:
+        operations.note_difference(*lines[name])
+    for kind, subject in SUBJECTS.items():
+        if names := needs.names(kind):
+            operations.note_difference(subject, ", ".join(names))
+
+
+@operation()
+def _run(script: str, arguments: tuple[str, ...]) -> operations.Commands:
+    yield operations.run_script(script, *arguments, _timeout=operations.INSTALL_SECONDS)
