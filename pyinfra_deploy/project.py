@@ -63,7 +63,7 @@ def read_project(directory: Path | None) -> Project:
         applications=applications,
         secret_owners=tuple(owners.items()),
         selection=" ".join(map(str, selection)) if isinstance(selection, list) else str(selection),
-        consul_mirror=str(cloud_init["consul_mirror"]).rstrip("/"),
+        consul_mirror=str(cloud_init["consul_mirror"]).partition("#")[0].rstrip("/"),
         consul_keys=_fingerprints(cloud_init["consul_key_fingerprint"]),
     )
 

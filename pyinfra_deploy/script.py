@@ -16,6 +16,8 @@ UNUSABLE = "unusable "
 INCLUDE = re.compile(r"^\. \./([a-z-]+\.sh)$", re.MULTILINE)
 _PARTS = ROOT / "packaging/cloud-init/parts"
 _PART = re.compile(r"^ *\. \./parts/([a-z0-9-]+\.sh)$", re.MULTILINE)
+# Only some hosts get Compose, so a script includes that part itself.
+_LEFT_OUT = ("compose", "standalone-")
 _INNER_PART = re.compile(r"^ *\. \./([a-z0-9-]+\.sh)$", re.MULTILINE)
 
 
@@ -31,9 +33,9 @@ def text_of(name: str) -> str:
 
 
 def _part(name: str) -> str:
-    """Return a part of the installers with those that it includes, but for Compose, which only some hosts get."""
+    """Return a part of the installers with those that it includes."""
     text = (_PARTS / name).read_text(encoding="utf-8")
-    return _INNER_PART.sub(lambda line: "" if line[1] == "compose.sh" else _part(line[1]), text)
+    return _INNER_PART.sub(lambda line: "" if line[1].startswith(_LEFT_OUT) else _part(line[1]), text)
 
 
 def command(name: str, *arguments: str) -> str:

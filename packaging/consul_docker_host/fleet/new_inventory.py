@@ -51,7 +51,9 @@ def make_inventory(
     text = inventory_text(path.name, applications=applications, fleet=_fleet_name(path), **given)
     path.write_text(text, encoding="utf-8")
     say(f"{path}: written; next:")
-    if not read_project(Workspace().own).consul_version:
+    if version := read_project(Workspace().own).consul_version:
+        say(f"  check consul.version in cdh.toml: a host without Consul gets {version}")
+    else:
         say("  set consul.version in cdh.toml, or cdh_consul in the inventory, if the hosts lack Docker or Consul")
     for name in (*names_in(given["servers"]), *names_in(given["clients"])):
         say(f"  ssh {given['user'] or 'root'}@{name} true    # compare and accept its key, once")

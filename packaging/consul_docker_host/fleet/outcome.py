@@ -53,6 +53,12 @@ CONNECTING = (
 _NO_SPACE = "free some space on the host (consul-docker-host check names a large log), then rerun the deploy"
 # And these for a step that failed.
 REMEDIES = (
+    ("download.docker.com", "let the host reach that site, or install Docker and Compose 2 there yourself"),
+    ("cannot download", "let the host reach that site, or set cloud_init.consul_mirror in cdh.toml"),
+    ("is not the key", "compare the key with its owner's, then set cloud_init.consul_key_fingerprint in cdh.toml"),
+    ("consul.version that it has", "set consul.version in cdh.toml, or cdh_consul, to one of these versions"),
+    ("remove is disabled", "the deploy removes no package for a program: remove it yourself, or install the program"),
+    ("has the extra package", "correct cdh_extra_packages, or add a repository with that package to the host"),
     (
         "could not resolve",
         "the host cannot resolve that name: fix its DNS or its package sources, then rerun the deploy",

@@ -252,7 +252,7 @@ def refusals(fleet: Fleet) -> Iterator[Refusal]:
 def set_up_refusal(hosts: Sequence[str]) -> Refusal:
     """Return the refusal for hosts that cannot get a program or an extra package; their results say why."""
     return Refusal(
-        f"stopped before the first wave: what {listed(list(hosts))} would need cannot be installed",
+        f"stopped before the first wave: a program or package cannot be installed on {listed(list(hosts))}",
         "correct the cause, and repeat the deploy; or name the other hosts with --limit",
     )
 

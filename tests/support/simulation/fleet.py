@@ -57,6 +57,17 @@ class SimulatedFleet(Team):
         super().add_host(host, applications)
         if host not in self.hosts:
             self.world.add_host(host)
+            self._strip(host)
+
+    def rent_bare_hosts(self) -> None:
+        """Set cdh_install_missing. The blank hosts, and all later ones, have neither Docker nor Compose."""
+        self.project.installs_missing = True
+        for host in self.project.placement:
+            self._strip(host)
+
+    def _strip(self, host: str) -> None:
+        if self.project.installs_missing and not self.hosts[host].files:
+            self.hosts[host].programs = set()
 
     def host_down(self, host: str) -> None:
         require(host in self.hosts and self.hosts[host].is_up)
@@ -89,6 +100,7 @@ class SimulatedFleet(Team):
         if self.hosts[host].is_up:
             self.host_down(host)
         self.hosts[host] = Host(name=host, address=self.hosts[host].address)
+        self._strip(host)
 
     def copy_volume(self, name: str, source: str, target: str) -> None:
         """Copy an application's data. The copy is stale at once if the application serves on the source."""

@@ -28,7 +28,7 @@ class Container(NamedTuple):
 
 @dataclass(kw_only=True)
 class Host:
-    """A Debian host with Docker; ``containers``, ``errors``, ``volumes`` and ``written`` are by application."""
+    """A Debian host; ``containers``, ``errors``, ``volumes`` and ``written`` are by application."""
 
     name: str
     address: str
@@ -39,6 +39,9 @@ class Host:
     is_partial: bool = False  # dpkg has unpacked the build, and not configured it
     installed_at: int = 0
     consul: str = ""
+    pin: str = ""
+    programs: set[str] = field(default_factory=lambda: {"docker", "compose"})
+    has_new_docker: bool = False
     agent_starts: int = 0
     role: str = ""  # empty until it has joined
     cluster: str = ""  # the digest of its CA
@@ -131,6 +134,8 @@ class Host:
             self.disturbed.add(name)
 
     def _start_error(self, application: Application) -> str:
+        if not self.programs >= {"docker", "compose"}:
+            return "Docker Compose 2 is not installed"
         values = self.variables(f"{SECRETS}{application.name}.env")
         if missing := [name for name in application.variables if not values.get(name)]:
             return f"the variable {missing[0]} has no value"

@@ -25,6 +25,7 @@ class Project:
     consul: str = "1.14.11-1"
     inventory: str = INVENTORY
     fleet: str = ""  # cdh_fleet
+    installs_missing: bool = False
     more_data: dict[str, dict] = field(default_factory=dict)  # further keys of the inventory, by host
 
     def hosts_of(self, application: str) -> list[str]:
@@ -42,6 +43,7 @@ class Project:
             "cdh_application_secrets": {name: f"secrets/{name}.env" for name in self.secrets},
             **({"cdh_role": "server"} if host in self.servers else {}),
             **({"cdh_fleet": self.fleet} if self.fleet else {}),
+            **({"cdh_install_missing": True} if self.installs_missing else {}),
             **self.more_data.get(host, {}),
         }
 

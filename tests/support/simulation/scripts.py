@@ -18,6 +18,7 @@ from tests.support.simulation.world import World
 STEPS = {
     *("make-room.sh", "install.sh", "remove.sh", "enter.sh", "apply.sh", "healthy.py"),
     *("write.sh", "settings-write.sh", "private-write.sh", "releases-write.sh"),
+    *("programs-install.sh", "new-docker.sh"),
 }
 
 
@@ -134,10 +135,44 @@ class Scripts:
         return self.host.build and self.host.build.md5sums
 
     def pinned_sh(self, _family):
-        """Nobody has pinned Consul."""
+        return self.host.pin
 
     def compose_sh(self):
-        """Compose is installed."""
+        return self.host.programs == {"docker"} and "missing"
+
+    def programs_found_sh(self):
+        host = self.host
+        found = {
+            "engine": host.programs & {"docker", "podman"},
+            "docker": "docker" in host.programs,
+            "consul": host.consul,
+            "new-docker": host.has_new_docker,
+        }
+        return ["asked", *filter(found.get, found)]
+
+    def programs_plan_sh(self, _family, url, _version, *programs):
+        if "compose" in programs and "podman" in self.host.programs:
+            return "refused the applications need Docker and its command, but this host has another engine"
+        return "consul" in programs and [f"repository {url}", "package gpg"]
+
+    def programs_install_sh(self, url, version, _keys, *programs):
+        """Install from a repository that has only Consul 1.14.11."""
+        if "consul" in programs:
+            if version not in {"1.14", "1.14.11"}:
+                raise ScriptError(f"{url} has no Consul {version}; build with a consul.version that it has: 1.14.11")
+            self.host.consul = "1.14.11-1"
+            self.host.pin = version
+        self.host.has_new_docker |= "docker" in programs
+        self.host.programs |= set(programs) - {"consul"}
+
+    def new_docker_sh(self):
+        self.host.has_new_docker = False
+
+    def missing_sh(self, _family, *packages):
+        return list(packages)
+
+    def available_sh(self, _family, package):
+        raise ScriptError(f"no repository of this host has the extra package {package}")
 
     def install_sh(self, _family, *arguments):
         host = self.host
@@ -247,7 +282,7 @@ class Scripts:
         missing = []
         for name, project in json.loads(self.stdin).items():
             image = json.loads(base64.b64decode(project["files"]["compose.yaml"]))["services"]["main"]["image"]
-            if image in self.host.gone_images:
+            if image in self.host.gone_images and "compose" in self.host.programs:
                 missing.append({"application": name, "image": image, "reason": "manifest unknown"})
         return json.dumps(missing)
 

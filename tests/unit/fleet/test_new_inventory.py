@@ -26,6 +26,7 @@ def test_the_answers_make_an_inventory(tmp_path: Path, capsys: pytest.CaptureFix
     assert hosts == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
     shared = {"ssh_user": "deploy", "_sudo": True, "cdh_secure_cluster": True, "cdh_protect": True}
     shared["cdh_fleet"] = "My-shop-fleet"
+    shared["cdh_install_missing"] = True
     assert data == {**shared, "cdh_role": "server"}
     assert mistakes("10.0.0.1", data) == []
     assert names["clients"] == (["web-1"], shared)
