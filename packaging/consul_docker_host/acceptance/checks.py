@@ -71,7 +71,8 @@ def expected_warnings(host: InstalledHost) -> dict[str, str]:
 
 def assert_green(host: InstalledHost) -> None:
     """Fail unless every item of `check` is ok, or an expected warning."""
-    excused = {(name, "warn") for name in expected_warnings(host)}
+    # The disk is that of the machine that runs the test, and says nothing about the package.
+    excused = {(name, "warn") for name in (*expected_warnings(host), "disk")}
 
     def is_green() -> bool:
         items = [each for each in findings(host) if each["name"] not in OWN_TESTS]

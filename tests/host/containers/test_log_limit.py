@@ -1,4 +1,4 @@
-"""The installer's limit for Docker's logs outlasts our other edits of daemon.json, and yields to the user's settings."""
+"""The installer's limit for Docker's logs outlasts our edits of daemon.json, and yields to the user's settings."""
 
 from __future__ import annotations
 

@@ -93,7 +93,8 @@ def test_nothing_is_wrong_with_a_healthy_host(healthy: HealthyHost, check: Check
     report = check("ok")
     names = [item["name"] for item in report["links"]]
     known = SCHEMA["properties"]["links"]["items"]["properties"]["name"]["enum"]
-    assert names == [name for name in known if name not in {"maintenance", "exposure", "application", "data", "units"}]
+    unlisted = {"disk", "maintenance", "exposure", "application", "data", "units"}
+    assert names == [name for name in known if name not in unlisted]
 
 
 def test_the_readme_shows_what_a_healthy_host_prints(

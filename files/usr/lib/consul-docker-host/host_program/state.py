@@ -183,6 +183,9 @@ APPLICATIONS_RUN = _runtime("applications", "applications")
 APPLICATIONS = StateFile(f"{STATE}-applications")
 LEFT_DATA = StateFile(f"{APPLICATIONS}/left.json")  # volumes and directories that applications have stopped using
 LEFT_DATA_LOCK = _runtime("left-data.lock", "applications")
+PULLED_IMAGE = _named(f"{APPLICATIONS}/images.pulled", ".json")  # the name and the ID of an image that we have pulled
+SERVED_RELEASE = StateFile(f"{APPLICATIONS}/served.json")  # the last versions with which all applications have served
+SERVED_RELEASE_LOCK = _runtime("served-release.lock", "applications")
 
 # Each application's own files, by its name. These outlive a boot.
 APPLICATION_COPY = _named(APPLICATIONS, "")  # directory: the project as it runs, with the data of relative mounts

@@ -10,8 +10,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program import state
-from host_program.applications import compose_files, variables
+from host_program.applications import compose_files, pulled_images, variables
 from host_program.applications.project import Application, Difference, Service, read_list
+from host_program.containers import large_logs
 from host_program.system.files import read_text, replace_file
 from host_program.system.output import FOREIGN_LIMIT, PROGRAM, Failure, clean, say
 from host_program.system.process import Done, run
@@ -24,9 +25,10 @@ UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set|required variable (\w
 # Compose quotes the line that it cannot read, which may have a secret.
 UNREADABLE = re.compile(r"failed to (?:read|load) \S*/\.env: (line \d+)?")
 NO_IMAGE = re.compile("no such (image|object)|not known|invalid reference", re.IGNORECASE)
+_NO_SPACE = "no space left|quota exceeded"
 # The remedy for a failed pull, by words of Docker's message.
 PULL_REMEDIES = (
-    ("no space left|quota exceeded", "free disk space: docker system df shows what Docker uses"),
+    (_NO_SPACE, f"free disk space: {PROGRAM} check names a full disk, and docker system df counts images and volumes"),
     ("toomanyrequests|rate limit", "wait for the registry's limit to end, or as root: docker login REGISTRY"),
     ("x509|certificate|HTTP response to HTTPS", "put the registry's CA into /etc/docker/certs.d/REGISTRY/ca.crt"),
     (
@@ -153,24 +155,35 @@ def pull_images(application: Application, directory: str, config: Config) -> tup
     for name, service in config["services"].items():
         policy = service.get("pull_policy")
         for image in _images_of(service):
-            if policy == "always" or (policy != "never" and not _image_id(image)):
+            before = idents[image] = _image_id(image)
+            if policy == "always" or (policy != "never" and not before):
                 say(f"pulling {image}")
                 done = (
                     call(application, "pull", "--quiet", name, directory=directory, seconds=PULL_SECONDS)
                     if image == service["image"]
                     else run("docker", "pull", "--quiet", image, seconds=PULL_SECONDS)
                 )
+                idents[image] = _image_id(image)
             else:
                 done = Done(0, "", 'pull_policy is "never"')
-            idents[image] = _image_id(image)
-            advice = next(text for pattern, text in PULL_REMEDIES if re.search(pattern, done.err, re.IGNORECASE))
+            advice = _pull_remedy(application, done.err)
             reason = f"the image {image} cannot be pulled: {reason_of(application, done)}"
             if not idents[image]:
                 raise StartError(reason, f"{advice}; to try it: docker pull {image}")
+            if idents[image] != before:
+                pulled_images.note(application, image, idents[image])
             if not done.is_ok:
                 again = f"{advice}, then: systemctl restart {application.unit}"
                 differences.append(Difference(f"{name} runs the image that this host had, because {reason}", again))
     return idents, differences
+
+
+def _pull_remedy(application: Application, error: str) -> str:
+    if re.search(_NO_SPACE, error, re.IGNORECASE):
+        data_root = run("docker", "info", "--format={{.DockerRootDir}}", seconds=SECONDS).out.strip()
+        if log := large_logs.find(application.host, data_root):
+            return f"{log.text}; {log.remedy}"
+    return next(text for pattern, text in PULL_REMEDIES if re.search(pattern, error, re.IGNORECASE))
 
 
 def _images_of(service: Config) -> list[str]:

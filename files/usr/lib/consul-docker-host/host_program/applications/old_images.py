@@ -36,11 +36,13 @@ def remove(application: Application, stored: Memory) -> None:
     others = [Application(application.host, name) for name in project.shipped(application.host)]
     lists = [stored.versions, *(memory.read(each).versions for each in others if each.name != application.name)]
     kept = {pair for versions in lists for _, _, own in versions for pair in own.items()}
-    for name, ident in sorted({pair for _, _, own in earlier[:previous] for pair in own.items()} - kept):
-        _remove(application, name, ident, is_kept=any(ident == other for _, other in kept))
+    # left_images.py removes those of failed versions.
+    old = {pair for _, has_served, own in earlier[:previous] if has_served for pair in own.items()}
+    for name, ident in sorted(old - kept):
+        remove_image(application, name, ident, is_kept=any(ident == other for _, other in kept))
 
 
-def _remove(application: Application, name: str, ident: str, *, is_kept: bool) -> None:
+def remove_image(application: Application, name: str, ident: str, *, is_kept: bool) -> None:
     """Remove an image by its name; by its ID only if it has no name, because another name is somebody else's."""
     image, named = (engine.look_up(application.host, f"/images/{each}/json") or {} for each in (ident, name))
     is_named = named.get("Id") == ident

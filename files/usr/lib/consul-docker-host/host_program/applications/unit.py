@@ -9,7 +9,7 @@ import time
 import traceback
 from collections.abc import Iterator
 
-from host_program.applications import compose, left_data, progress, serving, traffic, variables
+from host_program.applications import compose, left_data, left_images, progress, serving, traffic, variables
 from host_program.applications.compose import StartError
 from host_program.applications.project import Application, Service
 from host_program.applications.update import Update
@@ -143,6 +143,7 @@ def _remove(application: Application) -> None:
         os.unlink(application.host.path(application.started))
         variables.remove_copy(application.host.path(application.directory))
         say(f"{application.name} is removed; its volumes and {application.directory} stay")
+        left_images.remove(application)
 
 
 def _end(application: Application, command: str) -> None:

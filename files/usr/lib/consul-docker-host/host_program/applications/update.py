@@ -12,6 +12,7 @@ from host_program.applications import (
     directory,
     labels,
     left_data,
+    left_images,
     memory,
     mounts,
     old_images,
@@ -80,6 +81,7 @@ class Update:
         self._note_ended_jobs()
         old_images.remove(self.application, self.memory)
         memory.write(self.application, self.memory)
+        left_images.remove(self.application)
 
     def _pull_images(self) -> None:
         self._images, self._stale_images = compose.pull_images(self.application, self.preview, self.config)

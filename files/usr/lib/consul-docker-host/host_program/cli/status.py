@@ -27,7 +27,7 @@ MEMBERS_SHOWN = 10
 ALIVE, FAILED = 1, 4
 MEMBER_STATES = {1: "alive", 2: "leaving", 3: "left", 4: "failed"}
 # The items of `check` that are always shown, and those that are shown only with a fault.
-SHOWN, SHOWN_WITH_FAULT = ("servers", "certificates", "backup"), ("consul", "joined", "maintenance")
+SHOWN, SHOWN_WITH_FAULT = ("servers", "certificates", "backup"), ("disk", "consul", "joined", "maintenance")
 Rows = Iterator[tuple[str, str]]
 
 

@@ -2,6 +2,7 @@
 
 NAMES = (
     "settings",
+    "disk",
     "link",
     "address",
     "guard",

@@ -9,6 +9,7 @@ from host_program.applications.project import Difference
 from host_program.consul import access
 from host_program.consul.config import effective, endpoints
 from host_program.consul.rendering import upstream_fallback
+from host_program.consul.stored import data
 from host_program.firewall.trace.result import Firewall
 from host_program.health.probes import (
     applications,
@@ -16,6 +17,7 @@ from host_program.health.probes import (
     cache,
     certificates,
     consul,
+    disk,
     docker,
     join,
     journal,
@@ -35,6 +37,7 @@ from host_program.health.probes.applications import Seen
 from host_program.health.probes.cache import Cache
 from host_program.health.probes.certificates import Certificate
 from host_program.health.probes.consul import Consul
+from host_program.health.probes.disk import FullDisk
 from host_program.health.probes.docker import Docker
 from host_program.health.probes.names import Dnsmasq, Resolver, Upstreams
 from host_program.health.probes.network import Guard, Network
@@ -94,6 +97,7 @@ class Facts(NamedTuple):
     outage: Outage | None = None
     cache: Cache = Cache()
     left_data: tuple[Difference, ...] = ()
+    full_disks: tuple[FullDisk, ...] = ()
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -207,6 +211,7 @@ def gather(host: Host) -> Facts:
         outage=outage_future.get(),
         cache=cache_future.get(),
         left_data=applications.look_at_left_data(host, is_root=is_root),
+        full_disks=disk.look(host, engine.engine, data.directory(host, config)),
     )
 
 

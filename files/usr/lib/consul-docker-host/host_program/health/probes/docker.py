@@ -58,6 +58,8 @@ class Engine(NamedTuple):
     version: str = ""
     firewall: str = ""
     is_podman: bool = False
+    data_root: str = ""
+    has_containerd_store: bool = False
 
     @property
     def number(self) -> tuple[int, ...]:
@@ -195,7 +197,13 @@ def _describe(host: Host) -> Engine:
         return Engine()
     firewall = info.get("FirewallBackend")
     driver = firewall.get("Driver") if isinstance(firewall, dict) else ""
-    return Engine(str(info.get("ServerVersion") or ""), str(driver or ""), "BuildahVersion" in info)
+    return Engine(
+        version=str(info.get("ServerVersion") or ""),
+        firewall=str(driver or ""),
+        is_podman="BuildahVersion" in info,
+        data_root=str(info.get("DockerRootDir") or ""),
+        has_containerd_store="io.containerd.snapshotter" in str(info.get("DriverStatus")),
+    )
 
 
 def _describe_podman(host: Host) -> Engine:
