@@ -152,7 +152,7 @@ def registry_logins(logins: Mapping[str, Mapping[str, Any]], family: str) -> ope
     answer = known(OtherLogins, _stdin=auths_of(logins))
     if not answer:
         # The package needs Python as well, but starts the applications as soon as it is installed.
-        yield operations.run_script("install.sh", family, "python3", _timeout=operations.INSTALL_SECONDS)
+        yield operations.installing(family, "python3")
     if answer != ["asked"]:
         operations.note_difference("registry logins", *(answer[1:] or logins))
         yield operations.run_script("logins.py", "write", _stdin=auths_of(logins))

@@ -59,6 +59,8 @@ CACHE = f"/var/cache/{NAME}"
 SPARE_KIB = 64
 # Not a key of an inventory: `cdh deploy` adds the path of the package that it has uploaded before the first wave.
 UPLOADED = "consul_docker_host_uploaded"
+# Nor this: the packages of the container engine or of Consul whose removal --allow accepts.
+MAY_REMOVE = "consul_docker_host_may_remove"
 OWN_KEYS = frozenset((*SETTINGS.values(), *SECRETS.values()))
 BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy", "# END deploy"
 INSTALL_SECONDS = 900
@@ -158,6 +160,13 @@ def run_script(name: str, *arguments: str, **options: Any) -> StringCommand:
     return StringCommand(script.command(name, *arguments), **options)
 
 
+def installing(family: str, *arguments: str) -> StringCommand:
+    """Return the command that installs packages, unless that removes the container engine or Consul without --allow."""
+    allowed = host.data.get(MAY_REMOVE)
+    option = [f"--may-remove={','.join(allowed)}"] if allowed else []
+    return run_script("install.sh", family, *option, *arguments, _timeout=INSTALL_SECONDS)
+
+
 def install_command(family: str, targets: Iterable[str]) -> str:
     """Return the command that installs exactly these packages (deprecated)."""
     warn_deprecated("operations.install_command", 'script.command("install.sh", family, *targets)')
@@ -246,7 +255,7 @@ def _note_missing(family: str, extra: tuple[str, ...]) -> list[str]:
 def installing_missing(family: str, extra: tuple[str, ...]) -> Commands:
     """Yield the command that installs the extra packages that the host lacks."""
     if missing := _note_missing(family, extra):
-        yield run_script("install.sh", family, *missing, _timeout=INSTALL_SECONDS)
+        yield installing(family, *missing)
 
 
 def installing_file(package: str, family: str, extra: tuple[str, ...] = (), options: tuple[str, ...] = ()) -> Commands:
@@ -257,7 +266,7 @@ def installing_file(package: str, family: str, extra: tuple[str, ...] = (), opti
         yield run_script("free-space.sh", CACHE, str(Path(package).stat().st_size // 1024 + SPARE_KIB))
         yield FileUploadCommand(package, target)
     yield run_script("received.sh", target, digest)
-    yield run_script("install.sh", family, *options, target, *extra, _timeout=INSTALL_SECONDS)
+    yield installing(family, *options, target, *extra)
     yield StringCommand("rm", "-f", target)
 
 
@@ -286,7 +295,7 @@ def install_consul(source: str, manager: str = "") -> Commands:
         yield from installing_file(source, have.family, options=options)
     else:
         name = exact_name(have.family, "consul", wanted)
-        yield run_script("install.sh", have.family, *options, name, _timeout=INSTALL_SECONDS)
+        yield installing(have.family, *options, name)
 
 
 def exact_name(family: str, package: str, version: str) -> str:
@@ -323,11 +332,11 @@ def install_version(version: str, extra: tuple[str, ...] = (), manager: str = ""
         if not digest:
             host.noop(f"{package_name} {version} is installed; it cannot be downloaded to compare its content")
         elif has_other_content(have, digest, package_name):
-            yield run_script("install.sh", have.family, "--reinstall", name, _timeout=INSTALL_SECONDS)
+            yield installing(have.family, "--reinstall", name)
         return
     note_new_version(have, version, package_name)
     _note_missing(have.family, extra)
-    yield run_script("install.sh", have.family, name, *extra, _timeout=INSTALL_SECONDS)
+    yield installing(have.family, name, *extra)
 
 
 @operation()

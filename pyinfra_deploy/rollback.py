@@ -66,4 +66,4 @@ def install_kept(release: Release, manager: str) -> operations.Commands:
     if release.file:
         target = f"{DIRECTORY}/{release.file}"
         yield operations.run_script("received.sh", target, release.file.partition(".")[0])
-    yield operations.run_script("install.sh", have.family, *options, target, _timeout=operations.INSTALL_SECONDS)
+    yield operations.installing(have.family, *options, target)

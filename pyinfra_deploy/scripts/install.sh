@@ -1,13 +1,62 @@
 #!/bin/sh
-# install.sh FAMILY [--reinstall] [OPTION...] TARGET...: installs exactly these packages, newer or
-# older ones; the package lists are refreshed only if they are not sufficient.
+# install.sh FAMILY [--may-remove=NAME,...] [--reinstall] [OPTION...] TARGET...: installs exactly
+# these packages, newer or older ones; the package lists are refreshed only if they are not
+# sufficient. It removes no package of the container engine or of Consul but those of --may-remove.
 . ./managers.sh
+. ./relations.sh
+. ./simulate.sh
+
+# Most installations remove nothing, and apt needs no simulation to ensure that.
+install_by_apt() {
+    expected='E: Packages need to be removed but remove is disabled.'
+    run_apt --no-remove install --allow-downgrades "$@" && return
+    failure=$?
+    case $errors in *'remove is disabled'*) ;; *) return $failure ;; esac
+    simulate install "$@" || return
+    refuse_removals "$allowed"
+    run_apt install --allow-downgrades "$@"
+}
+
+install_by_zypper() {
+    if ! $routine; then
+        simulate install $force "$@" || return
+        refuse_removals "$allowed"
+    fi
+    # As with dnf, only a package that is given as a file needs no signature.
+    run_zypper install --allow-unsigned-rpm --oldpackage $force "$@"
+}
+
+install_by_dnf() {
+    expected='Operation aborted.'
+    if ! $routine; then
+        simulate $action "$@" || return
+        refuse_removals "$allowed"
+    fi
+    run_dnf $action "$@"
+}
 
 family=$1
 shift
+allowed=
+case $1 in --may-remove=*)
+    allowed=${1#*=}
+    shift
+    ;;
+esac
+routine=false
+if is_routine "$@"; then
+    routine=true
+    # The package manager would upgrade the other targets, which nobody has simulated.
+    for target; do
+        shift
+        case $target in -* | /*) set -- "$@" "$target" ;; esac
+    done
+fi
+scratch=$(mktemp -d) || exit
+trap 'rm -r "$scratch"' EXIT
+
 if [ "$family" != rpm ]; then
-    set -- install --allow-downgrades "$@"
-    run_apt "$@" || { unlocked apt-get update && run_apt "$@"; }
+    install_by_apt "$@" || { unlocked apt-get update && install_by_apt "$@"; }
     exit
 fi
 action=install
@@ -18,12 +67,14 @@ if [ "$1" = --reinstall ]; then
     shift
 fi
 if is_zypper; then
-    # As with dnf, only a package that is given as a file needs no signature.
-    set -- install --allow-unsigned-rpm --oldpackage $force "$@"
-    run_zypper "$@" && exit
+    install_by_zypper "$@" && exit
     # It also fails for a repository that the packages do not need.
     refresh_zypper
-    run_zypper "$@"
+    install_by_zypper "$@"
 else
-    run_dnf $action "$@" || run_dnf --refresh $action "$@"
+    # The simulation answers no to every question, also to that for a new repository's key.
+    $routine || run_dnf makecache
+    install_by_dnf "$@" && exit
+    run_dnf --refresh makecache
+    install_by_dnf "$@"
 fi

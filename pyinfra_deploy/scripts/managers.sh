@@ -8,6 +8,8 @@ ARCHIVE_KEY=/etc/pki/rpm-gpg/RPM-GPG-KEY-consul-docker-host
 LOCKED='locked by [^ ]+ process|Could not get lock|already locked by|Another transaction is in'
 LOCKED="$LOCKED|System management is locked|transaction lock on .*temporarily unavailable"
 deadline=
+# A message that the script provokes by intent, and that would mislead in a report.
+expected=
 
 # unlocked COMMAND...: repeat the command while it fails at a lock, and end the script after
 # LOCK_SECONDS of that. dpkg has no option to wait, and that of apt covers only dpkg's locks.
@@ -16,7 +18,7 @@ unlocked() {
         { errors=$(LC_ALL=C "$@" 2>&1 >&3 3>&-); } 3>&1
         code=$?
         if [ $code -eq 0 ] || ! printf '%s\n' "$errors" | grep -qE "$LOCKED"; then
-            [ -z "$errors" ] || printf '%s\n' "$errors" >&2
+            [ -z "$errors" ] || printf '%s\n' "$errors" | grep -vxF "$expected" >&2 || :
             return $code
         fi
         deadline=${deadline:-$(($(date +%s) + LOCK_SECONDS))}

@@ -42,7 +42,7 @@ def test_every_script_is_one_of_sh_or_python() -> None:
 def test_an_argument_reaches_its_script_as_it_is(tmp_path: Path) -> None:
     logging(tmp_path, "dnf")
     assert on_host(tmp_path, "install.sh", "rpm", HARSH).returncode == 0
-    assert log_of(tmp_path) == [f"dnf --assumeyes --setopt=exit_on_lock=True install {HARSH}"]
+    assert log_of(tmp_path)[-1] == f"dnf --assumeyes --setopt=exit_on_lock=True install {HARSH}"
     assert not (tmp_path / "ran").exists()
 
 
@@ -65,7 +65,7 @@ def test_an_install_that_never_succeeds_fails(tmp_path: Path) -> None:
     assert on_host(tmp_path, "install.sh", "deb", "a=1").returncode == 100
     logging(tmp_path, "dnf", "exit 1")
     assert on_host(tmp_path, "install.sh", "rpm", "a-1").returncode == 1
-    assert log_of(tmp_path)[-1] == "dnf --assumeyes --setopt=exit_on_lock=True --refresh install a-1"
+    assert log_of(tmp_path)[-2] == "dnf --assumeyes --setopt=exit_on_lock=True --refresh makecache"
 
 
 @pytest.mark.parametrize(

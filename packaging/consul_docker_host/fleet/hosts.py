@@ -64,6 +64,14 @@ class PackageChange:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class RemovedPackage:
+    """A package that an installation removes; ``programs`` are those of a container engine or Consul that it owns."""
+
+    name: str
+    programs: Names = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Observed:
     """The state of a host, and what a deploy would change there; each mapping is by application."""
 
@@ -80,6 +88,8 @@ class Observed:
     lacking: Names = ()  # a line for each application that would lack a variable
     packages: tuple[PackageChange, ...] = ()
     needs: Needs = field(default_factory=Needs)
+    removes: tuple[RemovedPackage, ...] = ()
+    unsimulated: Names = ()  # the packages of which it is unknown what their installation removes
     keeps_programs: bool = False  # Consul, dnsmasq and the registrar keep running
     keeps_settings: bool = False  # no host setting changes but the choice of applications
     keeps_consul: bool = False  # nothing that is known to change restarts Consul

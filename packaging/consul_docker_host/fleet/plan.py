@@ -8,10 +8,10 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from consul_docker_host.fleet.fleet_warnings import FleetWarning
-from consul_docker_host.fleet.hosts import Fleet, Names, PackageChange
+from consul_docker_host.fleet.hosts import Fleet, Names, PackageChange, RemovedPackage
 from consul_docker_host.fleet.outcome import State, bad_names
 from consul_docker_host.fleet.quorum import FEWEST, leaderless_servers, quorum_of, why_none_to_spare
-from consul_docker_host.fleet.risks import Risk, Verdict, data_on, listed, risks_of
+from consul_docker_host.fleet.risks import Risk, Verdict, data_on, grouped, listed, risks_of
 from consul_docker_host.fleet.schedule import Wave, after, gets_only_release, removal_waves, waves_of
 from pyinfra_deploy import consul
 from pyinfra_deploy.additions import Addition
@@ -57,6 +57,7 @@ class HostChange:
     applications: tuple[ApplicationChange, ...]
     is_quiet: bool
     additions: tuple[Addition, ...] = ()
+    removes: tuple[RemovedPackage, ...] = ()
 
 
 class Refusal(NamedTuple):
@@ -196,6 +197,7 @@ def change_of(fleet: Fleet, host: str, staying: Collection[str]) -> HostChange:
         steps=fleet.steps(host),
         differences=seen.compared.differences,
         packages=seen.packages,
+        removes=seen.removes,
         applications=tuple(applications),
         is_quiet=fleet.is_quiet(host),
         additions=seen.needs.additions,
@@ -208,6 +210,12 @@ def unknown_things(fleet: Fleet) -> Iterator[str]:
         silent = [host for host in hosts if host in fleet.observed and not fleet.observed[host].is_known]
         if silent and any(map(fleet.affected, hosts)):
             yield f"which applications and data are on {listed(silent)}, because there was no answer"
+    for targets, names in grouped((fleet.observed[host].unsimulated, host) for host in fleet.changing):
+        if targets:
+            yield (
+                f"which packages the installation of {', '.join(targets)} removes on {listed(names)}, because the"
+                " package manager cannot resolve it with the repositories that it has now"
+            )
     unread = [host for host in fleet.changing if INSTALL in fleet.steps(host) and fleet.observed[host].restarts is None]
     if hosts_with_applications := [host for host in unread if fleet.running(host) or fleet.wanted(host)]:
         package = "former" if fleet.is_rollback else "new"

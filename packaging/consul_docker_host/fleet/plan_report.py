@@ -27,6 +27,8 @@ def plan_lines(plan: Plan) -> Iterator[str]:
 def change_lines(change: HostChange) -> Iterator[str]:
     """Yield what changes on a host; its steps are named only if nothing else describes them."""
     yield from change.differences
+    if change.removes:
+        yield f"removed packages: {', '.join(each.name for each in change.removes)}"
     yield from map(application_line, change.applications)
     if not change.differences and not change.applications:
         yield ", ".join(change.steps)

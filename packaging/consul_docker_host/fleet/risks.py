@@ -32,10 +32,11 @@ class Code(StrEnum):
     DOWNGRADE = "downgrade"
     LAST_INSTANCE = "last-instance"
     OTHER_PACKAGE = "other-package"
+    PROGRAM_REMOVED = "program-removed"
 
 
 # No script relies on these by intent, so they stop a deploy also without cdh_protect.
-ALWAYS_REFUSED = (Code.DATA_LEFT_BEHIND, Code.OUTDATED_DATA, Code.SECRET_EMPTIED)
+ALWAYS_REFUSED = (Code.DATA_LEFT_BEHIND, Code.OUTDATED_DATA, Code.SECRET_EMPTIED, Code.PROGRAM_REMOVED)
 
 
 class Verdict(StrEnum):
@@ -78,6 +79,7 @@ def risks_of(fleet: Fleet, waves: Sequence[Wave]) -> Iterator[Risk]:
     if not fleet.is_rollback:
         yield from downgrades(fleet)
     yield from removed_by_other_package(fleet)
+    yield from _removed_programs(fleet)
     yield from last_instances(fleet, waves)
 
 
@@ -206,6 +208,27 @@ def removed_by_other_package(fleet: Fleet) -> Iterator[Risk]:
                 text=f"{name} would replace the package {replaced} on {listed(losing)}, and remove its {names}",
                 remedy="put all applications of a host into one project",
             )
+
+
+def _removed_programs(fleet: Fleet) -> Iterator[Risk]:
+    """Yield a risk for each package of the container engine or of Consul that an installation would remove."""
+    found = ((each, host) for host in fleet.changing for each in fleet.observed[host].removes if each.programs)
+    remedy = "take the package that conflicts with it out of cdh_extra_packages, cdh_consul or package.depends"
+    for package, hosts in grouped(found):
+        programs = ", ".join(package.programs)
+        yield Risk(
+            code=Code.PROGRAM_REMOVED,
+            subject=package.name,
+            hosts=hosts,
+            text=f"the installation would remove the package {package.name}, with its {programs}, from {listed(hosts)}",
+            remedy="choose another version with --to" if fleet.is_rollback else remedy,
+        )
+
+
+def removable_packages(allowed: Collection[str]) -> Names:
+    """Return the packages whose removal these names of --allow accept, also if the plan has not foreseen it."""
+    names = (each.removesuffix(f":{Code.PROGRAM_REMOVED}") for each in allowed)
+    return tuple(name for name in names if ":" not in name)
 
 
 def last_instances(fleet: Fleet, waves: Sequence[Wave]) -> Iterator[Risk]:

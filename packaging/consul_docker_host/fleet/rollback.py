@@ -13,6 +13,7 @@ from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.fleet import former_release
+from consul_docker_host.fleet.host_removals import with_rollback_removals
 from consul_docker_host.fleet.host_state import HostState, chosen_applications
 from consul_docker_host.fleet.hosts import Observed, PackageChange
 from consul_docker_host.fleet.kept_package import KEPT_PACKAGE, add_kept_packages
@@ -203,7 +204,8 @@ class Rollback(Rollout):
         if files is not None:
             # After half an installation, the containers may be those of either version.
             seen = replace(seen, restarts=seen.started if history.partial else state.restarts(files))
-        return self._with_former_applications(replace(seen, keeps_consul=state.keeps_consul(files)))
+        seen = replace(seen, keeps_consul=state.keeps_consul(files))
+        return self._with_former_applications(with_rollback_removals(seen, state, wanted))
 
     def _with_former_applications(self, seen: Observed) -> Observed:
         way = next((each for each in self._ways if current.name in each.selections), None)

@@ -14,6 +14,7 @@ from typing import Any
 
 from consul_docker_host.fleet.cluster import NoTokenError, invited
 from consul_docker_host.fleet.fleet_warnings import differing_versions, found_versions, planned_versions, warning_lines
+from consul_docker_host.fleet.host_removals import with_deploy_removals
 from consul_docker_host.fleet.host_state import HostState
 from consul_docker_host.fleet.hosts import Fleet, Observed, target_of
 from consul_docker_host.fleet.members import inventory_warnings
@@ -27,7 +28,7 @@ from consul_docker_host.fleet.quorum import View, view_of
 from consul_docker_host.fleet.quorum import leaderless_servers as leaderless_servers  # noqa: PLC0414 - exported
 from consul_docker_host.fleet.quorum import quorum_of as quorum_of  # noqa: PLC0414 - exported
 from consul_docker_host.fleet.removal_plan import plan_with_risks, to_observe
-from consul_docker_host.fleet.risks import Risk, Verdict, last_instances
+from consul_docker_host.fleet.risks import Risk, Verdict, last_instances, removable_packages
 from consul_docker_host.fleet.schedule import Kind, Wave, after, count_of, removal_waves, waves_of
 from consul_docker_host.fleet.server_watch import ServerWatch
 from consul_docker_host.fleet.server_watch import servers_to_ask as servers_to_ask  # noqa: PLC0414 - exported
@@ -38,7 +39,7 @@ from consul_docker_host.fleet.witness import confirmed
 from pyinfra_deploy.cluster import JOIN
 from pyinfra_deploy.data import APPLICATIONS
 from pyinfra_deploy.host import APPLY, INSTALL
-from pyinfra_deploy.operations import UPLOADED
+from pyinfra_deploy.operations import MAY_REMOVE, UPLOADED
 
 QUORUM_SECONDS = 90.0
 # For so long the servers' views are as good as new ones, unless a host has been changed.
@@ -144,7 +145,8 @@ class Rollout:
 
     def read_state(self) -> Observed:
         """Return the state of the host whose steps have just been compared."""
-        return HostState(is_chosen=True).with_changes()
+        state = HostState(is_chosen=True)
+        return with_deploy_removals(state.with_changes(), state)
 
     def compare(self) -> None:
         """Observe the hosts, and record those that need nothing or cannot be changed."""
@@ -280,6 +282,7 @@ class Rollout:
     def change(self, chosen: Hosts) -> list[Outcome]:
         """Run the steps on these hosts, and let other members confirm that they are in the cluster."""
         self.fresh_until = 0.0
+        chosen = {name: {**data, MAY_REMOVE: removable_packages(self.allowed)} for name, data in chosen.items()}
         joining = {name: data for name, data in chosen.items() if JOIN in self.planned.get(name, ())}
         with invited(joining, self.secure_servers, self.say) as with_tokens:
             outcomes = run_steps(

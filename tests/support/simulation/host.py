@@ -50,6 +50,8 @@ class Host:
     errors: dict[str, str] = field(default_factory=dict)  # why the unit has not replaced the containers
     volumes: dict[str, int] = field(default_factory=dict)  # the generation of the data; a copy has the same
     written: dict[str, int] = field(default_factory=dict)  # the last generation that was written here
+    # Other installed packages, each with a part of the target that removes it, and then its guarded programs.
+    conflicting: dict[str, tuple[str, ...]] = field(default_factory=dict)
     gone_images: set[str] = field(default_factory=set)
     disturbed: set[str] = field(default_factory=set)  # what has started or stopped in the present moment
 
@@ -63,6 +65,9 @@ class Host:
 
     def copy(self) -> Host:
         return Host(**{key: each.copy() if isinstance(each, dict | set) else each for key, each in vars(self).items()})
+
+    def conflicts_with(self, arguments: tuple[str, ...]) -> dict[str, list[str]]:
+        return {name: programs for name, (part, *programs) in self.conflicting.items() if part in " ".join(arguments)}
 
     def read(self, path: str) -> str:
         return self.files.get(path, b"").decode()

@@ -174,8 +174,21 @@ class Scripts:
     def available_sh(self, _family, package):
         raise ScriptError(f"no repository of this host has the extra package {package}")
 
+    def removals_sh(self, _family, *targets):
+        conflicts = self.host.conflicts_with(targets)
+        return [" ".join(("removes", name, *programs)) for name, programs in conflicts.items()]
+
+    def _remove_conflicting(self, arguments):
+        allowed = arguments[0].partition("--may-remove=")[2].split(",")
+        conflicts = self.host.conflicts_with(arguments)
+        if any(programs and name not in allowed for name, programs in conflicts.items()):
+            raise ScriptError("not installed, because that would remove the container engine or Consul")
+        for name in conflicts:
+            del self.host.conflicting[name]
+
     def install_sh(self, _family, *arguments):
         host = self.host
+        self._remove_conflicting(arguments)
         content = self._content(arguments[-1])
         host.configure_pending()
         if "/consul_" in arguments[-1]:
