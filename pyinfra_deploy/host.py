@@ -43,7 +43,7 @@ from pyinfra_deploy.facts import (
     PlacedFiles,
     RunsServer,
 )
-from pyinfra_deploy.program_facts import FoundPrograms, installs_missing, needs_of
+from pyinfra_deploy.program_facts import FoundPrograms, installs_missing, needs_of, spares_compose
 from pyinfra_deploy.project import ProjectError, read_project
 from pyinfra_deploy.repository import CHANNELS, KEY_FILES, NAME, channels, source_file, source_files, source_text
 
@@ -206,11 +206,18 @@ def install(data: dict[str, Any]) -> OperationMeta:
     # Steps may branch on this fact, because a host's package manager never changes.
     have = operations.installed(manager, name)
     family = have.family
+    options = ("--without-compose",) if spares_compose(data) else ()
     if not data["cdh_repository_url"]:
         package = operations.local_package(data["cdh_packages"], family, name)
         version = operations.package_version(package, family, name)
         return operations.install_local(
-            package=str(package), version=version, extra=extra, manager=manager, package_name=name, name=INSTALL
+            package=str(package),
+            version=version,
+            extra=extra,
+            manager=manager,
+            package_name=name,
+            options=options,
+            name=INSTALL,
         )
     key = Path(data["cdh_repository_key"]).read_text(encoding="utf-8")
     operations.text_file(path=KEY_FILES[family], text=key, name="Trust the archive's key")
@@ -222,7 +229,7 @@ def install(data: dict[str, Any]) -> OperationMeta:
     left = tuple(path for channel, path in paths.items() if channel not in wanted)
     operations.absent(paths=left, name="Remove channels that are no longer named")
     return operations.install_version(
-        version=data["cdh_version"], extra=extra, manager=manager, package_name=name, name=INSTALL
+        version=data["cdh_version"], extra=extra, manager=manager, package_name=name, options=options, name=INSTALL
     )
 
 

@@ -211,7 +211,12 @@ def local_package(folder: str, family: str, package_name: str = NAME) -> Path:
 
 @operation()
 def install_local(
-    package: str, version: str, extra: tuple[str, ...] = (), manager: str = "", package_name: str = NAME
+    package: str,
+    version: str,
+    extra: tuple[str, ...] = (),
+    manager: str = "",
+    package_name: str = NAME,
+    options: tuple[str, ...] = (),
 ) -> Commands:
     """Install exactly this package file, with its dependencies."""
     have = installed(manager, package_name)
@@ -222,7 +227,7 @@ def install_local(
         return
     note_new_version(have, version, package_name)
     _note_missing(have.family, extra)
-    yield from installing_file(package, have.family, extra)
+    yield from installing_file(package, have.family, extra, options)
 
 
 def note_new_version(have: Installed, version: str, package_name: str) -> None:
@@ -320,7 +325,13 @@ def is_version(have: Installed, version: str) -> bool:
 
 
 @operation()
-def install_version(version: str, extra: tuple[str, ...] = (), manager: str = "", package_name: str = NAME) -> Commands:
+def install_version(
+    version: str,
+    extra: tuple[str, ...] = (),
+    manager: str = "",
+    package_name: str = NAME,
+    options: tuple[str, ...] = (),
+) -> Commands:
     """Install exactly this version from the repository."""
     have = installed(manager, package_name)
     name = exact_name(have.family, package_name, version)
@@ -336,7 +347,7 @@ def install_version(version: str, extra: tuple[str, ...] = (), manager: str = ""
         return
     note_new_version(have, version, package_name)
     _note_missing(have.family, extra)
-    yield installing(have.family, name, *extra)
+    yield installing(have.family, *options, name, *extra)
 
 
 @operation()

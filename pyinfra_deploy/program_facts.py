@@ -72,6 +72,12 @@ def needs_of(data: Mapping[str, Any], family: str) -> Needs:
     return Needs(additions=(*own, *more.additions), obstacles=more.obstacles)
 
 
+def spares_compose(data: Mapping[str, Any]) -> bool:
+    """Return whether the current host is not to get Compose, although a package with applications recommends it."""
+    is_named = any("compose" in str(name) for name in data["cdh_extra_packages"])
+    return installs_missing(data) and not is_named and not _has_applications(data)
+
+
 def consul_source(data: Mapping[str, Any], family: str) -> tuple[str, str, str]:
     """Return the URL of Consul's repository, the version to take from it, and the fingerprints of its keys."""
     project: Project = data.get(PROJECT) or read_project(None)

@@ -2,6 +2,7 @@
 # install.sh FAMILY [--may-remove=NAME,...] [--reinstall] [OPTION...] TARGET...: installs exactly
 # these packages, newer or older ones; the package lists are refreshed only if they are not
 # sufficient. It removes no package of the container engine or of Consul but those of --may-remove.
+# With the option --without-compose, apt and dnf leave out the Compose that a package recommends.
 . ./managers.sh
 . ./relations.sh
 . ./simulate.sh
@@ -52,6 +53,16 @@ if is_routine "$@"; then
         case $target in -* | /*) set -- "$@" "$target" ;; esac
     done
 fi
+for argument; do
+    shift
+    if [ "$argument" != --without-compose ]; then
+        set -- "$@" "$argument"
+    elif [ "$family" != rpm ]; then
+        set -- "$@" '?and(?not(?installed),?name(^docker-compose))-'
+    elif ! is_zypper; then
+        set -- "$@" '--setopt=exclude_from_weak=docker-compose*'
+    fi
+done
 scratch=$(mktemp -d) || exit
 trap 'rm -r "$scratch"' EXIT
 

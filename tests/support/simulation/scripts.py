@@ -197,6 +197,8 @@ class Scripts:
             self.cluster.elect(resigning=host)
             return
         host.build = self.world.builds[content]
+        if host.shipped and "--without-compose" not in arguments:
+            host.programs.add("compose")
         host.installed_at = int(self.world.now)
         host.is_partial = True
         self.world.trace.step(host, "postinst")
