@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from contextlib import contextmanager
 
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import Recipe, base_image, temporary_container
 from tests.support.containers.application import DEBIAN
+from tests.support.first_boot.registry import write_image
 
 REGISTRY = "registry.example.com"
 PARTS = Recipe(
@@ -112,3 +114,10 @@ def load(registry, tag, *hosts):
         host.run(
             ["docker", "import", *(f"--change={each}" for each in changes), "/var/tmp/image.tar", tag], seconds=120
         )
+
+
+def publish(registry, tag, host, www):
+    """Put a stand-in that a host has loaded into the documents of the web server that stands in for Docker Hub."""
+    config = json.loads(host.output(["docker", "inspect", "--format", "{{json .Config}}", tag]))
+    root = registry.output_bytes(f"cat /srv/{tag.partition(':')[0]}.tar")
+    write_image(www, f"library/{tag}", root, config)

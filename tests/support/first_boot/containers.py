@@ -47,7 +47,8 @@ def cloud_image(bases: Bases) -> str:
         )
 
     if bases.distribution.family is Family.DEB:
-        image = after(bases.host("cloud-init"), "fresh", script("container.sh"), script("cloud_image.sh"))
+        names = ("container.sh", "local_archive.sh", "cloud_image.sh")
+        image = after(bases.host("cloud-init"), "fresh", *map(script, names))
     else:
         image = after(after(bases.host(), "cloud", DEBIANS_PROGRAMS), "fresh", script("fedora.sh"))
     return with_engine(bases.client, image)

@@ -20,6 +20,7 @@ from tests.support.first_boot.seed import seed, trusting
 from tests.support.machines.disk import BOOT_HOOKS, CACHE_SECTION, LEFT_OUT, UNPACK, Disk, write_image
 from tests.support.machines.guest import ONE_PROCESSOR, Plan
 
+SCRIPTS = ("local_archive.sh", "cloud_image.sh")
 HERE = Path(__file__).parent
 SYSTEM = (
     *("systemd-sysv", "dbus", "udev", "kmod", "iproute2", "procps", "netbase", "curl", "ca-certificates", "apparmor"),
@@ -39,7 +40,7 @@ def disk_command(suite: str, folder: Path) -> list[str]:
     """Return the argv that writes the root to ``folder``/root."""
     hooks = (
         f"copy-in {folder}/identity /etc/initramfs-tools/scripts/init-bottom",
-        f'chroot "$1" sh <{folder}/cloud_image.sh',
+        *(f'chroot "$1" sh <{folder}/{script}' for script in SCRIPTS),
         'chroot "$1" systemctl enable systemd-networkd systemd-resolved',
         *BOOT_HOOKS,
     )
@@ -55,7 +56,8 @@ def disk_command(suite: str, folder: Path) -> list[str]:
 
 def cloud_disk_name(distribution: Distribution) -> str:
     """Return the name of the disk's directory in the cache."""
-    key = content_key([*disk_command(distribution.suite, Path()), UNPACK, (HERE / "cloud_image.sh").read_bytes()])
+    scripts = [(HERE / script).read_bytes() for script in SCRIPTS]
+    key = content_key([*disk_command(distribution.suite, Path()), UNPACK, *scripts])
     return f"{distribution.name}-cloud-{key[:12]}"
 
 
@@ -68,7 +70,8 @@ def cloud_disk(distribution: Distribution) -> Disk:
             folder = Path(name)
             (folder / "identity").write_text(UNPACK, encoding="ascii")
             (folder / "identity").chmod(0o755)
-            shutil.copy(HERE / "cloud_image.sh", folder)
+            for script in SCRIPTS:
+                shutil.copy(HERE / script, folder)
             run.run(disk_command(distribution.suite, folder), timeout=MMDEBSTRAP_SECONDS, env=run.network_environment())
             for pattern, target in (("vmlinuz-*", disk.kernel), ("initrd.img-*", disk.initrd)):
                 shutil.copyfile(min((folder / "root/boot").glob(pattern)), target)
