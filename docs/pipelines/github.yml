@@ -1,6 +1,7 @@
 # .github/workflows/cdh.yml: builds and tests your package; a tag such as v1.4.0 also publishes it as a release.
 # For container images in a private registry, set the variables REGISTRY and REGISTRY_USER, and the secret REGISTRY_PASSWORD.
 # To deploy each tag, set the variable DEPLOY_INVENTORY, and the secrets DEPLOY_SSH_KEY and DEPLOY_SECRETS.
+# A hosted runner reaches private hosts only through a jump host or a VPN: see "Test and deploy from a pipeline" in the manual.
 name: cdh
 
 on:

@@ -3,6 +3,7 @@
 # For a weekly run, add a schedule under Build > Pipeline schedules; this file cannot have one.
 # For container images in a private registry, set the variable DOCKER_AUTH_CONFIG to the text of Docker's config.json.
 # To deploy each tag, set the variables DEPLOY_INVENTORY, DEPLOY_SSH_KEY and DEPLOY_SECRETS.
+# A hosted runner reaches private hosts only through a jump host or a VPN: see "Test and deploy from a pipeline" in the manual.
 stages:
   - package
   - publish

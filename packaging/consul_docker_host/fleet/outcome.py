@@ -29,16 +29,27 @@ KEY_REMEDY = "set cdh_repository_key to the key of the archive at cdh_repository
 SUDO = 'set ssh_user = "root", or _sudo = True with a sudo that asks for no password'
 UNKNOWN_KEY = (
     "compare it with ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub on the host, then log in once with ssh; "
+    "if the project has its own known_hosts, also run ssh-keygen -F HOST >>known_hosts; "
     'or set ssh_strict_host_key_checking = "accept-new"'
 )
-CREDENTIALS = "set ssh_user, and ssh_key or ssh_password, to values that the host accepts"
+_UNKNOWN_JUMP_KEY = (
+    "compare it with ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub on the jump host, then log in there once with "
+    "ssh; for a pipeline, also run ssh-keygen -F JUMP_HOST >>known_hosts, and begin the file of ssh_config_file with "
+    '"UserKnownHostsFile known_hosts", because ssh_known_hosts_file does not apply to a jump host'
+)
+CREDENTIALS = (
+    "set ssh_user, and ssh_key or ssh_password, to values that the host accepts; "
+    "a jump host gets its user and key only from ssh_config and ssh-agent"
+)
 NO_ANSWER = "check that the host is up and that its ssh answers"
 LOST = "the connection was lost: rerun the deploy when the host is back"
 # A text in the reason -> the remedy; the first match counts. These are for a connection that could not be made.
 CONNECTING = (
     ("connection lost", LOST),
+    ("unknown host key of the jump host", _UNKNOWN_JUMP_KEY),
     ("unknown host key", UNKNOWN_KEY),
-    ("host key is known for", UNKNOWN_KEY),
+    # Only the ssh of a jump host refuses a key without a prompt: see openssh.settings_for.
+    ("host key is known for", _UNKNOWN_JUMP_KEY),
     ("sudo asks for a password", "run the deploy on a terminal, which asks once; or set _sudo_password, from a vault"),
     ("must have a tty", "add Defaults:USER !requiretty to the host's sudoers, with the user who logs in"),
     ("no root access", SUDO),

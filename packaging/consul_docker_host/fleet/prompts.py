@@ -72,7 +72,8 @@ class Prompts:
         """Return the answer to a prompt. A one-time code or a PIN is never repeated: that could lock a token."""
         if "(yes/no" in prompt:
             if key := NEW_KEY.search(prompt):
-                self.refusals.append(f"unknown host key of {key[1]}: {key[2]} {key[3]}")
+                owner = f"the jump host {key[1]}" if self._is_jump_host(key[1]) else key[1]
+                self.refusals.append(f"unknown host key of {owner}: {key[2]} {key[3]}")
             return "no"
         if PASSPHRASE.match(prompt):
             return str(self.data.get("ssh_key_password") or self.ask(prompt, kept_as=prompt))
@@ -81,6 +82,13 @@ class Prompts:
         if self.is_from_jump_host(prompt):
             return self.ask(prompt, kept_as=prompt)
         return str(self.data.get("ssh_password") or self.ask(prompt, kept_as=value_of(self.options, "user")))
+
+    def _is_jump_host(self, shown: str) -> bool:
+        """Return whether the host that ssh shows as "NAME (ADDRESS)" is one on the way."""
+        host = value_of(self.options, "hostname")
+        port = value_of(self.options, "port")
+        known_as = value_of(self.options, "hostkeyalias") or (host if port == "22" else f"[{host}]:{port}")
+        return is_proxied(self.options) and shown.partition(" ")[0] != known_as
 
     def is_from_jump_host(self, prompt: str) -> bool:
         """Return whether a host on the way asks, which must not get the password of the hosts behind it."""

@@ -61,9 +61,24 @@ def test_batch_mode_asks_nothing(asked):
 
 @pytest.mark.parametrize("words", ["is SHA256:ab+/9.", "is: SHA256:ab+/9"])
 def test_an_unknown_host_key_is_refused_without_asking(asked, words):
-    one = login()
+    one = login("web", port="22")
     prompt = (
         f"The authenticity of host 'web (10.0.0.1)' can't be established.\nED25519 key fingerprint {words}\n(yes/no)?"
     )
     assert (one.answer(prompt), asked) == ("no", [])
     assert one.refusals == ["unknown host key of web (10.0.0.1): ED25519 SHA256:ab+/9"]
+
+
+@pytest.mark.parametrize(
+    ("shown", "options", "is_jump_host"),
+    [
+        ("gate", {"port": "22"}, True),
+        ("[web]:2222", {"port": "22"}, True),
+        ("[web]:2222", {"port": "2222"}, False),
+        ("gold", {"port": "2222", "hostkeyalias": "gold"}, False),
+    ],
+)
+def test_the_unknown_key_of_a_jump_host_is_named_as_that(shown, options, is_jump_host):
+    one = login("web", **options)
+    one.answer(f"The authenticity of host '{shown} (10.0.0.1)'\nED25519 key fingerprint is SHA256:a\n(yes/no)?")
+    assert ("of the jump host" in one.refusals[0]) is is_jump_host
