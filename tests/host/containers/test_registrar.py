@@ -623,3 +623,16 @@ def test_the_end_of_an_outage_of_consul_is_noticed_the_sooner_the_shorter_it_was
         main.main(load_host(str(host.root)), [])
     assert sum(pauses) - outage <= delay
     assert len(pauses) < most_looks
+
+
+def test_metadata_that_an_earlier_release_has_published_is_removed_at_the_start(host, agent, monkeypatch):
+    Engine(monkeypatch, "web")
+    monkeypatch.setattr(engine, "inspect", lambda *_: {"web": container(SERVICE_CHECK_HEADER="login")})
+    look(host)
+    (ident,) = agent.services
+    agent.services[ident]["Meta"]["check_header"] = "login"
+
+    look(host)
+
+    assert "check_header" not in agent.services[ident]["Meta"]
+    assert agent.removed == []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import time
 from pathlib import Path
 from typing import Any
@@ -67,7 +68,61 @@ CREDENTIALS = [
     f"https://hooks.slack.com/services/T0/B0/{'a1' * 12}",
     f"$2y$10${'a1' * 12}",
     "aB3" * 11,
+    f"Basic {base64.b64encode(b'me:pw').decode()}",
+    f"bearer {'a1' * 8}",
+    f"Authorization: Token {'ab' * 8}",
+    f"X-Api-Key: {'a1' * 8}",
+    f"token={'a1' * 8}",
+    f'"password": "{HIDDEN}"',
+    f"curl -f -u me:{HIDDEN}",
+    f"eyJhbGciOiJub25lIn0.{HIDDEN}.",
+    f"$argon2id$v=19${'a1' * 8}",
 ]
+ORDINARY = [
+    *("Our Basic subscriptions", "uses Bearer authentication", "Authorization: Bearer <token>", "costs $6$ each"),
+    *("Authorization: Basic authentication", "token: required", '{"max_token": 10000000}', "keyJournal.v2.log"),
+    *("runs OAuth2AuthorizationServerApplication", f"https://docs.example/d/{'aB3' * 11}/edit?id={'aB3' * 11}"),
+    *(f"ssh-ed25519 AAAA{'aB3' * 11}", f"commit {'a1' * 20}", "secret=/run/secrets/db1", "secret: shop-tls-2027"),
+]
+
+
+@pytest.mark.parametrize("around", ['{"X": ["%s"]}', "first %s last", "a=b,c=%s"])
+@pytest.mark.parametrize("value", CREDENTIALS)
+def test_a_credential_is_recognised_anywhere_in_a_value(value, around):
+    assert meta(describe(container("SERVICE_NAME=site", f"SERVICE_BILLING={around % value}"), PLAIN)) == {}
+
+
+def test_a_credential_at_the_end_of_a_long_value_becomes_no_tag():
+    one = container(f"A={'a ' * 1100}{CREDENTIALS[0]}", labels={"SERVICE_TAGS": "{{index .Config.Env 0}}"})
+    assert describe(one, PLAIN).services[0].tags == ()
+
+
+@pytest.mark.parametrize("value", ORDINARY)
+def test_a_text_that_resembles_a_credential_is_published(value):
+    assert meta(describe(container("SERVICE_NAME=site", f"SERVICE_NOTE={value}"), PLAIN)) == {"note": value}
+
+
+@pytest.mark.parametrize("has_all_variables", [False, True])
+@pytest.mark.parametrize("key", ["80_CHECK_HEADER", "CHECK_BODY", "CHECKS_0", "HEALTHCHECK_LOGIN", "WEB_CHECK_HEADER"])
+def test_an_unknown_key_of_a_check_is_named_and_never_published(key, has_all_variables):
+    name = f"SERVICE_{key}"
+    for one in (container("SERVICE_NAME=site", f"{name}={HIDDEN}"), container(labels={name: HIDDEN})):
+        published = describe(one, PLAIN._replace(has_all_variables=has_all_variables))
+        (reason,) = published.reasons
+        assert reason.startswith(f"{name} is not a known key, and adds no check and no metadata")
+        assert HIDDEN not in repr(published)
+
+
+@pytest.mark.parametrize("key", ["CHECKOUT", "CHECKER_URL", "SPELL_CHECK", "PAYCHECK", "META_CHECK_HEADER"])
+def test_another_key_with_the_word_check_is_published(key):
+    assert meta(describe(container("SERVICE_NAME=site", f"SERVICE_{key}=a"), PLAIN)) == {key.lower(): "a"}
+
+
+def test_a_check_with_a_credential_runs_and_is_no_metadata():
+    one = container(f"SERVICE_CHECK_HTTP=/?token={HIDDEN}", f"SERVICE_CHECK_SCRIPT=curl -u me:{HIDDEN} localhost")
+    (service,) = describe(one, PLAIN).services
+    assert service.checks[0]["HTTP"].endswith(HIDDEN)
+    assert HIDDEN not in repr(service.meta)
 
 
 @pytest.mark.parametrize("value", CREDENTIALS)

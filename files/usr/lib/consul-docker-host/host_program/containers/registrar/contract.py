@@ -17,6 +17,7 @@ from host_program.containers.registrar.keys import (
     for_port,
     full_name,
     image_name,
+    is_private,
     read_labels,
     read_settings,
     unknown_checks,
@@ -368,7 +369,8 @@ def _meta(source: Source, own: dict[str, str], reasons: list[str]) -> dict[str, 
     """Return the metadata of a service, with the mark of its container."""
     labels = source.labels
     groups = {key: labels[name] for key, names in GROUPS.items() for name in names if labels.get(name)}
-    meta = {**groups, **{key: value for key, value in own.items() if key not in NOT_META}}
+    public = {key: value for key, value in own.items() if key not in NOT_META and not is_private(key, value)}
+    meta = {**groups, **public}
     wrong = {key for key, value in meta.items() if not is_meta(key, value)}
     reasons += [
         f"{full_name(key)} is not added: metadata needs a key of letters, digits, - and _ that does not begin with "

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import binascii
 import re
 from collections.abc import Iterable
 from typing import Any
@@ -27,11 +28,27 @@ SECRET_VALUE = re.compile(
     # The prefixes by which providers mark their keys.
     r"|\b([sr]k_(live|test)_|whsec_|sk-|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hv[sb]\.|hf_|npm_|pypi-|dckr_pat_"
     r"|SG\.|AIza|ya29\.|AGE-SECRET-KEY-)[\w.-]{16}|\b(AKIA|ASIA)[A-Z0-9]{16}\b"
+    # Within a text, a token or a hash needs more of its form, so that "uses Bearer authentication" is none.
+    r"|(?<![\w-])eyJ[\w-]{8,}\.[\w-]*\.|\$2[aby]\$\d\d\$|\$(6|apr1|argon2\w*)\$[\w./=]+\$"
+    r"|\b(?i:bearer) (?=[\w+/=.-]*([0-9]|[a-z][A-Z]))[\w+/=.-]{12}"
+    # A header, a field or an option whose name says what its value is.
+    r"|(?i:authorization\W{1,8}(bearer|token|apikey) (?!auth|token)[\w+/=.-]{8})"
+    r"|(?i:(token|api[_-]?key|secret|password)[\"']?[:=][ \"'\[]{0,4}(?=[a-z]*[0-9])(?=[0-9]*[a-z])[a-z0-9]{8})"
+    r"|(?i:password)\": ?\"[^\"]|\bcurl\b.{0,200} (-u|--user) ?[\"']?[\w.@-]+:[^\s$]"
 )
+_BASIC = re.compile(r"\b(?i:basic) +((?:[A-Za-z0-9+/]{4})+(?:[A-Za-z0-9+/]{2,3})?)")
+_LOGIN = re.compile(rb"[!-9;-~]{2,}:[^\x00-\x1f]*|:[!-~]{8,}")
 # A generated key mixes both cases with digits, which a commit or a checksum does not.
 GENERATED = re.compile(r"(?=[^_-]*[a-z])(?=[^_-]*[A-Z])(?=[^_-]*[0-9])[A-Za-z0-9+][A-Za-z0-9+/]{23,}=*")
 OF_CHECK = re.compile("check(?!out|sum|point)")
-# Only the beginning of a value is searched, because the author of an image chooses its length.
+# These are surely keys of a health check, which SERVICE_SPELL_CHECK and SERVICE_CHECKER_URL are not.
+_OF_HEALTH_CHECK = re.compile(
+    r"(^|health|https?|tcp|grpc|ttl|liveness|readiness)[_-]?checks?(?![a-z])|check[_-]?(header|body|http)"
+)
+_WORD = re.compile(r"[^\s\"',;()\[\]{}]+")
+# These parts have about two characters in a generated key, and more in a name such as OAuth2LoginService.
+_PART = re.compile("[A-Z]?[a-z]+|[A-Z]+|[0-9]+")
+# A value of this length is too long for metadata, so the rest of it need not be searched.
 SEARCHED = 2048
 SECRET = "may be a secret; to publish it, use a label or SERVICE_META_*"  # noqa: S105 - a message
 NOT_ASKED = "not metadata without a key such as SERVICE_NAME; set one, or use a label"
@@ -76,15 +93,37 @@ def bare(key: str) -> str:
 
 def is_secret(name: str, value: str) -> bool:
     """Return whether an environment variable looks like a secret."""
-    return bool(SECRET_NAME.search(name) or SECRET_VALUE.search(value[:SEARCHED]))
+    return bool(SECRET_NAME.search(name) or SECRET_VALUE.search(value) or _has_login(value))
+
+
+def _has_login(value: str) -> bool:
+    """Return whether the word "Basic" is followed by USER:PASSWORD in base64."""
+    return any(_LOGIN.fullmatch(binascii.a2b_base64(f"{each}==")) for each in _BASIC.findall(value))
+
+
+def _has_generated_key(value: str) -> bool:
+    """Return whether a value or one of its words is a generated key; an ID in a URL and ssh's public key are not."""
+    words = [re.sub(r"^[\w-]+[=:](?=\w)", "", word) for word in _WORD.findall(value)]
+    mixed = [word for word in words if GENERATED.fullmatch(word) and not word.startswith("AAAA")]
+    return bool(GENERATED.fullmatch(value)) or any(3 * len(_PART.findall(word)) > len(word) for word in mixed)
+
+
+def is_private(key: str, value: str) -> bool:
+    """Return whether a key of a health check must not become metadata, whether it is a variable or a label."""
+    return is_secret("", value[:SEARCHED]) if bare(key) in CHECK_KEYS else _is_unknown_check(key)
+
+
+def _is_unknown_check(key: str) -> bool:
+    return _is_unknown(key) and _OF_HEALTH_CHECK.search(bare(key)) is not None
 
 
 def withhold(container: dict[str, Any], settings: dict[str, str]) -> tuple[dict[str, str], list[str]]:
     """Return the settings without the variables that must not become metadata, and lines with their names."""
     has_asked = any(value and bare(key) in KNOWN for key, value in settings.items())
     labels = _keyed(read_labels(container))
-    variables = {key: value for key, value in settings.items() if key not in labels and _is_unknown(key)}
-    secrets = {key for key, value in variables.items() if is_secret(key, value) or GENERATED.fullmatch(value)}
+    unknown = [key for key in settings if _is_unknown(key) and not _is_unknown_check(key)]
+    variables = {key: settings[key][:SEARCHED] for key in unknown if key not in labels}
+    secrets = {key for key, value in variables.items() if is_secret(key, value) or _has_generated_key(value)}
     causes = {key: SECRET if key in secrets else NOT_ASKED for key in variables if key in secrets or not has_asked}
     lines = []
     for cause in (SECRET, NOT_ASKED):
@@ -102,8 +141,12 @@ def _is_unknown(key: str) -> bool:
 
 def unknown_checks(settings: dict[str, str]) -> list[str]:
     """Return a line for each key that seems to be meant for a check; the service would pass without one."""
-    names = [full_name(key) for key, value in settings.items() if value and _is_unknown(key) and OF_CHECK.search(key)]
-    return [f"{name} is not a known key, and adds no check; see man consul-docker-host-labels" for name in names]
+    keys = [key for key, value in settings.items() if value and _is_unknown(key) and OF_CHECK.search(key)]
+    effects = {full_name(key): "no check and no metadata" if _is_unknown_check(key) else "no check" for key in keys}
+    return [
+        f"{name} is not a known key, and adds {effect}; see man consul-docker-host-labels"
+        for name, effect in effects.items()
+    ]
 
 
 def full_name(key: str) -> str:

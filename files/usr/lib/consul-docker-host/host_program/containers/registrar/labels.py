@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from host_program.containers.registrar.keys import SEARCHED, is_secret, read_labels
+from host_program.containers.registrar.keys import is_secret, read_labels
 from host_program.containers.registrar.options import OFF, ON, Publisher
 from host_program.containers.registrar.ports import Port
 from host_program.containers.registrar.traefik import guards, objects
@@ -148,11 +148,11 @@ def _fault(name: str, value: str) -> str:
     """Return why a label must not become a tag. Only its last part counts: a router may be called "auth"."""
     if not f"{name}{value}".isprintable():
         return "it contains a character that cannot be printed"
-    option, start = re.sub(r"\[\d+\]$", "", name.rpartition(".")[2]), value[:SEARCHED]
+    option = re.sub(r"\[\d+\]$", "", name.rpartition(".")[2])
     if not value or value.lower() in TRUE | FALSE:
         return ""
-    is_compared = any(is_secret(each, "") for each in COMPARED.findall(start))
-    if option.lower() == "users" or is_secret(option, value) or PASSWORD_HASH.search(start) or is_compared:
+    is_compared = any(is_secret(each, "") for each in COMPARED.findall(value))
+    if option.lower() == "users" or is_secret(option, value) or PASSWORD_HASH.search(value) or is_compared:
         return "it may hold a password or a key, and the whole cluster reads tags"
     return ""
 
