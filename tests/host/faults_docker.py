@@ -498,12 +498,19 @@ FAULTS = {
         item="environment",
         state="warn",
         text="/etc/profile.d/proxy.sh sets a proxy",
-        remedy=f"add {ADDRESS} to no_proxy in /etc/profile.d/proxy.sh",
+        remedy=f"add {ADDRESS},.consul to no_proxy in /etc/profile.d/proxy.sh",
         files=(
             ("etc/profile.d/a-proxy.sh", "export http_proxy=http://proxy:1\n"),
             ("etc/profile.d/proxy.sh", 'export http_proxy="http://proxy:1" no_proxy=169.254.1.10\n'),
-            ("etc/profile.d/right.sh", f'http_proxy="http://proxy:1"\nexport no_proxy="a,{ADDRESS}"\n'),
+            ("etc/profile.d/right.sh", f'http_proxy="http://proxy:1"\nexport no_proxy="a,{ADDRESS},.consul"\n'),
         ),
+    ),
+    "a proxy that gets only the names of Consul": Fault(
+        item="environment",
+        state="warn",
+        text="also gets the requests for .consul",
+        remedy="add .consul to no_proxy in /etc/profile.d/proxy.sh",
+        files=(("etc/profile.d/proxy.sh", f"export http_proxy=http://proxy:1 no_proxy={ADDRESS}\n"),),
     ),
     "a proxy for all services": Fault(
         item="environment",
@@ -517,11 +524,11 @@ FAULTS = {
     "a proxy for all containers": Fault(
         item="environment",
         state="warn",
-        text=f"/root/.docker/config.json sets a proxy, which also gets the requests for {ADDRESS} of new containers",
-        remedy=f'add "{ADDRESS}" to noProxy in /root/.docker/config.json',
+        text=f"config.json sets a proxy, which also gets the requests for {ADDRESS} and .consul of new containers",
+        remedy=f'add "{ADDRESS},.consul" to noProxy in /root/.docker/config.json',
         files=(
             ("root/.docker/config.json", '{"proxies": {"default": {"httpProxy": "http://proxy:1", "noProxy": "a"}}}'),
-            ("home/eva/.docker/config.json", '{"proxies": {"default": {"httpProxy": "x", "noProxy": "169.254.1.1"}}}'),
+            ("home/eva/.docker/config.json", '{"proxies": {"default": {"httpProxy": "x", "noProxy": "*"}}}'),
         ),
     ),
     "ufw drops packets from containers": Fault(

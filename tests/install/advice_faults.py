@@ -180,7 +180,7 @@ FAULTS = {
         text="own.conf sets a proxy",
         damage="mkdir -p /etc/systemd/system.conf.d; cd /etc/systemd/system.conf.d;"
         " printf '[Manager]\\nDefaultEnvironment=http_proxy=http://localhost:1\\n' >own.conf",
-        by_hand=f"echo DefaultEnvironment=no_proxy={ADDRESS} >>PATH",
+        by_hand=f"echo DefaultEnvironment=no_proxy={ADDRESS},.consul >>PATH",
         command=THEN,
         undo="rm /etc/systemd/system.conf.d/own.conf; systemctl daemon-reexec",
     ),
@@ -188,7 +188,7 @@ FAULTS = {
         item="environment",
         text="of new containers",
         damage="""mkdir -p ~/.docker; echo '{"proxies": {"default": {"httpProxy": "x"}}}' >~/.docker/config.json""",
-        by_hand=f"""sed -i 's/"x"/&, "noProxy": "{ADDRESS}"/' PATH""",
+        by_hand=f"""sed -i 's/"x"/&, "noProxy": "{ADDRESS},.consul"/' PATH""",
         command="",
         undo="rm ~/.docker/config.json",
     ),

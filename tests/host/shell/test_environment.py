@@ -176,6 +176,7 @@ def test_a_host_whose_variables_demand_tls_keeps_its_address(host: FakeHost) -> 
     assert not (host.root / MASK).parent.exists()
 
 
+OURS = "169.254.1.1,.consul"
 PROXIES = [f"{name}=http://proxy.example:3128\n" for name in ("http_proxy", "HTTP_PROXY", "all_proxy", "ALL_PROXY")]
 
 
@@ -183,15 +184,17 @@ PROXIES = [f"{name}=http://proxy.example:3128\n" for name in ("http_proxy", "HTT
 @pytest.mark.parametrize(
     ("own", "added"),
     [
-        ("", "no_proxy=169.254.1.1\nNO_PROXY=169.254.1.1\n"),
-        ("no_proxy=localhost,.corp\n", "no_proxy=localhost,.corp,169.254.1.1\n"),
-        ('export NO_PROXY="localhost, .corp"\n', 'NO_PROXY="localhost, .corp,169.254.1.1"\n'),
-        ("no_proxy=a\nNO_PROXY=b\n", "no_proxy=a,169.254.1.1\nNO_PROXY=b,169.254.1.1\n"),
-        ("no_proxy=a,169.254.1.1\n", ""),
+        ("", f"no_proxy={OURS}\nNO_PROXY={OURS}\n"),
+        ('no_proxy=""\n', f"no_proxy={OURS}\nNO_PROXY={OURS}\n"),
+        ("no_proxy=localhost,.corp\n", f"no_proxy=localhost,.corp,{OURS}\n"),
+        ('export NO_PROXY="localhost, .corp"\n', f'NO_PROXY="localhost, .corp,{OURS}"\n'),
+        ("no_proxy=a\nNO_PROXY=b\n", f"no_proxy=a,{OURS}\nNO_PROXY=b,{OURS}\n"),
+        ("no_proxy=a,169.254.1.1\n", f"no_proxy=a,{OURS}\n"),
+        ("no_proxy='a, .consul, 169.254.1.1'\n", ""),
         ("no_proxy='*'\n", ""),
-        ("no_proxy=169.254.1.10\n", "no_proxy=169.254.1.10,169.254.1.1\n"),
-        ("no_proxy=*.corp\n", "no_proxy=*.corp,169.254.1.1\n"),
-        ("no_proxy=localhost # not 169.254.1.1\n", "no_proxy=localhost,169.254.1.1\n"),
+        ("no_proxy=169.254.1.10\n", f"no_proxy=169.254.1.10,{OURS}\n"),
+        ("no_proxy=*.consul\n", f"no_proxy=*.consul,{OURS}\n"),
+        ("no_proxy=localhost # not 169.254.1.1\n", f"no_proxy=localhost,{OURS}\n"),
     ],
 )
 @pytest.mark.parametrize("proxy", PROXIES)
@@ -208,6 +211,18 @@ def test_where_a_proxy_is_set_our_address_is_an_exception(host: FakeHost, proxy:
     assert host.read(FILE) == proxy + own
 
 
+def test_a_block_with_only_the_address_gets_the_domain_at_an_upgrade(host: FakeHost) -> None:
+    host.write(FILE, PROXIES[0])
+    host.script("environment", "apply")
+    new = host.read(FILE)
+    host.write(FILE, new.replace(",.consul", ""))
+
+    host.script("environment", "check", code=1)
+    host.script("environment", "apply")
+
+    assert host.read(FILE) == new
+
+
 def test_without_a_proxy_there_is_no_exception(host: FakeHost) -> None:
     host.write(FILE, "no_proxy=localhost\n")
     host.script("environment", "apply")
@@ -218,9 +233,9 @@ def test_without_a_proxy_there_is_no_exception(host: FakeHost) -> None:
     ("before", "after"),
     [
         ("", "[][]"),
-        ("export http_proxy=http://proxy:1", "[169.254.1.1][169.254.1.1]"),
-        ("export HTTP_PROXY=http://proxy:1 no_proxy='a, *.b'", "[a, *.b,169.254.1.1][]"),
-        ("export http_proxy=http://proxy:1 no_proxy=a NO_PROXY=169.254.1.1", "[a,169.254.1.1][169.254.1.1]"),
+        ("export http_proxy=http://proxy:1", f"[{OURS}][{OURS}]"),
+        ("export HTTP_PROXY=http://proxy:1 no_proxy='a, *.b'", f"[a, *.b,{OURS}][]"),
+        ("export http_proxy=http://proxy:1 no_proxy=a NO_PROXY=169.254.1.1", f"[a,{OURS}][{OURS}]"),
         ("export http_proxy=http://proxy:1 no_proxy='*'", "[*][]"),
     ],
 )

@@ -13,20 +13,29 @@ if [ -e /usr/lib/consul-docker-host/defaults ]; then
         fi
     fi
 
-    # No proxy reaches an address of this host. Programs read one of the two variables.
+    # No proxy reaches an address of this host or resolves Consul's names.
+    # Programs read one of the two variables.
     if [ -n "${http_proxy:-}${HTTP_PROXY:-}${all_proxy:-}${ALL_PROXY:-}" ]; then
         if [ -z "${no_proxy:-}${NO_PROXY:-}" ]; then
             no_proxy=169.254.1.1
             NO_PROXY=$no_proxy
             export no_proxy NO_PROXY
         fi
-        case ,"${no_proxy:-*}", in
-            *,169.254.1.1,* | *,'*',*) ;;
-            *) export no_proxy="$no_proxy,169.254.1.1" ;;
-        esac
-        case ,"${NO_PROXY:-*}", in
-            *,169.254.1.1,* | *,'*',*) ;;
-            *) export NO_PROXY="$NO_PROXY,169.254.1.1" ;;
-        esac
+        # The file has the further domains of Consul's own configuration.
+        # shellcheck disable=SC2013
+        for _cdh_item in 169.254.1.1 .consul $(
+            sed -En '/(in-addr|ip6)\.arpa/d; s|^server=/([^/]+)/.*|.\1|p' \
+                /var/lib/consul-docker-host/consul.servers 2>/dev/null || :
+        ); do
+            case ,"${no_proxy:-*}", in
+                *,"$_cdh_item",* | *,'*',*) ;;
+                *) export no_proxy="$no_proxy,$_cdh_item" ;;
+            esac
+            case ,"${NO_PROXY:-*}", in
+                *,"$_cdh_item",* | *,'*',*) ;;
+                *) export NO_PROXY="$NO_PROXY,$_cdh_item" ;;
+            esac
+        done
+        unset _cdh_item
     fi
 fi

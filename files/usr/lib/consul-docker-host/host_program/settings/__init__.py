@@ -60,6 +60,7 @@ class BuiltIn(NamedTuple):
     registrator_flags: str
     keys: dict[str, Key]
     docker_dns_if_new: bool = True
+    alt_domain: str = ""
 
     @property
     def secrets(self) -> tuple[str, ...]:

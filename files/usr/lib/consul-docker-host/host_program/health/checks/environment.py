@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from host_program.health.finding import Finding, ok, warn
-from host_program.health.probes import Facts
+from host_program.health import codes
+from host_program.health.finding import Finding, coded, ok, warn
+from host_program.health.probes import Facts, proxies
 from host_program.settings import ELSEWHERE
 from host_program.system.files import read_text
 
@@ -25,13 +26,18 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif is_wrong:
         yield warn(f"CONSUL_HTTP_ADDR in {ENVIRONMENT} is from before Consul's API moved", "consul-docker-host apply")
     for path in facts.proxies:
-        text = f"{path} sets a proxy, which also gets the requests for {address}"
-        if path == ENVIRONMENT and facts.host.built_in.environment:
-            yield warn(text, "consul-docker-host apply")
-        elif path.endswith(".json"):
-            yield warn(f"{text} of new containers", f'add "{address}" to noProxy in {path}')
-        else:
-            also = ", then: systemctl daemon-reexec" if path.startswith("/etc/systemd") else ""
-            yield warn(text, f"add {address} to no_proxy in {path}{also}")
+        missing = proxies.missing_in(facts.host, path)
+        yield coded(_proxy_warning(facts, path, missing), "" if address in missing else codes.PROXY_GETS_NAMES)
     if facts.host.built_in.environment and facts.has_variable and not facts.proxies and not is_wrong:
         yield ok("CONSUL_HTTP_ADDR is set in /etc/environment")
+
+
+def _proxy_warning(facts: Facts, path: str, missing: list[str]) -> Finding:
+    text = f"{path} sets a proxy, which also gets the requests for {' and '.join(missing)}"
+    listed = ",".join(missing)
+    if path == ENVIRONMENT and facts.host.built_in.environment:
+        return warn(text, "consul-docker-host apply")
+    if path.endswith(".json"):
+        return warn(f"{text} of new containers", f'add "{listed}" to noProxy in {path}')
+    also = ", then: systemctl daemon-reexec" if path.startswith("/etc/systemd") else ""
+    return warn(text, f"add {listed} to no_proxy in {path}{also}")

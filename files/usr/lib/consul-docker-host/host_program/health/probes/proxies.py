@@ -1,12 +1,13 @@
-"""Find the files that set a proxy for programs, but no exception for our address, which no proxy reaches."""
+"""Find the files that set a proxy for programs, but no exception for our address or for Consul's domains."""
 
 from __future__ import annotations
 
 import glob
 import json
 import re
-from typing import Any
 
+from host_program import state
+from host_program.dns.dnsmasq_conf import forwarded_domains, is_within
 from host_program.settings import Host
 from host_program.system.files import read_text
 
@@ -22,9 +23,17 @@ FILE_LIMIT = 65536
 
 def look(host: Host) -> tuple[str, ...]:
     """Return the paths of the files, in the order in which they are read."""
-    paths = [path for path in _paths(host, (*SHELL_FILES, *SYSTEMD_FILES)) if _is_without_exception(host, path)]
-    paths += [path for path in _paths(host, DOCKER_FILES) if _is_docker_without(host, path)]
-    return tuple(paths)
+    paths = _paths(host, (*SHELL_FILES, *SYSTEMD_FILES, *DOCKER_FILES))
+    # Our own file adds the exceptions to those of the files that a login shell reads before it.
+    later = [path for path in paths if path > OURS or not path.startswith("/etc/profile")]
+    return tuple(path for path in later if missing_in(host, path))
+
+
+def missing_in(host: Host, path: str) -> list[str]:
+    """Return the exceptions that a file's proxy lacks, in the notation of no_proxy."""
+    text = read_text(host.path(path), FILE_LIMIT)
+    lists = _docker_exceptions(text) if path.endswith(".json") else _variable_exceptions(text)
+    return [item for item in _exempt(host) if not all(_covers(each, item) for each in lists)]
 
 
 def _paths(host: Host, patterns: tuple[str, ...]) -> list[str]:
@@ -33,30 +42,32 @@ def _paths(host: Host, patterns: tuple[str, ...]) -> list[str]:
     ]
 
 
-def _is_without_exception(host: Host, path: str) -> bool:
-    if path <= OURS and path.startswith("/etc/profile"):
-        # Our own file is read after these, and adds the exception.
-        return False
-    lines = [line for line in read_text(host.path(path), FILE_LIMIT).splitlines() if not line.lstrip().startswith("#")]
+def _exempt(host: Host) -> list[str]:
+    """Return what the script "environment" adds to no_proxy."""
+    configured = forwarded_domains(state.CONSUL_SERVERS_SAVED.read(host))
+    domains = dict.fromkeys((host.built_in.domain, host.built_in.alt_domain, *configured))
+    forward = [each for each in domains if each and not is_within(each, ["in-addr.arpa", "ip6.arpa"])]
+    return [host.built_in.address, *(f".{each}" for each in forward)]
+
+
+def _covers(exceptions: str, item: str) -> bool:
+    items = re.split(r"[\s,;\"']+", exceptions)
+    domains = [each.removeprefix(".") for each in items if each]
+    return item in items or "*" in items or (item.startswith(".") and is_within(item[1:], domains))
+
+
+def _variable_exceptions(text: str) -> list[str]:
+    """Return the exceptions as one entry, or no entry if no variable sets a proxy."""
+    lines = [line for line in text.splitlines() if not line.lstrip().startswith("#")]
     if not any(PROXY.search(line) for line in lines):
-        return False
-    return not any(_is_exception(host, match[1]) for line in lines if (match := EXCEPTION.search(line)))
+        return []
+    return [",".join(match[1].partition("#")[0] for line in lines if (match := EXCEPTION.search(line)))]
 
 
-def _is_exception(host: Host, value: str) -> bool:
-    items = re.split(r"[\s,;\"']+", value.partition("#")[0])
-    return host.built_in.address in items or "*" in items
-
-
-def _is_docker_without(host: Host, path: str) -> bool:
+def _docker_exceptions(text: str) -> list[str]:
+    """Return the exceptions of each proxy in the configuration of Docker's client."""
     try:
-        proxies = json.loads(read_text(host.path(path), FILE_LIMIT)).get("proxies")
+        proxies = [each for each in json.loads(text).get("proxies").values() if isinstance(each, dict)]
     except (ValueError, AttributeError, RecursionError):
-        return False
-    return any(_lacks_exception(host, each) for each in proxies.values()) if isinstance(proxies, dict) else False
-
-
-def _lacks_exception(host: Host, proxy: Any) -> bool:
-    if not isinstance(proxy, dict) or not (proxy.get("httpProxy") or proxy.get("allProxy")):
-        return False
-    return not _is_exception(host, str(proxy.get("noProxy") or ""))
+        return []
+    return [str(each.get("noProxy") or "") for each in proxies if each.get("httpProxy") or each.get("allProxy")]
