@@ -10,6 +10,7 @@
 
 COMMAND=/usr/bin/consul-docker-host
 OVERLAY=/usr/share/consul-docker-host/overlay
+SYMLINKS=/usr/share/consul-docker-host/symlinks
 
 version_of() {
     if [ "$family" = rpm ]; then
@@ -25,6 +26,12 @@ print_partial() {
     # shellcheck disable=SC2016 # dpkg-query's own variables
     dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" 2>/dev/null |
         sed -En 's/^(half-[a-z]+|unpacked|triggers-[a-z]+) (.+)/partial \2/p' | grep .
+}
+
+print_kept_at_symlinks() {
+    while IFS=$(printf '\t') read -r kind file target; do
+        [ "$kind" != keep ] || [ "$(readlink "$file")" = "$target" ] || echo "kept $file"
+    done <$SYMLINKS
 }
 
 case $1 in
@@ -44,6 +51,7 @@ if version_of "$2"; then
     [ "$2" = consul ] || [ ! -e $OVERLAY ] || sed -n 's/^keep \([^ ]*\)/\1 /p' $OVERLAY |
         LC_ALL=C timeout 20 sha256sum --check --quiet 2>/dev/null |
         sed -n 's/^\(.*\): FAILED.*/kept \1/p'
+    [ "$2" = consul ] || [ ! -e $SYMLINKS ] || print_kept_at_symlinks
     exit 0
 elif [ "$family" = deb ] && print_partial "$2"; then
     exit 0

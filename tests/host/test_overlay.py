@@ -48,3 +48,24 @@ def test_only_what_depends_on_a_changed_file_is_touched(host, monkeypatch, forme
     *texts, last = (change.text for change in overlay.after_upgrade(load_host(str(host.root))))
     assert [text.rpartition(": ")[2] for text in texts] == expected
     assert last == f"remove {state.FORMER_OVERLAY}"
+
+
+def changes_of(host, former, current=""):
+    host.write(overlay.LIST[1:], current)
+    host.write(state.FORMER_OVERLAY[1:], former)
+    return [change.text for change in overlay.after_upgrade(load_host(str(host.root)))][:-1]
+
+
+@pytest.mark.parametrize(
+    ("answer", "expected"),
+    [(Done(0, "\n\n", ""), ["stop acme.timer"]), (Done(1, "", "Failed to get properties: Connection timed out"), [])],
+)
+def test_a_unit_without_its_symlink_is_stopped_only_if_systemd_calls_it_unneeded(host, monkeypatch, answer, expected):
+    monkeypatch.setattr(systemd, "show", lambda name: {name: systemd.Unit(name, "loaded", "active")})
+    monkeypatch.setattr(overlay, "run", lambda *_argv, **_: answer)
+    assert changes_of(host, f"replace {'0' * 64} {UNITS}/timers.target.wants/acme.timer\n") == expected
+
+
+def test_a_unit_that_is_now_masked_is_stopped(host, monkeypatch):
+    monkeypatch.setattr(systemd, "show", lambda name: {name: systemd.Unit(name, "masked", "active")})
+    assert changes_of(host, "\n", listed({f"{UNITS}/other.timer": ""})) == ["stop other.timer"]

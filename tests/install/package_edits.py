@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import dataclass, field
+from pathlib import PurePath
 
 from tests.support.overlay import write_overlay
 
@@ -43,6 +44,11 @@ def timer(name):
         f"{UNITS}/{name}.service": "[Service]\nExecStart=true\n",
     }
     return Side(files, (f"{name}.timer",))
+
+
+def linked_timer(name, *, is_enabled=True):
+    link = {f"{UNITS}/timers.target.wants/{name}.timer": PurePath(f"../{name}.timer")}
+    return Side(timer(name).files | (link if is_enabled else {}))
 
 
 def listed_host(number):
@@ -95,6 +101,8 @@ EDITS = {
     "change a unit's variables": (with_variable("one"), with_variable("two")),
     "change a unit's program": (with_program("one"), with_program("two")),
     "rename a timer": (timer("acme-daily"), timer("acme-nightly")),
+    "keep a timer's symlink": (linked_timer("acme-linked"), linked_timer("acme-linked")),
+    "enable a timer by a symlink": (linked_timer("acme-enabled", is_enabled=False), linked_timer("acme-enabled")),
     "change the TTL": (NOTHING, Side(settings="dns.ttl = 2")),
     "add a domain": (NOTHING, Side(settings='consul.alt_domain = "inner.test"')),
     "add a key of Consul": (NOTHING, Side(settings='consul.extra = { node_meta = { rack = "7" } }')),

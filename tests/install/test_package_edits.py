@@ -24,6 +24,7 @@ OWN = {"/etc/acme/own.conf": "the host's\n", "/etc/acme/replaced.conf": "the hos
 PLACES = "/etc/acme /etc/dnsmasq.d /etc/consul.d /etc/profile.d /etc/environment /opt/acme /etc/systemd/system/acme*"
 VIEWS = {
     "files": f"find {PLACES} /usr/lib/systemd/system/acme* -type f -printf '%m ' -exec md5sum {{}} ';' | sort -k 3",
+    "symlinks": "find /etc/systemd/system/timers.target.wants/acme* -printf '%y %p %l\\n'",
     "units": f"systemctl list-units --plain --no-legend --state=active,failed 'acme*' '{NAME}*' | cut -d ' ' -f 1",
     "programs": "ps -eo args | sed -n 's/.* started[-]with//p' | sort",
     "tables": "nft list tables",
@@ -109,6 +110,7 @@ def test_the_two_versions_differ_in_all_that_is_compared(expected):
     first, second = expected
     assert [name for name in first if first[name] == second[name]] == []
     assert {"db.site.test 192.0.2.1", "deleted.service.consul ADDRESS"} <= set(first["names"])
+    assert {"acme-linked.timer", "acme-enabled.timer"} & set(first["units"]) == {"acme-linked.timer"}
 
 
 def test_forwards_and_back_a_host_equals_a_new_one(new_host, packages, expected):
@@ -145,3 +147,5 @@ def test_from_the_last_release_and_back_to_it(new_host, packages, expected, dist
         install(host, released)
         # That release stops and restarts none of the overlay's units.
         assert_becomes(host, {"files": expected[0]["files"]})
+        # It has a copy in place of the symlink, which enables nothing.
+        assert host.run("systemctl is-active acme-linked.timer", check=False).stdout.strip() == "inactive"

@@ -3,21 +3,28 @@
 from __future__ import annotations
 
 import hashlib
+from pathlib import PurePath
 
 import pytest
 
 from consul_docker_host.backends import choose_backend
 from tests.package.conftest import BACKENDS
 from tests.package.readers import read_deb, read_rpm
-from tests.support.overlay import BINARY, own_plan
+from tests.support.overlay import BINARY, FILES, own_plan
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("fpm", "rpm")]
 BLOB = "/opt/acme-host/my [data]/blob [2].bin"
+LINKS = {
+    "etc/acme/a link [1]": PurePath("site.conf"),
+    "etc/acme/absolute": PurePath("/etc/acme/empty"),
+    "etc/systemd/system/masked.service": PurePath("/dev/null"),
+    "usr/local/bin/alias": PurePath("acme"),
+}
 
 
 @pytest.fixture(scope="module")
 def own(tmp_path_factory):
-    return own_plan(tmp_path_factory.mktemp("own") / "my project")
+    return own_plan(tmp_path_factory.mktemp("own") / "my project", FILES | LINKS)
 
 
 def written(plan, package_format, folder):
@@ -37,6 +44,10 @@ def test_the_debs_are_equal(own, tmp_path):
 
 def test_the_rpms_are_equal(own, tmp_path):
     fpm, nfpm = map(read_rpm, written(own, "rpm", tmp_path))
+    for name, text in LINKS.items():
+        assert nfpm.files[f"/{name}"]["FILELINKTOS"] == str(text)
+        # nfpm gives a symlink no permissions, which Linux ignores anyway.
+        nfpm.files[f"/{name}"]["FILEMODES"] = str(int(nfpm.files[f"/{name}"]["FILEMODES"]) | 0o777)
     assert fpm.files == nfpm.files
     assert fpm.files[BLOB]["FILEDIGESTS"] == hashlib.sha256(BINARY).hexdigest()
     assert not {"/opt", "/usr/local", "/usr/local/bin", "/etc/systemd/system"} & set(fpm.files)

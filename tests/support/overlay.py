@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import PurePath
+
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.settings.load import project_settings
@@ -30,12 +32,15 @@ FILES = {
 
 
 def write_overlay(project, files):
-    """Write files below the project's overlay; scripts are executable."""
+    """Write files below the project's overlay; scripts are executable, and a PurePath is a symlink's text."""
     (project / "overlay").mkdir(parents=True, exist_ok=True)
     for name, content in files.items():
         data = content.encode() if isinstance(content, str) else content
         path = project / "overlay" / name
         path.parent.mkdir(parents=True, exist_ok=True)
+        if isinstance(content, PurePath):
+            path.symlink_to(content)
+            continue
         path.write_bytes(data)
         path.chmod(0o700 if data.startswith(b"#!") else 0o600)
     return project / "overlay"

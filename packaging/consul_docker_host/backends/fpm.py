@@ -84,14 +84,19 @@ def write_root(plan: Plan, package_format: Format, root: Path) -> None:
     """Copy one format's files below ``root``; fpm writes the deb's changelog itself, from the same text."""
     own_changelog = f"usr/share/doc/{plan.name}/changelog.gz" if package_format == "deb" else ""
     for entry in plan.entries_for(package_format):
-        if entry.path != own_changelog:
+        if entry.link:
+            link = root / entry.path
+            link.parent.mkdir(parents=True, exist_ok=True)
+            link.symlink_to(entry.link)
+            os.utime(link, (plan.epoch, plan.epoch), follow_symlinks=False)
+        elif entry.path != own_changelog:
             copy_entry(plan.tree, root, entry.path, entry.mode, plan.epoch)
     modes = {root / path: mode for path, mode in plan.folders_for(package_format)}
     for path in modes:
         path.mkdir(parents=True, exist_ok=True)
     # mkdir gave each directory a mode by the caller's umask, and the time of the build.
     for path in (root, *root.rglob("*")):
-        if path.is_dir():
+        if not path.is_symlink() and path.is_dir():
             path.chmod(modes.get(path, 0o755))
             os.utime(path, (plan.epoch, plan.epoch))
 

@@ -134,9 +134,9 @@ def contents(plan: Plan, package_format: Format, stamp: str) -> list[dict[str, A
     owner = {"owner": "root", "group": "root", "mtime": stamp}
     files = [
         {
-            "src": entry.path,
+            "src": entry.link or entry.path,
             "dst": f"/{entry.path}",
-            "file_info": {"mode": entry.mode, **owner},
+            "file_info": {"mode": entry.installed_mode, **owner},
             **file_type(entry, package_format),
         }
         for entry in plan.entries_for(package_format)
@@ -149,7 +149,9 @@ def contents(plan: Plan, package_format: Format, stamp: str) -> list[dict[str, A
 
 
 def file_type(entry: Entry, package_format: Format) -> dict[str, str]:
-    """Return the type of a file in the package's database: configuration, documentation or none."""
+    """Return the type of a file in the package's database: symlink, configuration, documentation or none."""
+    if entry.link:
+        return {"type": "symlink"}
     if entry.is_conffile:
         return {"type": "config|noreplace"}
     return {"type": "doc"} if package_format == "rpm" and entry.path.startswith(DOCUMENTATION) else {}

@@ -101,6 +101,7 @@ def build(
         is_for_user_data = targets == ("cloud-init",)
         has_lost_one = bool(former and STANDALONE.intersection(former.outputs).difference(outputs))
         lines = tuple(advice(settings, has_standalone=bool(standalone), is_for_user_data=is_for_user_data))
+        lines += plan.notes
         lines += (*reviewed.lines, *of_applications.lines, *(notes if is_for_user_data or has_lost_one else ()))
         lines += (*summary(work, artefacts, answers, choice), *leftovers(work, trees, tree))
         if is_wanted and not snippet:

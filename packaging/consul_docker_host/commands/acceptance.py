@@ -194,7 +194,7 @@ def build_subjects(
             distribution=each,
             package=work.dist / artefact_name(plan, kind),
             settings=chosen.model_dump(mode="json"),
-            files={f"/{entry.path}": (entry.mode, entry.sha256) for entry in plan.entries_for(kind)},
+            files={f"/{entry.path}": (entry.installed_mode, entry.sha256) for entry in plan.entries_for(kind)},
             depends=tuple(
                 one for one in plan.relations.named("depends", kind) if one not in ours.named("depends", kind)
             ),

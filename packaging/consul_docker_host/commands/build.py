@@ -155,7 +155,8 @@ def render(*, settings: Given = NOTHING_GIVEN) -> None:
         plan = make_plan(chosen, work)
         answers = validate_tree(plan)
     for entry in plan.entries:
-        say(f"{entry.mode:04o}  {'conffile' if entry.is_conffile else '':8}  /{entry.path}")
+        target = f" -> {entry.link}" if entry.link else ""
+        say(f"{entry.installed_mode:04o}  {'conffile' if entry.is_conffile else '':8}  /{entry.path}{target}")
     size = sum(entry.size for entry in plan.entries)
     say(f"{work.shown(plan.tree)}: {len(plan.entries)} files, {size / 1024:.1f} KiB")
     for line in verdict_lines(answers):

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from consul_docker_host.compose.host_files import env_files_outside, host_files
-from consul_docker_host.compose.mounts import data_mounts
+from consul_docker_host.compose.mounts import data_mounts, mounts_of
 from consul_docker_host.compose.ports import Binding, check_bindings, conflicts, read_bindings
 from consul_docker_host.compose.project import Project
 from consul_docker_host.compose.project_name import VARIABLE
@@ -23,11 +23,13 @@ from consul_docker_host.package.application_secrets import secret_warnings, secr
 from consul_docker_host.package.application_variables import as_started, host_variables
 from consul_docker_host.package.overlay_files import list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
+from consul_docker_host.package.symlinks import copy_note
 from consul_docker_host.settings.model import Application, Settings
 from consul_docker_host.settings.sources import Source
 from pyinfra_deploy import host_code
 
 SHARED_PORT = "use another port; if no host runs both applications, leave one out of docker.applications"
+_NO_SYMLINKS = "applications get plain files: a container cannot follow a symlink out of its mount"
 OWN_COPY = (
     "each host that runs an application has its own copy of that data\n"
     "  choose the hosts with cdh_applications in an inventory, or with the host setting APPLICATIONS"
@@ -144,6 +146,15 @@ def project_of(application: Application, settings: Settings, work: Workspace) ->
     return _project(application, _read(application, settings, work, Mistakes()), work)
 
 
+def mounted_paths(settings: Settings, work: Workspace) -> Iterator[str]:
+    """Yield the absolute paths that the applications mount; `render_applications` reports their mistakes."""
+    for application in settings.applications:
+        with contextlib.suppress(BuildError):
+            for name, service in project_of(application, settings, work).services.items():
+                mounts = mounts_of(name, service, _values(application))
+                yield from (mount.source for mount in mounts if mount.source.startswith("/"))
+
+
 def _beside(application: Application, project: Project, settings: Settings) -> list[Rendered]:
     """Return the files beside an application's directory; a host runs its update when one of them changes."""
     policies = (service.get("pull_policy").text for service in project.services.values())
@@ -234,11 +245,13 @@ def _read(application: Application, settings: Settings, work: Workspace, mistake
             hint = f"if it is data, add {path} to exclude in [[applications]]" if file.name else ""
             mistakes.errors.append(BuildError(f"{shown}: {fault}", hint=hint))
             continue
+        symlink = file.copied_directory or (file.name if file.link else "")
         files[file.name] = Rendered(
             path=f"{APPLICATIONS}{application.name}/{file.name}",
             content=(directory / file.name).read_bytes(),
             mode=0o755 if file.is_executable else 0o644,
             origin=origin,
+            note=copy_note(work.shown(directory / symlink), _NO_SYMLINKS) if symlink else "",
         )
     return files
 

@@ -6,10 +6,12 @@ import difflib
 import posixpath
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
+from consul_docker_host.package import symlinks
 from consul_docker_host.package.description import PARTIAL, TEMPLATE_SUFFIX
 from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import MOVED, Entry, Rendered
@@ -20,6 +22,7 @@ from consul_docker_host.settings.model import Settings
 MERGED = ("bin/", "sbin/", "lib/", "lib64/")
 # What the maintainer scripts and the deploy know of the installed overlay.
 LIST = f"usr/share/{PROJECT}/overlay"
+_SYMLINKS = f"usr/share/{PROJECT}/symlinks"
 RENAME = "give your file another name"
 WRITTEN = "is written by the package on each host"
 VOLATILE = ("is not on a host's disk", "create the file by a file in etc/tmpfiles.d")
@@ -50,10 +53,13 @@ JOIN_TOKEN = re.compile(rb"CDH[0-9]+-(client|server)-[A-Za-z0-9_-]{40}")
 GOSSIP_KEY = re.compile(rb'\bencrypt"?\s*[=:]\s*"[A-Za-z0-9+/]{22,}=*"')
 
 
-def render_overlay(settings: Settings, work: Workspace, *, ours: Collection[str], day: str) -> list[Rendered]:
+def render_overlay(
+    settings: Settings, work: Workspace, *, ours: Collection[str], day: str, mounted: Iterable[str] = ()
+) -> list[Rendered]:
     """Return the overlay's files; one BuildError has every mistake.
 
-    ``ours`` are the paths of the package's other files, also of those that the settings switch off.
+    ``ours`` are the paths of the package's other files, also of those that the settings switch off. ``mounted`` are
+    the paths of the host that applications mount.
     """
     if not settings.overlay.directory:
         return []
@@ -67,37 +73,90 @@ def render_overlay(settings: Settings, work: Workspace, *, ours: Collection[str]
     _refuse_other_build(found, work.shown(directory))
     # A template must not include a file that was refused, such as a pipe or a link out of the directory.
     readable = {file.name for file in found if not file.fault}
+    host_links = _host_links(found)
     origins: dict[str, str] = {}
-    files, mistakes = [], Mistakes()
+    files: dict[str, Rendered] = {}
+    mistakes = Mistakes()
     for file in found:
-        if not file.fault and PurePosixPath(file.name).match(PARTIAL):
+        if not file.fault and _is_partial(file):
             continue
         path, origin = _target(file), _printable(work.shown(directory / file.name))
         with mistakes.collected():
             _refuse_twice(path, origin, origins)
-            if file.fault:
+            if file.fault and path not in host_links:
                 raise BuildError(f"{origin}: {file.fault}")
             for reason, remedy in _collisions(path, ours, reserved):
                 raise BuildError(f"{origin}: {reason}", hint=remedy)
-            if _is_template(file):
+            if file.fault:
+                content = b""
+            elif _is_template(file):
                 shown = work.shown(directory)
                 content = render_own_template(directory, file.name, variables, shown=shown, readable=readable).encode()
             else:
                 content = (directory / file.name).read_bytes()
             _refuse_secret(path, origin, content)
             mode = modes.get(path, 0o755 if file.is_executable else 0o644)
-            files.append(Rendered(path=path, content=content, mode=mode, origin=origin, replaces=path in replacing))
+            files[path] = Rendered(path=path, content=content, mode=mode, origin=origin, replaces=path in replacing)
     mistakes.errors += _nested(origins)
     mistakes.errors += _unused("modes", settings.overlay.modes, origins)
     mistakes.errors += _unused("replace", settings.overlay.replace, origins)
     mistakes.refuse()
-    return files
+    if any(file.link or file.copied_directory for file in found):
+        _keep_links(files, found, work.shown(directory), [host_path(path) for path in mounted])
+    _keep_host_links(files, host_links)
+    return list(files.values())
+
+
+def _host_links(found: Collection[Found]) -> dict[str, Found]:
+    """Return the symlinks that reach their target only on a host, by their paths there, each after its target.
+
+    They name /dev/null, or a file of the overlay by its absolute path or by the name that its template gives it.
+    """
+    known = {symlinks.NULL, *(_target(file) for file in found if not file.fault and not _is_partial(file))}
+    waiting = [file for file in found if file.fault and file.link]
+    links: dict[str, Found] = {}
+    while ready := {_target(file): file for file in waiting if _named_by(file) in known}:
+        links |= ready
+        known.update(ready)
+        waiting = [file for file in waiting if _target(file) not in ready]
+    return links
+
+
+def _named_by(file: Found) -> str:
+    return host_path(symlinks.link_target(file.name, file.link))
+
+
+def _keep_host_links(files: dict[str, Rendered], links: Mapping[str, Found]) -> None:
+    for path, file in links.items():
+        target = files.get(_named_by(file), Rendered(path=symlinks.NULL, content=b""))
+        text = f"/{target.path}" if file.link.startswith("/") else symlinks.relative_link(path, target.path)
+        files[path] = replace(files[path], content=target.content, mode=target.mode, link=text)
+
+
+def _keep_links(files: dict[str, Rendered], found: Iterable[Found], shown: str, mounted: Collection[str]) -> None:
+    """Turn the copies that were read through symlinks into symlinks again, or give them their notes."""
+    shipped = {file.name: file for file in found if not file.fault and not _is_partial(file)}
+    for file in shipped.values():
+        path = _target(file)
+        if file.copied_directory:
+            note = symlinks.copy_note(f"{shown}/{file.copied_directory}", symlinks.TO_DIRECTORY)
+            files[path] = replace(files[path], note=note)
+        if file.link:
+            # A chain stays a chain, unless its next step is not installed.
+            step = shipped.get(symlinks.link_target(file.name, file.link))
+            target = step if step and step.source == file.source else shipped.get(file.source)
+            files[path] = symlinks.linked(files[path], files[_target(target)] if target else None, mounted)
+
+
+def _is_partial(file: Found) -> bool:
+    return PurePosixPath(file.name).match(PARTIAL)
 
 
 def with_list(files: list[Rendered]) -> list[Rendered]:
-    """Return the overlay's files with the one that lists them, if there are any."""
-    text = overlay_list(file.as_entry() for file in files)
-    return [*files, Rendered(path=LIST, content=text.encode())] if files else []
+    """Return the overlay's files with the lists of them and of their symlinks, if there are any."""
+    # dpkg has no digest of a symlink, so the deploy sees another target only by the second list.
+    texts = {LIST: overlay_list(file.as_entry() for file in files), _SYMLINKS: symlinks.link_list(files)}
+    return [*files, *(Rendered(path=path, content=text.encode()) for path, text in texts.items() if text)]
 
 
 def overlay_list(entries: Iterable[Entry]) -> str:

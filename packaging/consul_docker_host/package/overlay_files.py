@@ -10,7 +10,7 @@ import os
 import re
 import stat
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
@@ -32,19 +32,26 @@ MOST_FILES, MOST_MIB = 10_000, 512
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Found:
-    """A file of the overlay, by its path in there; ``fault`` says why it cannot be shipped, with the remedy."""
+    """A file of the overlay, by its path in there; ``fault`` says why it cannot be shipped, with the remedy.
+
+    A symlink has its text in ``link``. ``source`` is the name of the file behind all symlinks, and ``copied_directory``
+    that of the symlink to a directory through which it was found.
+    """
 
     name: str
     fault: str = ""
     size: int = 0
     is_executable: bool = False
     is_private: bool = False
+    link: str = ""
+    source: str = ""
+    copied_directory: str = ""
 
 
 def list_overlay(
     directory: Path, without: Iterable[Path] = (), exclude: Sequence[str] = (), *, application: str = ""
 ) -> list[Found]:
-    """Return the files except ``without``, sorted; a link within the directory stands for a copy of its target.
+    """Return the files except ``without``, sorted; symlinks within the directory are followed.
 
     What the patterns ``exclude`` name is not entered, because live data is often large or unreadable. With
     ``application``, which is what messages call the directory, raise BuildError beyond an application's limits.
@@ -64,7 +71,7 @@ def is_private(mode: int) -> bool:
 def overlay_key(
     directory: Path, without: Iterable[Path] = (), exclude: Sequence[str] = (), *, application: str = ""
 ) -> str:
-    """Return a key that changes with each file's name, content and the bits of its mode that count."""
+    """Return a key that changes with each file's name, content, symlink and the bits of its mode that count."""
     files = list_overlay(directory, without, exclude, application=application)
     return content_key(f"{file!r} {'' if file.fault else file_digest(directory / file.name)}" for file in files)
 
@@ -100,17 +107,26 @@ def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]
         if any(fnmatch.fnmatchcase(path.name, pattern) for pattern in ignored) or _is_excluded(name, exclude):
             continue
         real = Path(os.path.realpath(path))
+        link = str(path.readlink()) if os.path.islink(path) else ""  # noqa: PTH114 - it raises no PermissionError
         if real != path and top in real.parents and _is_excluded(target := str(real.relative_to(top)), exclude):
             yield Found(name=name, fault=f"leads to {target}, which is excluded; remove the link")
-        elif fault := _name_fault(path.name) or _file_fault(path, real, above):
+        elif fault := _name_fault(path.name):
             yield Found(name=name, fault=fault)
+        elif fault := _file_fault(path, real, above):
+            yield Found(name=name, fault=fault, link=link)
         elif real.is_dir():
-            yield from _walk(top, name, (*above, real), exclude)
+            for file in _walk(top, name, (*above, real), exclude):
+                yield replace(file, copied_directory=name) if link else file
         else:
             status = real.stat()
             is_executable = bool(status.st_mode & stat.S_IXUSR)
             yield Found(
-                name=name, size=status.st_size, is_executable=is_executable, is_private=is_private(status.st_mode)
+                name=name,
+                size=status.st_size,
+                is_executable=is_executable,
+                is_private=is_private(status.st_mode),
+                link=link,
+                source=str(real.relative_to(top)),
             )
 
 

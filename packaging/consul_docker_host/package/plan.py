@@ -32,6 +32,7 @@ class Entry:
     """One file of the tree, owned by root: ``path`` below the root, ``mode`` as bits, ``size`` in bytes.
 
     ``origin`` is the file of the user's overlay or application that it was made from; empty for one of ours.
+    ``link`` is the text of a symlink, whose mode, size, digest and file in the tree are those of its target.
     """
 
     path: str
@@ -41,6 +42,12 @@ class Entry:
     size: int
     sha256: str
     origin: str = ""
+    link: str = ""
+
+    @property
+    def installed_mode(self) -> int:
+        """The mode that lstat reports on a host."""
+        return 0o777 if self.link else self.mode
 
     @property
     def is_of_application(self) -> bool:
@@ -52,7 +59,8 @@ class Entry:
 class Rendered:
     """One file ready to be written: its path on the host, its content, mode bits and the formats that ship it.
 
-    A file that ``replaces`` the host's is not a conffile, wherever it is.
+    A file that ``replaces`` the host's is not a conffile, wherever it is. A symlink has its text in ``link``, and its
+    target's content and mode. ``note`` names the symlink of which the file is a copy.
     """
 
     path: str
@@ -61,17 +69,25 @@ class Rendered:
     formats: tuple[Format, ...] = FORMATS
     origin: str = ""
     replaces: bool = False
+    link: str = ""
+    note: str = ""
+
+    @property
+    def yields_to_host(self) -> bool:
+        """Whether a host keeps its own file at this path."""
+        return self.path.startswith(CONFFILE_FOLDER) and not self.replaces
 
     def as_entry(self) -> Entry:
         """Return the file's entry in the plan."""
         return Entry(
             path=self.path,
             mode=self.mode,
-            is_conffile=self.path.startswith(CONFFILE_FOLDER) and not self.replaces,
+            is_conffile=self.yields_to_host and not self.link,
             formats=self.formats,
             size=len(self.content),
             sha256=hashlib.sha256(self.content).hexdigest(),
             origin=self.origin,
+            link=self.link,
         )
 
 
@@ -105,7 +121,7 @@ class Plan:
     ``compression`` is xz, or gzip where xz takes minutes; ``package_url`` is the address of the packages for hosts
     without a repository, empty if the settings have none; ``further`` are the user's own among the dependencies.
     ``install_programs``, ``consul_mirror`` and ``consul_key_fingerprint`` are the settings of [cloud_init], and
-    ``consul_version`` is consul.version.
+    ``consul_version`` is consul.version. ``notes`` name the user's symlinks that have become copies.
     """
 
     name: str
@@ -137,6 +153,7 @@ class Plan:
     consul_version: str = ""
     # Only of the main package: the standalone snippets are rendered from them, with the keys of a host.
     settings: Settings | None = None
+    notes: tuple[str, ...] = ()
 
     @property
     def has_applications(self) -> bool:
@@ -164,7 +181,7 @@ class Plan:
 
     def installed_size(self, package_format: Format) -> int:
         """Return the sum of the files' sizes in KiB, rounded down, which both backends can write."""
-        return sum(entry.size for entry in self.entries_for(package_format)) // 1024
+        return sum(entry.size for entry in self.entries_for(package_format) if not entry.link) // 1024
 
     def triggers(self) -> tuple[tuple[str, str], ...]:
         """Return the deb's triggers (deb-triggers(5)) as pairs of directive and name."""

@@ -17,8 +17,8 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
-from consul_docker_host.package import archive_sources, changelog
-from consul_docker_host.package.applications import render_applications
+from consul_docker_host.package import archive_sources, changelog, symlinks
+from consul_docker_host.package.applications import mounted_paths, render_applications
 from consul_docker_host.package.description import (
     FORMATS,
     Dependency,
@@ -29,7 +29,7 @@ from consul_docker_host.package.description import (
 )
 from consul_docker_host.package.overlay import overlay_list, render_overlay, with_list
 from consul_docker_host.package.own_name import further_dependencies, renamed
-from consul_docker_host.package.plan import Entry, Plan, Rendered, RepositoryPlan
+from consul_docker_host.package.plan import Plan, Rendered, RepositoryPlan
 from consul_docker_host.package.scripts import with_shared
 from consul_docker_host.package.templates import render_template, template_environment, template_variables
 from consul_docker_host.settings.files import archive_key
@@ -147,7 +147,8 @@ def render_tree(
         ours = [*(file.path for file in listed), *switched_off]
         mistakes = Mistakes()
         with mistakes.collected():
-            listed += with_list(render_overlay(settings, work, ours=ours, day=_day(epoch)))
+            mounted = mounted_paths(settings, work)
+            listed += with_list(render_overlay(settings, work, ours=ours, day=_day(epoch), mounted=mounted))
         with mistakes.collected():
             listed += render_applications(settings, work)
         mistakes.refuse()
@@ -159,11 +160,10 @@ def render_tree(
     shutil.rmtree(tree, ignore_errors=True)
     folders = tuple((folder.path, int(folder.mode, 8)) for folder in package.folders)
     write_tree(tree, rendered, folders=folders, epoch=epoch)
-    entries = tuple(file.as_entry() for file in rendered)
-    plan = _plan(settings, package, work, releases, tree=tree, entries=entries, left_out=left_out)
+    plan = _plan(settings, package, work, releases, tree=tree, rendered=rendered, left_out=left_out)
     if not is_main:
         return plan
-    compression = "gzip" if sum(entry.size for entry in entries) > LARGEST_FOR_XZ else plan.compression
+    compression = "gzip" if sum(entry.size for entry in plan.entries) > LARGEST_FOR_XZ else plan.compression
     return replace(plan, compression=compression, further=further_dependencies(settings.package), settings=settings)
 
 
@@ -191,12 +191,15 @@ def _plan(
     releases: tuple[changelog.Release, ...],
     *,
     tree: Path,
-    entries: tuple[Entry, ...],
+    rendered: list[Rendered],
     left_out: tuple[str, ...],
 ) -> Plan:
+    entries = tuple(file.as_entry() for file in rendered)
     values = {
         "ADDRESS": str(settings.link.address),
         "OVERLAY": overlay_list(entries).rstrip("\n"),
+        "SYMLINKS": symlinks.link_list(rendered).rstrip("\n"),
+        "ENABLING": " ".join(symlinks.enabling_links(entries)),
         "ETC_FILES": "\n".join(f"/{entry.path}" for entry in entries if entry.path.startswith("etc/")),
     }
     scripts = {package_format: _scripts(package, package_format, work, values) for package_format in FORMATS}
@@ -221,6 +224,7 @@ def _plan(
         entries=entries,
         folders=tuple((folder.path, int(folder.mode, 8)) for folder in package.folders),
         left_out=left_out,
+        notes=tuple(dict.fromkeys(file.note for file in rendered if file.note)),
         package_url=settings.cloud_init.package_url,
         install_programs=settings.cloud_init.install_programs,
         consul_mirror=settings.cloud_init.consul_mirror,

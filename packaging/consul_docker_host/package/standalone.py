@@ -74,9 +74,9 @@ def render_standalone(plan: Plan, work: Workspace, family: Format, host_keys: Ma
     kept = [
         Rendered(path=each.path, content=(plan.tree / each.path).read_bytes(), mode=each.mode, origin=each.origin)
         for each in plan.entries_for(family)
-        if each.origin or each.path in {*services, CONTAINER_ENV}
+        if (each.origin and not each.link) or each.path in {*services, CONTAINER_ENV}
     ]
-    for file in kept:
+    for file in (each for each in plan.entries_for(family) if each.origin):
         if file.path in texts:
             raise UnsupportedError(f"{file.origin}: /{file.path} is a file of the snippet", hint="rename your file")
     variables["kept"] = [f"/{file.path}" for file in kept]

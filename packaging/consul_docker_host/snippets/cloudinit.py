@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import shlex
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from consul_docker_host.package import archive_sources
+from consul_docker_host.package import archive_sources, symlinks
 from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import MOVED, Entry, Plan
 from consul_docker_host.snippets import installer, programs, writer
@@ -73,15 +74,28 @@ def snippets(plan: Plan, scripts: Path) -> dict[str, str]:
 
 def inline_snippet(plan: Plan, scripts: Path) -> str:
     """Return the cloud-config that contains the package's files and starts the host."""
-    files = [tree_file(plan, entry) for entry in inline_files(plan)]
+    files = [tree_file(plan, entry) for entry in inline_files(plan) if not entry.link]
     config = {
         "merge_how": APPEND,
         "package_update": True,
         "packages": [first_choice(name) for name in plan.relations.named("depends", "deb")],
         "write_files": files,
-        "runcmd": [block((scripts / "inline.sh").read_text(encoding="utf-8"))],
+        "runcmd": with_symlinks(plan, [block((scripts / "inline.sh").read_text(encoding="utf-8"))]),
     }
     return dump(config, "inline.yaml", plan, title="every file inside", note=INLINE_NOTE)
+
+
+def with_symlinks(plan: Plan, setup: list[Any]) -> list[Any]:
+    """Return runcmd: make the symlinks, which write_files cannot, set the host up, and start what they enable."""
+    lines = []
+    for entry in plan.entries:
+        if entry.link:
+            lines.append(shlex.join(["mkdir", "-p", str(Path("/", entry.path).parent)]))
+            lines.append(shlex.join(["ln", "-sfT", "--", entry.link, f"/{entry.path}"]))
+    units = [Path(path).name for path in symlinks.enabling_links(plan.entries)]
+    make = [["sh", "-ec", block("\n".join(lines) + "\n")], KEEP_FAILURE] if lines else []
+    start = [["systemctl", "--no-block", "start", *units], KEEP_FAILURE] if units else []
+    return [*make, *setup, *start]
 
 
 def package_snippet(plan: Plan, scripts: Path, downloads: Mapping[Format, Download]) -> str:

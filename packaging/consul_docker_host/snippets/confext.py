@@ -7,7 +7,8 @@ from pathlib import Path
 
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import run
-from consul_docker_host.package.plan import Plan
+from consul_docker_host.package.plan import Entry, Plan
+from consul_docker_host.package.symlinks import NULL, copy_note, link_target
 from consul_docker_host.snippets.ignition import RELEASE
 
 SQUASHFS_SECONDS = 120.0
@@ -25,15 +26,25 @@ def release_text(plan: Plan) -> str:
     return RELEASE + "".join(f'{name}="{unit}"\n' for name, unit in used)
 
 
+def _write(plan: Plan, entry: Entry, path: Path) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    if entry.link and link_target(entry.path, entry.link).startswith(("etc/", NULL)):
+        path.symlink_to(entry.link)
+        return
+    if entry.link:
+        say(copy_note(entry.origin, "a confext has only /etc"))
+    shutil.copyfile(plan.tree / entry.path, path)
+    path.chmod(entry.mode)
+
+
 def write_confext(plan: Plan, folder: Path) -> Path:
     """Write the tree's /etc as a squashfs that `systemd-confext` merges, and return its path."""
     root = folder / "confext"
+    for note in plan.notes:
+        say(note)
     for entry in plan.entries:
         if entry.path.startswith("etc/"):
-            target = root / entry.path
-            target.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(plan.tree / entry.path, target)
-            target.chmod(entry.mode)
+            _write(plan, entry, root / entry.path)
         elif entry.origin and not entry.is_of_application:
             say(f"{entry.origin}: is left out, because a confext has only /etc")
     if plan.has_applications:

@@ -15,6 +15,7 @@ from typing import Any
 
 from consul_docker_host.core.report import say
 from consul_docker_host.package.plan import Entry, Plan
+from consul_docker_host.package.symlinks import copy_note, link_target
 from consul_docker_host.snippets.cloudinit import entry_path, inline_files
 
 # https://coreos.github.io/ignition/configuration-v3_4/; both systems have supported 3.4 since 2023.
@@ -51,11 +52,30 @@ def requirements(plan: Plan) -> tuple[str, ...]:
     )
 
 
+def _link_text(entry: Entry) -> str:
+    """Return the text of a symlink on such a host; empty for a file, and for a symlink that must be a copy there."""
+    if not entry.link:
+        return ""
+    target = link_target(entry.path, entry.link)
+    if Path(target).parts[0] == Path(entry.path).parts[0]:
+        return entry.link
+    is_dependency = Path(entry.path).parent.suffix in {".wants", ".requires"}
+    if entry.path.startswith("etc/") and target != "dev/null" and not is_dependency:
+        say(copy_note(entry.origin, "a boot reads /etc before it has merged /usr and mounted /var"))
+        return ""
+    # /opt and /srv are symlinks into /var on Fedora CoreOS, so ".." does not lead to the root.
+    return f"/{target}"
+
+
 def ignition(plan: Plan) -> str:
     """Return the Ignition configuration that sets up a host from the tree."""
     entries = inline_files(plan)
     if names := [each.rpm or each.deb for each in plan.further]:
         say(f"Ignition installs no packages, so the system must have package.depends already: {', '.join(names)}")
+    for note in plan.notes:
+        say(note)
+    texts = {entry: text for entry in entries if (text := _link_text(entry))}
+    links = [{"path": place_of(plan, entry), "overwrite": True, "target": text} for entry, text in texts.items()]
     files: list[dict[str, Any]] = [
         {
             "path": place_of(plan, entry),
@@ -65,6 +85,7 @@ def ignition(plan: Plan) -> str:
             "contents": data_url((plan.tree / entry.path).read_bytes()),
         }
         for entry in entries
+        if entry not in texts
     ]
     release = f"{EXTENSION.format(name=plan.name)}/usr/lib/extension-release.d/extension-release.{plan.name}"
     files.append({"path": release, "mode": 0o644, "contents": data_url(RELEASE.encode())})
@@ -76,6 +97,5 @@ def ignition(plan: Plan) -> str:
     units += [{"name": "dnsmasq.service", "mask": False}]
     # The services' programs are in the extension, so they start after it is merged.
     units += [{"name": name, "dropins": [{"name": "40-sysext.conf", "contents": LATE}]} for name in services]
-    return (
-        json.dumps({"ignition": {"version": VERSION}, "storage": {"files": files}, "systemd": {"units": units}}) + "\n"
-    )
+    storage = {"files": files, **({"links": links} if links else {})}
+    return json.dumps({"ignition": {"version": VERSION}, "storage": storage, "systemd": {"units": units}}) + "\n"

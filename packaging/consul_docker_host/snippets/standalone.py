@@ -11,7 +11,7 @@ from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import Plan, Rendered
 from consul_docker_host.package.standalone import ENVIRONMENT, render_standalone
 from consul_docker_host.snippets import writer
-from consul_docker_host.snippets.cloudinit import APPEND, KEEP_FAILURE, block, content_keys, first_choice
+from consul_docker_host.snippets.cloudinit import APPEND, KEEP_FAILURE, block, content_keys, first_choice, with_symlinks
 from consul_docker_host.snippets.programs import programs_script
 
 NAMES: dict[Format, str] = {"deb": "standalone.yaml", "rpm": "standalone-dnf.yaml"}
@@ -32,11 +32,12 @@ def standalone_snippet(plan: Plan, work: Workspace, family: Format, host_keys: M
     if family == "rpm":
         # cloud-init gives up if another dnf has the lock, as Amazon Linux's own does at the first boot.
         programs, by_cloud_init = f"{programs}add {shlex.join(packages)}\n", {}
+    setup = [["sh", "-c", block(programs)], KEEP_FAILURE, ["sh", "-ec", block(host.setup)], KEEP_FAILURE]
     config = {
         "merge_how": APPEND,
         **by_cloud_init,
         "write_files": [_entry(file) for file in host.files],
-        "runcmd": [["sh", "-c", block(programs)], KEEP_FAILURE, ["sh", "-ec", block(host.setup)], KEEP_FAILURE],
+        "runcmd": with_symlinks(plan, setup),
     }
     return host.header + writer.dump(config)
 

@@ -117,10 +117,29 @@ take_effect() {
         consul-docker-host plan --brief 2>/dev/null || true
         /usr/lib/consul-docker-host/apply --package || true
     fi
+    # The builder sets the overlay's symlinks in the directories NAME.target.wants.
+    for link in $ENABLING; do
+        [ ! -L "$link" ] || systemctl --no-block start "${link##*/}" || true
+    done
     consul-docker-host block-list 2>/dev/null || true
     # A running watch still runs the code of the former version.
     systemctl --no-block try-restart consul-docker-host-watch.service >/dev/null 2>&1 || true
     systemctl --no-block reload NetworkManager.service >/dev/null 2>&1 || true
+}
+
+# keep_files_at_symlinks: see symlinks.sh
+keep_files_at_symlinks() {
+    list="$root/var/lib/consul-docker-host/kept-at-symlinks"
+    [ -e "$list" ] || return 0
+    while read -r file; do
+        copy="${list%/*}/before$file"
+        [ -e "$copy" ] || [ -L "$copy" ] || continue
+        target=$(readlink "$root$file") || continue
+        mv -fT "$copy" "$root$file"
+        ! cmp -s "$root$file" "$root$file.rpmsave" || rm -f "$root$file.rpmsave"
+        echo "consul-docker-host: keeping your $file; the package has a symlink to $target"
+    done <"$list"
+    rm -f "$list"
 }
 
 # print_next: the last line of a first installation; an upgrade has nothing to go on with

@@ -14,8 +14,32 @@ refuse_used_address() {
     exit 1
 }
 
-# save_files_in_the_way: see save-own-files.sh; the builder sets the list of this version
-save_files_in_the_way() { save_own_files "$OVERLAY"; }
+# save_files_in_the_way: see save-own-files.sh; the builder sets the lists of this version
+save_files_in_the_way() {
+    save_files_at_symlinks && save_own_files "$OVERLAY" || return
+    ! is_standalone || adopt_symlinks
+    printf '%s\n' "$SYMLINKS" | files_at_symlinks | while read -r path; do
+        note_file_at_symlink "$path" || exit
+    done
+}
+
+# adopt_symlinks: those that a standalone snippet has made are not the host's own
+adopt_symlinks() {
+    printf '%s\n' "$SYMLINKS" | while IFS=$(printf '\t') read -r _ path target; do
+        [ -L "$root$path" ] && [ "$(readlink "$root$path")" = "$target" ] || continue
+        rm -f "$root/var/lib/consul-docker-host/before$path"
+    done
+}
+
+# note_file_at_symlink FILE: if the host uses the file that was saved, the last script puts it back
+note_file_at_symlink() {
+    file=$1
+    copy="$root/var/lib/consul-docker-host/before$file"
+    has_copy || return 0
+    [ "$(readlink "$root$file")" = "$(readlink "$copy")" ] || return 0
+    [ -L "$copy" ] || [ "$(digest_by sha256sum)  -" = "$(sha256sum <"$copy")" ] || return 0
+    printf '%s\n' "$file" >>"$root/var/lib/consul-docker-host/kept-at-symlinks"
+}
 
 # is_standalone: Consul, dnsmasq and Registrator are those of a standalone snippet, which the
 # package replaces: see standalone.sh

@@ -42,6 +42,7 @@ is_own_file() {
     ! printf '%s\n' "$digests" | grep -qxF -e "$sha $file" -e "$md5 $file" || return 1
     if has_copy; then
         # An interrupted installation has already written the package's.
+        [ ! -L "$root$file" ] || [ -n "$installed" ] || [ "${coming% *}" != replace ] || return 1
         [ "$sha" != "${coming#* }" ]
     else
         [ -z "$installed" ] || [ "${coming% *}" = replace ]

@@ -12,7 +12,7 @@ from consul_docker_host.package.overlay_files import list_overlay, overlay_key
 from tests.support.overlay import write_overlay
 
 
-def test_a_link_within_the_overlay_stands_for_a_copy(tmp_path):
+def test_a_link_within_the_overlay_is_followed(tmp_path):
     overlay = write_overlay(tmp_path, {"opt/a/run": "#!/bin/sh\n"})
     (overlay / "opt/b").symlink_to("a")
     (overlay / "opt/c").symlink_to("a/run")

@@ -57,7 +57,7 @@ def write_documents(work: Workspace, settings: Settings) -> tuple[Path, ...]:
 
 def describe_package(plan: Plan, package_format: Format, name: str, digest: str) -> dict[str, Any]:
     """Return the document of one package; ``name`` and ``digest`` (SHA-256) are those of its file."""
-    files = [describe_file(plan, entry) for entry in plan.entries_for(package_format)]
+    files = [describe_file(plan, entry) for entry in plan.entries_for(package_format) if not entry.link]
     needed = list(describe_dependencies(plan, package_format))
     sums = sorted(sum_of(each, "SHA1") for each in files)
     verification = hashlib.sha1("".join(sums).encode(), usedforsecurity=False).hexdigest()

@@ -21,6 +21,7 @@ ENTRY = re.compile(r"^(?:keep|replace) ([0-9a-f]{64}) (/.*)$", re.MULTILINE)
 # A unit's file, or a file in the directory of its drop-ins.
 UNIT_PATH = re.compile(r".*/systemd/system/([^/]+\.[a-z]+?)(\.d/[^/]+\.conf)?")
 STARTED = re.compile(r"^[ \t]*(?:Wants|Requires|BindsTo|Upholds|Unit)[ \t]*=(.*)", re.MULTILINE)
+_ENABLED = re.compile(r"^replace \S+ .*/systemd/system/[^/\n]+\.(?:wants|requires)/([^/\n]+)$", re.MULTILINE)
 # The package has its own rules for these, and a target only names other units.
 LEFT_OUT = re.compile(rf"(consul|dnsmasq|docker|{PROGRAM}-.*)\.service|.*\.target|.*%.*|-.*")
 NEEDED_BY = ("WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy")
@@ -28,7 +29,7 @@ DNSMASQ_FILES = "/etc/dnsmasq.d/"
 
 
 class Overlay(NamedTuple):
-    """The digest of each file of one version, and the units that its units and drop-ins start."""
+    """The digest of each file of one version, and the units that its units, drop-ins and symlinks start."""
 
     digests: dict[str, str]
     started: set[str]
@@ -43,7 +44,7 @@ class Overlay(NamedTuple):
 def parse(text: str) -> Overlay:
     """Return the overlay of a text that has its list, and then the text of its units and drop-ins."""
     names = " ".join(STARTED.findall(text)).replace("\\", " ").split()
-    started = {name for name in names if not LEFT_OUT.fullmatch(name)}
+    started = {name for name in (*names, *_ENABLED.findall(text)) if not LEFT_OUT.fullmatch(name)}
     return Overlay({path: digest for digest, path in ENTRY.findall(text)}, started)
 
 
@@ -70,13 +71,18 @@ def after_upgrade(host: Host) -> Iterator[Change]:
 
 
 def _stop(former: Overlay, current: Overlay) -> Iterator[Change]:
-    """Stop the units whose files are gone, and those that nothing wants any more."""
+    """Stop the units whose files are gone or now mask them, and those that nothing wants any more."""
     gone = [unit.name for unit in _shown(former.units - current.units) if unit.is_missing and not unit.is_stopped]
     unwanted = [unit.name for unit in _shown(former.started - current.started) if not unit.is_stopped]
-    names = sorted({*gone, *(name for name in unwanted if _is_unneeded(name))})
+    masked = [unit.name for unit in _shown(_changed_units(former, current)) if unit.is_masked and not unit.is_stopped]
+    names = sorted({*gone, *masked, *(name for name in unwanted if _is_unneeded(name))})
     if names:
         # It is awaited, because a renamed unit may need the former one's port.
         yield Change(SUBJECT, f"stop {', '.join(names)}", partial(_end, names))
+
+
+def _changed_units(former: Overlay, current: Overlay) -> set[str]:
+    return Overlay(dict(current.digests.items() - former.digests.items()), set()).units
 
 
 def _end(names: list[str]) -> None:
@@ -98,7 +104,8 @@ def _restart(host: Host, current: Overlay, changed: set[str]) -> Iterator[Change
         is_changed = changed.intersection(paths) or _reads(host, paths, changed)
         if name.endswith(".target") or not is_changed:
             continue
-        for unit in (each.name for each in _shown({name}) if each.active in systemd.UP and not each.is_missing):
+        running = (each for each in _shown({name}) if each.active in systemd.UP)
+        for unit in (each.name for each in running if not each.is_missing and not each.is_masked):
             if name in current.units or name in current.started:
                 yield changes.command(SUBJECT, f"restart {unit}", "systemctl", "--no-block", "try-restart", unit)
             else:

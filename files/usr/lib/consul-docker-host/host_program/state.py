@@ -62,6 +62,7 @@ DNSMASQ_OFF = _stored("dnsmasq-off", "package")  # marker: dnsmasq was switched 
 
 # Steps of the package manager and of an image build.
 CONFFILES_BEFORE = _stored("before", "package")  # directory: the administrator's files in the place of ours
+KEPT_AT_SYMLINKS = _stored("kept-at-symlinks", "package")  # during an installation: the host's files to put back
 REMOVED_OVERLAY = _stored("overlay.removed", "package")  # the overlay's conffiles that a removal of the deb has left
 CONFFILES_EDITED = _stored("edited", "package")  # directory: edited conffiles during an upgrade
 DROPPED = _stored("dropped", "package")  # directory: conffiles that an upgrade has taken away, while dpkg lists them

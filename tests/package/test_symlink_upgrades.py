@@ -1,0 +1,120 @@
+"""The real dpkg and rpm go from copies to symlinks and back: the host equals a new one, and keeps its edits."""
+
+from pathlib import PurePath
+
+import pytest
+
+from consul_docker_host.backends import choose_backend
+from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.package.plans import make_plan
+from consul_docker_host.settings.load import project_settings
+from pyinfra_deploy import script
+from tests.support.overlay import write_overlay
+from tests.support.packages import NAME
+from tests.support.private_root import PrivateRoot
+from tests.support.releases import export_release, run_task
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root", "rpm", "history")]
+
+# 0.6.0, which makes a copy of each symlink.
+COPYING_RELEASE = "7ab1720e"
+PLAIN = {"etc/acme/target": "packaged\n", "opt/acme/1/run": "program\n"}
+SHARED = {
+    **{f"etc/acme/{name}": PurePath("target") for name in ("a b", "early", "late")},
+    "etc/acme/chain": PurePath("a b"),
+    "usr/local/bin/acme": PurePath("../../../opt/acme/1/run"),
+}
+UNIT = "etc/systemd/system/acme.target"
+COPIES = PLAIN | dict.fromkeys(SHARED, "packaged\n") | {"usr/local/bin/acme": "program\n", UNIT: "[Unit]\n"}
+LINKS = PLAIN | SHARED | {UNIT: PurePath("/dev/null"), "etc/acme/new": PurePath("/etc/acme/target")}
+MOVED = LINKS | {"etc/acme/chain": PurePath("target")}
+
+
+def write_project(project, files, version):
+    write_overlay(project, files)
+    (project / "own.toml").write_text(f'package.version = "{version}"\noverlay.directory = "overlay"\n')
+    return project / "own.toml"
+
+
+@pytest.fixture(scope="module", params=["deb", "rpm"])
+def family(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory, family):
+    source = export_release(COPYING_RELEASE, tmp_path_factory.mktemp("released") / "source")
+    write_project(source, COPIES | SHARED, "1.0")
+    run_task(source, f"build.{family}", "--backend=nfpm", "--settings=own.toml")
+    made = {"released": next(source.glob(f"dist/*.{family}"))}
+    for number, (name, files) in enumerate({"copies": COPIES, "links": LINKS, "moved": MOVED}.items(), 1):
+        work = Workspace(own=tmp_path_factory.mktemp(name))
+        plan = make_plan(project_settings(work, write_project(work.project, files, f"1.{number}")), work)
+        made[name] = work.project / f"{name}.{family}"
+        choose_backend("nfpm").backend.build(plan, family, made[name])
+    return made
+
+
+@pytest.fixture
+def root(tmp_path, family):
+    return PrivateRoot(tmp_path, family)
+
+
+def in_use(root):
+    return {name: each for name, each in root.read("acme").items() if not name.endswith((".dpkg-dist", ".rpmnew"))}
+
+
+@pytest.mark.parametrize("former", ["released", "copies"])
+def test_forwards_and_back_a_host_equals_a_new_one(root, packages, former):
+    for name, files in ((former, COPIES), ("links", LINKS), ("moved", MOVED), (former, COPIES), ("links", LINKS)):
+        assert "keeping" not in root.install(packages[name])
+        assert root.read("acme") == files
+    root.remove()
+    assert root.read("acme") == {}
+
+
+@pytest.mark.parametrize("former", ["released", "copies"])
+def test_edits_stay_in_use_forwards_and_back(root, packages, former):
+    root.install(packages[former])
+    edits = {"etc/acme/early": "edited\n"}
+    root.write(edits)
+    assert "keeping your /etc/acme/early" in root.install(packages["links"])
+    assert in_use(root) == LINKS | edits
+    edits |= {"etc/acme/late": "edited\n", "etc/acme/target": "edited\n", "etc/acme/new": PurePath("early")}
+    root.write(edits)
+    root.install(packages["moved"])
+    assert in_use(root) == MOVED | edits
+    edits["etc/acme/early"] = "edited again\n"
+    root.write(edits)
+    root.install(packages[former])
+    assert in_use(root) == COPIES | edits
+
+
+def test_a_file_of_the_host_is_kept_in_etc_and_restored_elsewhere(root, packages, family):
+    kept = {"etc/acme/early": "the host's\n"}
+    own = kept | {"usr/local/bin/acme": "the host's\n"}
+    root.write(own)
+    for _ in range(2):
+        root.install(packages["links"])
+        assert root.read("acme") == LINKS | kept
+    report = root.run("sh", "-c", script.command("installed.sh", family, NAME))
+    assert [line for line in report.splitlines() if line.startswith("kept")] == ["kept /etc/acme/early"]
+    root.remove()
+    assert root.read("acme") == own
+
+
+def test_a_symlink_of_the_standalone_snippet_becomes_the_packages(root, packages):
+    root.write({"etc/consul-standalone/sums": "", "etc/acme/early": LINKS["etc/acme/early"]})
+    root.install(packages["links"])
+    root.remove()
+    assert root.read("acme") == {}
+
+
+def test_a_rollback_that_fails_leaves_the_symlinks(root, packages):
+    root.install(packages["links"])
+    edits = {"etc/acme/early": "edited\n"}
+    root.write(edits)
+    damaged = root.path / f"tmp/damaged.{root.family}"
+    damaged.write_bytes(packages["released"].read_bytes()[:-20_000])
+    root.install(damaged, fails=True)
+    assert in_use(root) == LINKS | edits

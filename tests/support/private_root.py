@@ -1,0 +1,71 @@
+"""A directory in which the real dpkg or rpm installs packages and runs their scripts, with this machine's programs."""
+
+import shutil
+from pathlib import Path, PurePath
+
+from consul_docker_host.core.run import run
+from consul_docker_host.testbed.speed import scaled
+from tests.support.packages import NAME
+
+ENTER = 'mount --bind -o ro /usr host && mount --bind /dev/null dev/null && exec chroot . "$@"'
+INSTALL = {
+    "deb": ("dpkg", "--force-depends", "--force-unsafe-io", "--install"),
+    "rpm": ("rpm", "--nodeps", "--ignoresize", "--oldpackage", "--replacepkgs", "--upgrade"),
+}
+REMOVE = {"deb": ("dpkg", "--purge"), "rpm": ("rpm", "--erase")}
+
+
+class PrivateRoot:
+    """A root without packages; nothing is mounted in it between two commands."""
+
+    def __init__(self, path, family):
+        self.path = path
+        self.family = family
+        for name in ("host", "tmp", "var/tmp", "var/lib/dpkg/info", "var/lib/dpkg/updates"):
+            (path / name).mkdir(parents=True)
+        shared = ("lib/rpm", "share/dpkg", *(f"lib/{each.name}" for each in Path("/usr/lib").glob("*-linux-gnu")))
+        self.write({name: PurePath("/host", name) for name in ("bin", "sbin", "lib", "lib64")})
+        self.write({f"usr/{name}": PurePath("/host", name) for name in shared})
+        self.write({"usr/bin/awk": PurePath("/bin", Path(shutil.which("awk")).resolve().name)})
+        self.write({"dev/null": "", "var/lib/dpkg/status": ""})
+        self.write({"etc/passwd": "root:x:0:0::/root:/bin/sh\n", "etc/group": "root:x:0:\n"})
+        # Compiling the host program would take most of the time.
+        self.write({"usr/bin/python3": PurePath("/bin/false")})
+
+    def write(self, files):
+        """Replace files; a PurePath is a symlink's text."""
+        for name, content in files.items():
+            path = self.path / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.unlink(missing_ok=True)
+            if isinstance(content, PurePath):
+                path.symlink_to(content)
+            else:
+                path.write_text(content)
+
+    def read(self, word):
+        """Return the files and symlinks in /etc, /opt and /usr/local that have a word in their paths."""
+        paths = (each for top in ("etc", "opt", "usr/local") for each in (self.path / top).rglob("*"))
+        named = {str(each.relative_to(self.path)): each for each in paths if each.is_symlink() or each.is_file()}
+        return {
+            name: each.readlink() if each.is_symlink() else each.read_text()
+            for name, each in named.items()
+            if word in name
+        }
+
+    def run(self, *argv, fails=False):
+        """Run a command in the root, without a network, and return its output."""
+        command = ["unshare", "--mount", "--net", "sh", "-c", ENTER, "sh", *argv]
+        environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "TMPDIR": "/var/tmp", "HOME": "/root"}
+        done = run(command, cwd=self.path, env=environment, timeout=scaled(120), check=False)
+        assert bool(done.returncode) == fails, done.output
+        return done.output
+
+    def install(self, package, *, fails=False):
+        """Install a package, whichever version the root has."""
+        shutil.copyfile(package, self.path / package.name)
+        return self.run(*INSTALL[self.family], f"/{package.name}", fails=fails)
+
+    def remove(self):
+        """Remove the package with its conffiles."""
+        return self.run(*REMOVE[self.family], NAME)
