@@ -6,3 +6,8 @@ cd /var/tmp/bake/files
 find . -type f | while IFS= read -r file; do
     install -D -T -m "$(stat -c %a "$file")" "$file" "${file#.}"
 done
+umask 022
+find . -type l | while IFS= read -r link; do
+    mkdir -p "$(dirname "${link#.}")"
+    ln -sfT -- "$(readlink "$link")" "${link#.}"
+done

@@ -183,6 +183,7 @@ def inputs_of(request: Request) -> dict[str, str]:
     digests |= {
         f"files /{file.path}": f"{file.mode:04o} {hashlib.sha256(file.content).hexdigest()}" for file in request.files
     }
+    digests |= {f"files /{file.path}": f"symlink to {file.link}" for file in request.files if file.link}
     digests |= {f"script {number} {path.name}": digest_of(path) for number, path in enumerate(request.scripts, 1)}
     return {
         "suite": request.suite,

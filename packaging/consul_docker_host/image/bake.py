@@ -13,12 +13,13 @@ from pathlib import Path
 
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.report import stage, warn
+from consul_docker_host.core.report import say, stage, warn
 from consul_docker_host.core.run import TAIL_LINES, Result, network_environment, run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image.ordering import order_after_loading
 from consul_docker_host.image.request import Request, require_consul
 from consul_docker_host.image.token_command import programs_of
+from consul_docker_host.package.plan import Rendered
 from consul_docker_host.snippets.programs import parts, unused_parts
 
 STEP_SECONDS = 600.0
@@ -108,8 +109,7 @@ def fill_root(work: Workspace, request: Request, root: Root, *, epoch: int) -> N
         arguments = ["online"] if is_online else []
         root.step(scripts / "bake.sh", *arguments, epoch=epoch, is_online=is_online, seconds=seconds)
     if request.files:
-        for file in request.files:
-            _stage_file(place / "files" / file.path, file.content, file.mode)
+        _stage_own_files(place / "files", request.files)
         root.step(scripts / "files.sh", epoch=epoch)
     for script in request.scripts:
         _run_script(work, request, root, script, epoch=epoch)
@@ -136,6 +136,18 @@ def _warn_of_missing(work: Workspace, request: Request, root: Root, *, epoch: in
                 f"consul.join_token_command runs {program}, which the image does not have, so its hosts cannot join; "
                 "add its package to package.depends, or install it by image.files or image.scripts"
             )
+
+
+def _stage_own_files(directory: Path, files: tuple[Rendered, ...]) -> None:
+    for note in dict.fromkeys(file.note for file in files if file.note):
+        say(note)
+    for file in files:
+        path = directory / file.path
+        if file.link:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.symlink_to(file.link)
+        else:
+            _stage_file(path, file.content, file.mode)
 
 
 def _stage_file(path: Path, content: bytes, mode: int) -> None:

@@ -9,6 +9,7 @@ import yaml
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.image.bake import _stage_own_files
 from consul_docker_host.package.overlay import render_overlay, with_list
 from consul_docker_host.package.overlay_files import overlay_key
 from consul_docker_host.package.plan import APPLICATIONS
@@ -20,6 +21,7 @@ from consul_docker_host.snippets.ignition import ignition
 from consul_docker_host.snippets.standalone import standalone_snippet
 from consul_docker_host.verify import validate_tree
 from tests.support.overlay import write_overlay
+from tests.support.private_root import PrivateRoot
 
 FILES = {"etc/a": "a", "etc/t.j2": "{{ 1 }}", "etc/_part.j2": "part", "etc/a.bak": "old", "lib/x/y": "y"}
 WANTED = "etc/systemd/system/timers.target.wants/acme.timer"
@@ -100,6 +102,14 @@ def test_a_container_finds_a_file_where_its_mount_lacks_the_target(tmp_path):
     assert [entry.path for entry in plan.entries if entry.link] == ["etc/web/in"]
     assert (plan.tree / APPLICATIONS / "shop/conf/l").read_text() == "shared"
     assert [note.partition(":")[0] for note in plan.notes] == ["overlay/etc/web/out", "shop/conf/l"]
+
+
+@pytest.mark.needs("root")
+def test_an_image_gets_the_symlinks_among_its_files(tmp_path):
+    root = PrivateRoot(tmp_path / "root", "deb")
+    _stage_own_files(root.path / "var/tmp/bake/files", rendered(tmp_path, {"etc/acme/l": "../a"}).values())
+    root.run("sh", "-c", (ROOT / "packaging/images/files.sh").read_text())
+    assert root.read("acme") == {"etc/acme/l": PurePath("../a")}
 
 
 @pytest.fixture(scope="module")
