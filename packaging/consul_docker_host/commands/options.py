@@ -133,6 +133,7 @@ GROUPS = {
     "bench.registrar": "test",
     "bench.services": "test",
     "bench.traffic": "test",
+    "bench.setup": "test",
     "bench.update": "test",
     "bench.repo": "repo",
     "bench.scale": "test",

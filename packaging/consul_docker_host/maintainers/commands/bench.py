@@ -81,6 +81,12 @@ def bench_deploy(*, rounds: str = "1") -> None:
     bench_update(rounds=rounds)
 
 
+def bench_setup(*, rounds: str = "1") -> None:
+    """Benchmark the first deploy to three bare hosts against install.sh, init and join over ssh."""
+    options = ("--distro=debian-13",)
+    _figures("setup", "deploy", "install/bench_setup.py", rounds=rounds, options=options, needs=("install",))
+
+
 def bench_update(*, rounds: str = "3") -> None:
     """Benchmark the deploy of an application's new version against drain and compose up by hand over ssh."""
     options = ("--distro=debian-13",)

@@ -16,6 +16,7 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "bench.check": bench.bench_check,
     "bench.cluster": bench.bench_cluster,
     "bench.deploy": bench.bench_deploy,
+    "bench.setup": bench.bench_setup,
     "bench.update": bench.bench_update,
     "bench.dns": bench.bench_dns,
     "bench.footprint": bench.bench_footprint,
