@@ -1,7 +1,7 @@
 """The hosts and the workstation of the tutorial, on which the inventory's user has sudo.
 
-PostgreSQL and the registry are Debian's. Docker Hub cannot be reached, so `postgres` and `python` are stand-ins that
-the hosts already have. The workstation's Docker is that of a further host.
+PostgreSQL and the registry are Debian's. Docker Hub cannot be reached, so `postgres` and `python` are stand-ins.
+The workstation's Docker is that of a further host.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.speed import scaled
 from tests.deploy.kit import CDH
-from tests.support.containers import database
+from tests.support.containers import bare, database
 from tests.support.containers.application import Consumer, ready_with_ssh
 from tests.support.documented import is_shown, replaced, steps
 from tests.support.inventory import SUDO_USER, add_sudo_user, new_key, write_ssh_config
 from tests.support.pipelines.github import ACTOR, jobs_of
 from tests.support.plans import NEXT_PLAN, assert_empty, deploys_in
+from tests.support.shop_example import copy_example
 
 GUIDE = ROOT / "docs/tutorial.md"
 SEQUELS = [ROOT / f"docs/operate/{name}.md" for name in ("database", "secrets", "monitoring")]
-EXAMPLE = ROOT / "docs/examples/shop"
 CUSTOMER = ROOT / "tests/support/programs/customer.py"
 PROGRAMS = """
 ssh() { command ssh -F ssh_config "$@"; }
@@ -51,6 +51,7 @@ GIT = "git -c user.name=test -c user.email=test@example.com"
 DEPLOY = "cdh deploy --inventory fleet.py"
 DOCKER_CONFIG = "/root/.docker/config.json"
 ROOTS_OWN = {"detachKeys": "ctrl-x,x", "auths": {"other.example.com": {"auth": "b3RoZXI6b3RoZXI="}}}
+TESTED_CONSUL = {"2.1, pinned": f"{VERSION}, pinned", "https://apt.releases.hashicorp.com": bare.CONSUL_MIRROR}
 
 
 def step_with(text):
@@ -70,7 +71,7 @@ class Site:
     project: Path
     password: str
     addresses: dict[str, str]
-    blank_host: Callable[[str], Host]
+    blank_host: Callable[..., Host]
     printed: list[str] = field(default_factory=list)
     secrets: set[str] = field(default_factory=set)
     customer: Consumer | None = None
@@ -109,7 +110,7 @@ class Site:
 
     def as_shown(self, step, done):
         """Return the result of a step, whose output must be the one that the guide shows."""
-        assert not step.output or is_shown(done.stdout, replaced(step.output, self.addresses))
+        assert not step.output or is_shown(done.stdout, replaced(step.output, self.addresses | TESTED_CONSUL))
         return done
 
     def new_checkout(self, name):
@@ -193,37 +194,67 @@ class Site:
         return [self.server.output([*curl, f"http://{host.address()}:8000/report"]) for host in self.clients]
 
 
-@pytest.fixture(scope="module")
-def site(lab, upstream, installer, tmp_path_factory):
-    project, password = tmp_path_factory.mktemp("workstation") / "shop", secrets.token_hex(12)
-    shutil.copytree(EXAMPLE, project)
-    image, key = ready_with_ssh(lab, installer), new_key(project)
+@contextmanager
+def _running_site(lab, upstream, installer, project, downloads=None):
+    """Give a site whose package is built. With ``downloads``, the reader's hosts are bare."""
+    copy_example(project, consul=VERSION)
+    password, key = secrets.token_hex(12), new_key(project)
+    prepared = ready_with_ssh(lab, installer)
+    readers = bare.bare_image(lab.client) if downloads else prepared
     lab = replace(lab, has_ptrace=True)
     with ExitStack() as stack:
         registry = stack.enter_context(database.running_registry(lab, password))
 
-        def blank_host(name):
+        def blank_host(name, image=readers):
             host = stack.enter_context(lab.host(image, name=name, resolv_conf=upstream.resolv_conf))
             host.put("/root/.ssh/authorized_keys", key, mode=0o600)
             add_sudo_user(host, key)
             host.put(DOCKER_CONFIG, json.dumps(ROOTS_OWN), mode=0o600)
             database.trust(host, registry)
-            if name != "server":
+            if image != prepared:
+                downloads.introduce(host)
+            elif name != "server":
                 database.load(registry, "postgres:17", host)
             return host
 
-        hosts = {name: blank_host(name) for name in ("server", "web", "database", "engine")}
+        hosts = {name: blank_host(name) for name in ("server", "web", "database")}
+        hosts["engine"] = blank_host("engine", prepared)
         database.load(registry, "python:3.13-slim", hosts["engine"])
         addresses = {f"10.0.0.{number}": host.address() for number, host in enumerate(hosts.values(), 1)}
-        login = {'"ssh_user": "root",': f'"ssh_user": "{SUDO_USER}", "_sudo": True,'}
-        (project / "fleet.py").write_text(replaced((project / "fleet.py").read_text(), addresses | login))
-        (project / ".gitignore").write_text(f"{(project / '.gitignore').read_text()}/key\n")
-        (project.parent / "bin").mkdir()
-        (project.parent / "bin/cdh").touch(mode=0o755)
-        (project.parent / "bin/cdh").write_text(LAUNCHER)
-        write_ssh_config(project)
+        _set_up_workstation(project, addresses)
+        if downloads:
+            database.publish(registry, "postgres:17", hosts["engine"], downloads.www)
+            (project / "cdh.toml").write_text((project / "cdh.toml").read_text() + downloads.settings)
         site = Site(**hosts, project=project, password=password, addresses=addresses, blank_host=blank_host)
         site.shell("for host in 10.0.0.1 10.0.0.2 10.0.0.3; do ssh $host true; done")
         site.follow("mkdir -m 700 secrets", stdin=f"{password}\n")
         site.follow("docker login")
         yield site
+
+
+def _set_up_workstation(project, addresses):
+    login = {'"ssh_user": "root",': f'"ssh_user": "{SUDO_USER}", "_sudo": True,'}
+    (project / "fleet.py").write_text(replaced((project / "fleet.py").read_text(), addresses | login))
+    (project / ".gitignore").write_text(f"{(project / '.gitignore').read_text()}/key\n")
+    (project.parent / "bin").mkdir()
+    (project.parent / "bin/cdh").touch(mode=0o755)
+    (project.parent / "bin/cdh").write_text(LAUNCHER)
+    write_ssh_config(project)
+
+
+@pytest.fixture(scope="module")
+def site(lab, upstream, installer, tmp_path_factory):
+    """Give a site whose hosts have Docker, Compose, Consul and PostgreSQL's image, which saves minutes."""
+    with _running_site(lab, upstream, installer, tmp_path_factory.mktemp("workstation") / "shop") as running:
+        yield running
+
+
+@pytest.fixture(scope="module", name="site")
+def bare_site(lab, upstream, installer, tmp_path_factory):
+    """Give a site whose hosts are as bare as the tutorial's."""
+    project = tmp_path_factory.mktemp("workstation") / "shop"
+    with (
+        bare.serving_downloads(lab, tmp_path_factory.mktemp("downloads")) as downloads,
+        _running_site(lab, upstream, installer, project, downloads) as running,
+    ):
+        yield running

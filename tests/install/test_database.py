@@ -1,4 +1,4 @@
-"""A reader follows the tutorial and its sequels on new hosts, while the server places and reads orders."""
+"""A reader follows the tutorial and its sequels on bare hosts, while the server places and reads orders."""
 
 from __future__ import annotations
 
@@ -10,9 +10,12 @@ import time
 import pytest
 
 from consul_docker_host.core.run import run
+from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
 from consul_docker_host.testbed.speed import scaled
 from tests.install.compose_kit import COPIES, SECRETS
-from tests.install.shop_site import DEPLOY, DOCKER_CONFIG, EXAMPLE, ROOTS_OWN, site, step_with
+from tests.install.shop_site import DEPLOY, DOCKER_CONFIG, ROOTS_OWN, bare_site, step_with
+from tests.support.containers import bare
+from tests.support.containers.application import load_application
 from tests.support.containers.database import REGISTRY
 from tests.support.documented import replaced
 from tests.support.inventory import SUDO_USER, write_ssh_config
@@ -20,7 +23,7 @@ from tests.support.packages import NAME
 from tests.support.pipelines.github import ACTOR
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.timeout(1200)]
-__all__ = ["site"]  # pytest finds the fixture here
+__all__ = ["bare_site"]  # pytest finds the fixture `site` here
 STATUS = "cdh deploy.status --inventory fleet.py"
 ROLLBACK = "cdh deploy.rollback --inventory fleet.py"
 # Prints the scripts and the files of a package without compression.
@@ -28,26 +31,43 @@ UNPACK = {
     ".deb": 'dpkg-deb --ctrl-tarfile "$1"; dpkg-deb --fsys-tarfile "$1"',
     ".rpm": 'rpm --query --package --scripts "$1"; rpm2archive --nocompression - <"$1"',
 }
+DOCKERS_STATE = """systemctl show --property=InvocationID docker containerd
+find /etc/docker -type f | sort | xargs sha256sum
+"""
+HOSTS_STATE = f"""{DOCKERS_STATE}
+systemctl show --property=InvocationID consul dnsmasq
+docker ps --quiet | xargs -r docker inspect --format '{{{{.Id}}}} {{{{.State.StartedAt}}}}'
+find /etc/apt /usr/share/keyrings /var/log/dpkg.log /etc/default/{NAME} -type f -printf '%p %T@\\n' | sort
+"""
+
+
+def default_log_options(host):
+    """Return the options of the log that a new container gets if it names none."""
+    load_application(host, tag="plain")
+    container = host.output("docker create plain")
+    (described,) = json.loads(host.output(["docker", "inspect", container]))
+    host.run(f"docker rm {container} && docker rmi plain")
+    return described["HostConfig"]["LogConfig"]["Config"]
 
 
 @pytest.mark.long
-def test_the_example_passes_cdh_test(site):
+def test_the_example_passes_cdh_test_with_the_consul_of_its_hosts(site):
+    settings = (site.project / "cdh.toml").read_text()
     site.shell(
         f"""docker save postgres:17 {REGISTRY}/shop:1 >images.tar
         sed -i '/^directory/a images = ["images.tar"]' cdh.toml"""
     )
     try:
-        tested = site.follow("cdh test").stdout
+        tested = site.follow("cdh test", variables={VARIABLE: ""}).stdout
     finally:
-        shutil.copy(EXAMPLE / "cdh.toml", site.project)
+        (site.project / "cdh.toml").write_text(settings)
+    assert f"validated with Consul {VERSION}:" in tested
     assert re.findall(r"test_application_stays_up\[(\w+)\] PASSED", tested) == ["db", "shop"]
 
 
-def test_one_deploy_brings_up_everything_on_new_hosts(site):
+def test_one_deploy_brings_up_everything_on_bare_hosts(site):
     for host in (site.server, *site.clients):
-        assert host.run(["dpkg", "--status", NAME], check=False).returncode == 1
-    refused = site.web.run(["docker", "pull", f"{REGISTRY}/shop:1"], check=False)
-    assert "no basic auth credentials" in refused.stderr
+        assert host.output(bare.PROGRAMS) == ""
     assert site.follow("--dry").stdout.count("shop.env: differs") == 2 * len(site.clients)
     site.open_shop()
     with site.requests("after the first deploy") as failed:
@@ -56,6 +76,28 @@ def test_one_deploy_brings_up_everything_on_new_hosts(site):
     assert site.containers("db-postgres-1") == ["", "postgres:17"]
     assert site.containers("shop-web-1") == site.containers("shop-worker-1") == [f"{REGISTRY}/shop:1"] * 2
     assert site.server.output("docker ps --all --quiet") == ""
+    refused = site.server.run(["docker", "pull", f"{REGISTRY}/shop:1"], check=False)
+    assert "no basic auth credentials" in refused.stderr
+
+
+def test_each_host_has_the_chosen_consul_from_the_signed_repository_and_a_pin(site):
+    for host in (site.server, *site.clients):
+        assert host.output("consul version").startswith(f"Consul v{VERSION}\n")
+        assert bare.CONSUL_MIRROR in host.output("apt-cache policy consul")
+        assert "[signed-by=" in host.file("/etc/apt/sources.list.d/hashicorp.list").text
+        assert re.search(rf"Pinned packages:\n +consul -> {VERSION}-", host.output("apt-cache policy"))
+
+
+def test_the_docker_that_the_deploy_has_installed_limits_its_logs(site):
+    for host in (site.server, *site.clients):
+        assert "max-size" in default_log_options(host)
+
+
+def test_a_second_deploy_changes_nothing(site):
+    hosts = (site.server, *site.clients)
+    before = [host.output(HOSTS_STATE) for host in hosts]
+    assert "plan: change nothing" in site.shell(DEPLOY).stdout
+    assert [host.output(HOSTS_STATE) for host in hosts] == before
 
 
 def test_a_new_version_with_a_migration_fails_no_request(site):
@@ -256,3 +298,23 @@ def test_an_earlier_dump_does_lose_the_later_writes(site):
     print(f"earlier dump: {len(lost)} acknowledged writes are lost")
     assert lost
     assert site.sql("SELECT item FROM orders WHERE id = 1") == ["teapot"]
+
+
+def test_a_further_host_keeps_its_docker_ce_and_its_running_container(site, lab):
+    host = site.blank_host("existing", bare.docker_ce_image(lab.client))
+    load_application(host)
+    host.run("docker run --detach --name own app")
+    state = f"{DOCKERS_STATE} docker inspect --format '{{{{json .State}}}}' own"
+    before = host.output(state)
+    with (site.project / "fleet.py").open("a") as inventory:
+        inventory.write(f'clients[0].append(("{host.address()}", {{"cdh_applications": ["shop"]}}))\n')
+    with site.requests("a further host") as failed:
+        done = site.shell(f"ssh {host.address()} true\n{DEPLOY}")
+    assert failed == []
+    assert "plan: change 1 host" in done.stdout
+    assert site.server.output(f"curl -sS http://{host.address()}:8000/orders/1") == "teapot"
+    assert '"Running":true' in before
+    assert host.output(state) == before
+    assert default_log_options(host) == {}
+    packages = re.findall(r"(?m)^ii +(\S+)", host.output("dpkg --list 'docker*'"))
+    assert packages == ["docker-ce", "docker-ce-cli", "docker-compose-plugin"]

@@ -3,6 +3,7 @@
 SHARED = {
     "ssh_user": "root",
     "cdh_fleet": "shop-fleet",
+    "cdh_install_missing": True,  # Docker, Compose and Consul
     "cdh_secure_cluster": True,
     "cdh_protect": True,
     "cdh_application_secrets": {"db": "secrets/db.env", "shop": "secrets/shop.env"},

@@ -8,15 +8,15 @@ import shutil
 from dataclasses import dataclass, field
 
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.project.pipelines import EXAMPLE_SOURCE, SERVERS
 from consul_docker_host.project.start import start_project
 from tests.support.containers import database
 from tests.support.pipelines.runner import new_runner
 from tests.support.pipelines.services import CONSUL, SHARED
 from tests.support.pipelines.systems import github_image
+from tests.support.shop_example import EXAMPLE, copy_example
 
-EXAMPLE = ROOT / "docs/examples/shop"
 # Below the shared directory: both images, for hosts that cannot reach the registry.
 IMAGES = "artefacts/images.tar"
 REGISTRY_CONFIG = """version: 0.1
@@ -74,13 +74,12 @@ def add_project(services, registry, project, *, server, builder, fleet, tag):
 
     The database's image goes into an archive, as the pipeline's comment describes. The jobs pull that of the shop.
     """
-    shutil.copytree(EXAMPLE, project)
+    copy_example(project, consul=CONSUL)
     start_project(Workspace(own=project), pipeline=server)
     postgres = f"{registry.address}/postgres:17"
     _edit(project / "db/compose.yaml", "postgres:17", postgres)
     _edit(project / "cdh.toml", database.REGISTRY, registry.address)
     _edit(project / "cdh.toml", 'directory = "db"', r'\g<0>\nimages = ["images/db.tar"]')
-    _edit(project / "cdh.toml", r"\Z", f'\n[consul]\nversion = "{CONSUL}"\n')
     pipeline = project / SERVERS[server].path
     _edit(pipeline, re.escape(EXAMPLE_SOURCE), f"git+{builder}@main")
     _edit(pipeline, r"(?:#|//) ((?:- |sh ).+)", r"\1")
