@@ -12,7 +12,7 @@ install_by_apt() {
     expected='E: Packages need to be removed but remove is disabled.'
     run_apt --no-remove install --allow-downgrades "$@" && return
     failure=$?
-    case $errors in *'remove is disabled'*) ;; *) return $failure ;; esac
+    printf '%s\n' "$errors" | grep -q 'remove is disabled' || return $failure
     simulate install "$@" || return
     refuse_removals "$allowed"
     run_apt install --allow-downgrades "$@"
@@ -57,10 +57,8 @@ for argument; do
     shift
     if [ "$argument" != --without-compose ]; then
         set -- "$@" "$argument"
-    elif [ "$family" != rpm ]; then
-        set -- "$@" '?and(?not(?installed),?name(^docker-compose))-'
-    elif ! is_zypper; then
-        set -- "$@" '--setopt=exclude_from_weak=docker-compose*'
+    elif exclusion=$(without_compose); then
+        set -- "$@" "$exclusion"
     fi
 done
 scratch=$(mktemp -d) || exit

@@ -9,7 +9,7 @@ RPM_RELATIONS='[requires %{REQUIRENEVRS}\n][recommends %{RECOMMENDNEVRS}\n]'
 RPM_RELATIONS=$RPM_RELATIONS'[conflicts %{CONFLICTNEVRS}\n][obsoletes %{OBSOLETENEVRS}\n]'
 RPM_RELATIONS=$RPM_RELATIONS'[provides %{PROVIDENAME}\n]'
 
-# These leave out the package's own version, which it has in what it provides, and in rpm's config().
+# These leave out the package's own version, which is in what it provides and in rpm's config().
 deb_relations() { "$1" --showformat="$DEB_RELATIONS" --show "$2" | sed '2s/ ([^)]*)//g'; }
 rpm_relations() { rpm -q --queryformat "$RPM_RELATIONS" "$@" | grep -vE ' (config|rpmlib)\('; }
 

@@ -1,9 +1,9 @@
 #!/bin/sh
 # removals.sh FAMILY [OPTION] TARGET...: prints "removes PACKAGE [PROGRAM...]" for each package that
 # the installation of the targets would remove, and "unknown TARGET" if one cannot be simulated.
-# It installs nothing, and apt's lists stay as they are.
-# Standard input has a line "NAME BASE64" for each file that the host does not have yet: the metadata
-# of a target ./NAME, apt's *.sources, and their key.asc.
+# It installs nothing, and apt's lists stay as they are. It also takes --without-compose.
+# Standard input has a line "NAME BASE64" for each file that the host does not have yet: the
+# metadata of a target ./NAME, apt's *.sources, and their key.asc.
 . ./managers.sh
 . ./relations.sh
 . ./simulate.sh
@@ -48,7 +48,7 @@ refresh() {
 
 # report TARGET...
 report() {
-    simulate install ${option:+"$option"} "$@" >/dev/null || return
+    simulate install ${option:+"$option"} ${exclusion:+"$exclusion"} "$@" >/dev/null || return
     while read -r package; do
         echo "removes $package$(programs_of "$package")"
     done <"$scratch/removed"
@@ -61,9 +61,11 @@ scratch=$(mktemp -d) || exit
 trap 'rm -r "$scratch"' EXIT
 receive_files || exit
 option=
+exclusion=
 for target; do
     shift
     case $target in
+        --without-compose) exclusion=$(without_compose) ;;
         -*) option=$target ;;
         ./*) set -- "$@" "$scratch/${target#./}" ;;
         *) set -- "$@" "$target" ;;

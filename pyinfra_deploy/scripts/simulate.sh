@@ -38,6 +38,15 @@ zypper_summary() {
     zypper --non-interactive --xmlout "$@" >"$output" || grep -q '<install-summary' "$output"
 }
 
+# without_compose: prints the argument that leaves out a recommended Compose; zypper has none
+without_compose() {
+    if [ "$family" != rpm ]; then
+        echo '?and(?not(?installed),?name(^docker-compose))-'
+    else
+        ! is_zypper && echo '--setopt=exclude_from_weak=docker-compose*'
+    fi
+}
+
 # programs_of PACKAGE: prints the programs of a container engine or of Consul that the package owns
 programs_of() {
     if [ "$family" = rpm ]; then

@@ -111,6 +111,16 @@ def test_a_repository_that_the_deploy_will_add_is_read_but_not_added(host):
 
 
 @WITH_APT
+def test_a_compose_that_is_left_out_removes_nothing(host):
+    host.publish(host.build("docker-compose", relations="Conflicts: docker-ce\nReplaces: docker-ce"))
+    host.run("apt-get update")
+    package = host.build("acme", "2", "Recommends: docker-compose")
+    assert simulated(host, "--without-compose", package=package) == Simulation()
+    assert host.install("--without-compose", package).returncode == 0
+    assert set(host.installed()) == {"acme", "docker-ce", "timesyncd"}
+
+
+@WITH_APT
 def test_a_package_that_cannot_be_resolved_hides_no_other_removal(host):
     assert simulated(host, "mistyped", "docker.io") == Simulation(removed=ENGINE, unknown=("mistyped",))
 

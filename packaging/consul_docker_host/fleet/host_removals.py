@@ -13,6 +13,7 @@ from pyinfra_deploy.comparison import known
 from pyinfra_deploy.facts import ConsulPin, OfferedConsul
 from pyinfra_deploy.host import package_name
 from pyinfra_deploy.package_metadata import metadata_of
+from pyinfra_deploy.program_facts import spares_compose
 from pyinfra_deploy.releases import DIRECTORY, Release
 from pyinfra_deploy.removals import SimulatedInstallation, Simulation, encoded_files
 from pyinfra_deploy.repository import channels, source_file, source_text
@@ -74,6 +75,8 @@ class _Installation:
 
     def add_package(self) -> None:
         name = package_name(self.data)
+        if spares_compose(self.data):
+            self.targets.append("--without-compose")
         if not self.data["cdh_repository_url"]:
             self._add_file(name, operations.local_package(self.data["cdh_packages"], self.family, name))
             return
