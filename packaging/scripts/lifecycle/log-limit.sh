@@ -5,6 +5,7 @@
 
 # has_only_log_limit: the file is the one of cloud-init/parts/docker-logs.sh
 has_only_log_limit() {
-    file=/etc/docker/daemon.json limit='{"log-opts": {"max-size": "10m", "max-file": "3"}}'
-    [ "$(cat "$root$file" 2>/dev/null)" = "$limit" ]
+    daemon_json=/etc/docker/daemon.json
+    limit='{"log-opts": {"max-size": "10m", "max-file": "3"}}'
+    [ "$(cat "$root$daemon_json" 2>/dev/null)" = "$limit" ]
 }
