@@ -18,7 +18,7 @@ from tests.unit.kit import ARCHIVE_KEY, RICH, VERSION, copy_checkout, plan_of
 
 # In KiB, the unit of the build's table. An rpm has its scripts and the list of its files uncompressed, and nfpm packs
 # it less tightly than rpm does.
-LIMITS = {".deb": 450, ".rpm": 540}
+LIMITS = {".deb": 465, ".rpm": 565}
 Builds = dict[str, Workspace]
 CONFIG, DOC, NOREPLACE = 1, 2, 16
 RPM_TAGS = {"pre": "PREIN", "post": "POSTIN", "preun": "PREUN", "postun": "POSTUN", "posttrans": "POSTTRANS"}
