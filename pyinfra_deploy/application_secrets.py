@@ -31,8 +31,8 @@ from pyinfra_deploy.data import (
 from pyinfra_deploy.facts import HostSettings, OtherLogins, OtherSecrets, UnsetVariables
 from pyinfra_deploy.index import applications_index
 from pyinfra_deploy.secret_owners import ENV_FILE
+from pyinfra_deploy.steps import LOG_IN, WRITE
 
-WRITE, LOG_IN = "Write the secrets of applications", "Write the logins of registries"
 # Docker looks for the login of Docker Hub under this name.
 REGISTRY_KEYS = dict.fromkeys(("docker.io", "index.docker.io"), "https://index.docker.io/v1/")
 

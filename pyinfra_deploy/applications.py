@@ -12,8 +12,8 @@ from pyinfra_deploy import operations
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS, NOT_SET, SETTINGS, applications_of, key_of, settings_lines
 from pyinfra_deploy.facts import Check, LacksCompose
+from pyinfra_deploy.steps import CHOOSE, COMPOSE
 
-CHOOSE, COMPOSE = "Choose the applications", "Install Docker Compose"
 # The state of each application before the steps, by which `cdh deploy` plans its waves.
 STATES = "consul_docker_host_applications"
 # The host's latest check, whose warnings about applications and data `cdh deploy` shows.

@@ -8,6 +8,7 @@ from typing import Any
 
 from pyinfra_deploy import host_code
 
+FINE = ("ok", "warn")
 APPLICATION = re.compile(r"([a-z0-9_-]+): (.*)", re.DOTALL)
 
 

@@ -1,6 +1,6 @@
 """Make a host a member of a cluster by its own commands, `init` and `join`; the deploy stores no secret of the cluster.
 
-A host's steps cannot ask other hosts, so `cdh deploy` adds an Entry to the host's data (fleet/cluster.py).
+A host's steps cannot ask other hosts, so `cdh deploy` adds an Entry to the host's data (fleet/clusters/cluster.py).
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from pyinfra.context import host
 
 from pyinfra_deploy import operations, script
 from pyinfra_deploy.comparison import known
-from pyinfra_deploy.data import DECIDED, SECURE
+from pyinfra_deploy.data import DECIDED, SECURE, role_of
 from pyinfra_deploy.facts import HostSettings
 from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.sources import command
+from pyinfra_deploy.steps import INIT, JOIN
 
 DIRECTORY = f"/etc/{NAME}/cluster"
 RECORD = f"{DIRECTORY}/member.json"
 ENTRY = "consul_docker_host_entry"
-INIT, JOIN = "Start the cluster", "Join the cluster"
 # A token is made before its wave, and has to outlast the installation of the packages.
 TOKEN_TTL = "30m"  # noqa: S105 - a time
 SECONDS = 600
@@ -113,11 +113,6 @@ class CommandResult(FactBase[tuple[bool, list[str]] | None]):
     def process(self, output: list[str]) -> tuple[bool, list[str]]:
         """Return the result."""
         return output[-1] == "0", [script.printable(line) for line in output[:-1]] or [f"exit code {output[-1]}"]
-
-
-def role_of(data: Mapping[str, Any]) -> str:
-    """Return a host's role by its data."""
-    return str(data.get("cdh_role") or "client")
 
 
 def entry_of_host() -> Entry:

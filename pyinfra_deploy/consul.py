@@ -11,7 +11,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import operations, script
+from pyinfra_deploy import operations, script, steps
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import CONSUL_LATER
 from pyinfra_deploy.facts import ConsulPin, ConsulProgramVersion, Installed, OfferedConsul
@@ -19,8 +19,7 @@ from pyinfra_deploy.versions import is_within, newest_within, version_key
 
 # The key of a host's data that has the project's consul.version; it is not one for inventories.
 SETTING = "consul_docker_host_consul_version"
-INSTALL = "Install Consul"
-PIN = "Pin Consul"
+INSTALL, PIN = steps.INSTALL_CONSUL, steps.PIN_CONSUL
 
 
 class OtherConsulError(DeployError):

@@ -13,9 +13,11 @@ from typing import Any
 
 from pyinfra_deploy import host_code
 from pyinfra_deploy.project import FILE, Project, read_project
-from pyinfra_deploy.repository import CHANNELS
+from pyinfra_deploy.repository import CHANNELS, NAME
 from pyinfra_deploy.sources import ROOT, command
 
+# The hosts of an inventory, each with its data.
+Hosts = Mapping[str, dict[str, Any]]
 PREFIX = "cdh_"
 SECRETS_FOLDER = "/etc/consul-docker-host/secrets"
 # The one table of the keys of /etc/default/consul-docker-host.
@@ -118,6 +120,22 @@ def text_of(value: object) -> str:
         parts = [str(part) for part in value]
         return (";" if any("provider=" in part for part in parts) else " ").join(parts)
     return str(value)
+
+
+def package_name(data: Mapping[str, Any]) -> str:
+    """Return the name of the package that a host is to have."""
+    return str(data.get("cdh_package_name") or NAME)
+
+
+def must_be_ok(data: dict[str, Any]) -> tuple[str, ...]:
+    """Return the items where a warning is not enough: a host with a cluster must have joined it."""
+    has_cluster = data["cdh_join"] or data["cdh_role"] == "server" or has_membership(data)
+    return ("joined",) if has_cluster and "joined" not in data.get("cdh_may_break", ()) else ()
+
+
+def role_of(data: Mapping[str, Any]) -> str:
+    """Return a host's role by its data."""
+    return str(data.get("cdh_role") or "client")
 
 
 def has_membership(data: Mapping[str, Any]) -> bool:

@@ -22,10 +22,11 @@ from pyinfra_deploy.data import (
     SECRETS_FOLDER,
     SECURE,
     applications_of,
-    has_membership,
     kept_secrets,
     mistakes,
+    must_be_ok,
     name_mistakes,
+    package_name,
     secret_target,
     settings_lines,
     with_defaults,
@@ -43,11 +44,12 @@ from pyinfra_deploy.facts import (
     PlacedFiles,
     RunsServer,
 )
+from pyinfra_deploy.index import package_version
 from pyinfra_deploy.program_facts import FoundPrograms, installs_missing, needs_of, spares_compose
 from pyinfra_deploy.project import ProjectError, read_project
-from pyinfra_deploy.repository import CHANNELS, KEY_FILES, NAME, channels, source_file, source_files, source_text
+from pyinfra_deploy.repository import CHANNELS, KEY_FILES, channels, source_file, source_files, source_text
+from pyinfra_deploy.steps import APPLY, INSTALL, SET, WAIT
 
-INSTALL, APPLY, WAIT = "Install the package", "Apply the settings", "Wait until the host is healthy"
 # Not a key of an inventory: `cdh deploy.status` adds it in a checkout that has no package to compare.
 WITHOUT_PACKAGE = "consul_docker_host_without_package"
 
@@ -95,11 +97,6 @@ def host_data(**arguments: object) -> dict[str, Any]:
     return with_defaults({key: value for key, value in given.items() if key in own})
 
 
-def package_name(data: Mapping[str, Any]) -> str:
-    """Return the name of the package that a host is to have."""
-    return str(data.get("cdh_package_name") or NAME)
-
-
 @deploy("Consul Docker host", data_defaults=DEFAULTS)
 def consul_docker_host(**arguments: object) -> None:
     """Install the package, write secrets and settings, apply them, and wait until the host is healthy.
@@ -139,7 +136,7 @@ def consul_docker_host(**arguments: object) -> None:
         done.append(operations.secret_file(path=target, source=source, name=f"Write {Path(target).name}"))
     kept = kept_secrets(data)
     lines, keys = settings_lines(data), tuple(SECRETS[name] for name in kept)
-    done.append(operations.settings_block(lines=lines, kept=keys, name="Set what differs between hosts"))
+    done.append(operations.settings_block(lines=lines, kept=keys, name=SET))
     removed = tuple(secret_target(name) for name in SECRETS if not data[name] and name not in kept)
     done.append(operations.absent(paths=removed, name="Remove secrets that are no longer named"))
     if data[SECURE]:
@@ -209,7 +206,7 @@ def install(data: dict[str, Any]) -> OperationMeta:
     options = ("--without-compose",) if spares_compose(data) else ()
     if not data["cdh_repository_url"]:
         package = operations.local_package(data["cdh_packages"], family, name)
-        version = operations.package_version(package, family, name)
+        version = package_version(package, family, name)
         return operations.install_local(
             package=str(package),
             version=version,
@@ -231,12 +228,6 @@ def install(data: dict[str, Any]) -> OperationMeta:
     return operations.install_version(
         version=data["cdh_version"], extra=extra, manager=manager, package_name=name, options=options, name=INSTALL
     )
-
-
-def must_be_ok(data: dict[str, Any]) -> tuple[str, ...]:
-    """Return the items where a warning is not enough: a host with a cluster must have joined it."""
-    has_cluster = data["cdh_join"] or data["cdh_role"] == "server" or has_membership(data)
-    return ("joined",) if has_cluster and "joined" not in data.get("cdh_may_break", ()) else ()
 
 
 @deploy("Consul Docker host, removed", data_defaults=DEFAULTS)

@@ -3,42 +3,15 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
 
 from pyinfra.api.facts import FactBase
 
 from pyinfra_deploy import script
 from pyinfra_deploy.cluster import HostMember
 from pyinfra_deploy.comparison import Question, ask_at_once, known
+from pyinfra_deploy.history import Cluster, Identity
 from pyinfra_deploy.releases import RECORD
 from pyinfra_deploy.revision import Record, record_in
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Cluster:
-    """The digest of the CA that `init` has made, and the addresses of the servers; each is empty if it is unknown."""
-
-    ca: str = ""
-    peers: frozenset[str] = frozenset()
-
-    @property
-    def is_known(self) -> bool:
-        """Whether there is anything to compare."""
-        return bool(self.ca or self.peers)
-
-    def is_other(self, other: Cluster) -> bool:
-        """Return whether two clusters are known to differ. Servers come and go, so one in common is enough."""
-        if self.ca and other.ca:
-            return self.ca != other.ca
-        return bool(self.peers and other.peers) and self.peers.isdisjoint(other.peers)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Identity:
-    """A host's record, which has the name of its fleet, and its cluster."""
-
-    record: Record
-    cluster: Cluster
 
 
 class _HostRecord(FactBase[Record]):

@@ -1,4 +1,4 @@
-"""Read from a local package file what its applications need; a kept package may differ from today's cdh.toml."""
+"""Find the local package files, and read what their applications need, which may differ from today's cdh.toml."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from typing import Any
 
 from pyinfra_deploy.content import DAMAGED, file_in
 from pyinfra_deploy.data import with_defaults
-from pyinfra_deploy.operations import local_packages
 from pyinfra_deploy.repository import NAME
+from pyinfra_deploy.versions import version_key
 
 INDEX = f"/usr/share/{NAME}/applications/index.json"
 
@@ -26,6 +26,27 @@ class Indexed:
     defaults: tuple[str, ...] = ()  # the package sets these
     data: tuple[str, ...] = ()  # empty unless the application keeps data
     secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the host, each with its user ID
+
+
+def package_version(path: Path, family: str, package_name: str = NAME) -> str:
+    """Return the version in a package's file name."""
+    if family == "rpm":
+        return path.name.removeprefix(f"{package_name}-").removesuffix(".noarch.rpm")
+    return path.name.removeprefix(f"{package_name}_").removesuffix("_all.deb")
+
+
+def local_packages(folder: str, family: str, package_name: str = NAME) -> list[Path]:
+    """Return the packages of this name and family in ``folder``, the highest version last."""
+    paths = Path(folder).glob(file_pattern(family, package_name))
+    versions = {path: package_version(path, family, package_name) for path in paths}
+    # An rpm's version has one dash; with more, the file is that of a longer name such as NAME-2.
+    own = [path for path, version in versions.items() if family != "rpm" or version.count("-") <= 1]
+    return sorted(own, key=lambda path: version_key(versions[path]))
+
+
+def file_pattern(family: str, package_name: str) -> str:
+    """Return the pattern of a package's file names."""
+    return f"{package_name}-[0-9]*.noarch.rpm" if family == "rpm" else f"{package_name}_*_all.deb"
 
 
 def applications_index(data: Mapping[str, Any]) -> tuple[Indexed, ...] | None:

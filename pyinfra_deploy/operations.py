@@ -21,7 +21,7 @@ from pyinfra.context import host
 
 from pyinfra_deploy import host_code, script
 from pyinfra_deploy.additions import SUBJECTS, Kind
-from pyinfra_deploy.check_report import lines_of
+from pyinfra_deploy.check_report import FINE, lines_of
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.content import content_digest
 from pyinfra_deploy.data import (
@@ -51,9 +51,11 @@ from pyinfra_deploy.facts import (
     PackagedFiles,
     PlacedFiles,
 )
+from pyinfra_deploy.index import file_pattern, local_packages
+from pyinfra_deploy.index import package_version as package_version  # noqa: PLC0414 - a released name
 from pyinfra_deploy.repository import KEY_FILES, NAME, source_files
 from pyinfra_deploy.sources import command
-from pyinfra_deploy.versions import is_within, newest_within, version_key
+from pyinfra_deploy.versions import is_within, newest_within
 
 CACHE = f"/var/cache/{NAME}"
 SPARE_KIB = 64
@@ -68,7 +70,6 @@ INSTALL_SECONDS = 900
 APPLY_SECONDS = 900
 # So long may a host pull images, create containers, and wait for jobs and dependencies, in addition to cdh_patience.
 PULL_SECONDS = 900
-FINE = ("ok", "warn")
 # Every file that a deploy may write, so that one question about all of them is enough.
 WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
 # What differs on a host, by its subject; kept with the host, because an operation is evaluated several times.
@@ -177,27 +178,6 @@ def room_command(size: int) -> str:
     """Return the command that creates CACHE, and fails without space for ``size`` bytes (deprecated)."""
     warn_deprecated("operations.room_command", 'script.command("free-space.sh", directory, kib)')
     return script.command("free-space.sh", CACHE, str(size // 1024 + SPARE_KIB))
-
-
-def package_version(path: Path, family: str, package_name: str = NAME) -> str:
-    """Return the version in a package's file name."""
-    if family == "rpm":
-        return path.name.removeprefix(f"{package_name}-").removesuffix(".noarch.rpm")
-    return path.name.removeprefix(f"{package_name}_").removesuffix("_all.deb")
-
-
-def local_packages(folder: str, family: str, package_name: str = NAME) -> list[Path]:
-    """Return the packages of this name and family in ``folder``, the highest version last."""
-    paths = Path(folder).glob(file_pattern(family, package_name))
-    versions = {path: package_version(path, family, package_name) for path in paths}
-    # An rpm's version has one dash; with more, the file is that of a longer name such as NAME-2.
-    own = [path for path, version in versions.items() if family != "rpm" or version.count("-") <= 1]
-    return sorted(own, key=lambda path: version_key(versions[path]))
-
-
-def file_pattern(family: str, package_name: str) -> str:
-    """Return the pattern of a package's file names."""
-    return f"{package_name}-[0-9]*.noarch.rpm" if family == "rpm" else f"{package_name}_*_all.deb"
 
 
 def local_package(folder: str, family: str, package_name: str = NAME) -> Path:

@@ -8,7 +8,7 @@ from typing import Any
 from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 
-from pyinfra_deploy import applications, operations
+from pyinfra_deploy import operations, steps
 from pyinfra_deploy.additions import COMPOSE, CONSUL, DOCKER, SET_UP, SUBJECTS, Needs
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.program_facts import FoundPrograms, consul_source, installs_missing
@@ -29,7 +29,7 @@ def install(data: Mapping[str, Any], family: str, needs: Needs) -> list[Operatio
     url, version, keys = consul_source(data, family)
     _note(needs, version)
     # Compose alone belongs to a release of applications, which is also possible while servers are down.
-    name = applications.COMPOSE if needs.programs == (COMPOSE,) else SET_UP
+    name = steps.COMPOSE if needs.programs == (COMPOSE,) else SET_UP
     return [_run(script="programs-install.sh", arguments=(url, version, keys, *needs.programs), name=name)]
 
 

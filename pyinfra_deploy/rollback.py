@@ -12,8 +12,10 @@ from pyinfra_deploy import application_secrets, applications, operations
 from pyinfra_deploy.comparison import ask_at_once, known
 from pyinfra_deploy.data import APPLICATIONS, SETTINGS, text_of
 from pyinfra_deploy.facts import SETTINGS_FILE, Check, HostSettings, IsApplied
-from pyinfra_deploy.host import APPLY, INSTALL, host_data, wait_until_healthy
-from pyinfra_deploy.releases import DIRECTORY, Release
+from pyinfra_deploy.history import Release
+from pyinfra_deploy.host import host_data, wait_until_healthy
+from pyinfra_deploy.releases import DIRECTORY
+from pyinfra_deploy.steps import APPLY, INSTALL
 
 # Not a key of an inventory: the entry of the host's own record that it is to return to, unless it stays as it is.
 WANTED = "consul_docker_host_release"

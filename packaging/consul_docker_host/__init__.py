@@ -18,7 +18,7 @@ class _FormerNames:
 
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None = None, *_: object) -> ModuleSpec | None:
-        if not name.startswith(f"{__name__}.") or name.split(".")[1] == "compat":
+        if not name.startswith(f"{__name__}.") or name == f"{__name__}.compat":
             return None
         from consul_docker_host.compat import find  # noqa: PLC0415
 

@@ -57,7 +57,7 @@ def graph():
 
 def test_import_linter_sees_every_module_and_subpackages_are_flat(graph):
     assert graph.find_descendants(PREFIX) == {f"{PREFIX}.{name}" for name in MODULES}, "an __init__.py is missing"
-    assert not [name for name in MODULES if name.count(".") > 1 and not name.startswith(("compat.", "maintainers."))]
+    assert {name.partition(".")[0] for name in MODULES if name.count(".") > 1} == {"compat", "fleet", "maintainers"}
 
 
 def test_no_import_cycle_passes_through_an_init_file(graph):

@@ -27,6 +27,7 @@ PLACES = (
     f"{HOST}/",
     f"{HOST}/host_program/",
     "packaging/consul_docker_host/",
+    "packaging/consul_docker_host/fleet/",
     "packaging/consul_docker_host/settings/",
     ".github/workflows/",
 )

@@ -2,7 +2,8 @@
 
 - ``MOVED`` gives a module a former name.
 - ``names/`` mirrors the former modules. A file there holds what its module has lost, and is loaded when a program asks
-  for such a name. If the module itself is gone, the file takes its place.
+  for such a name. If the module itself is gone, the file takes its place. If one module of today has all of these
+  names, a row of ``MOVED`` stands for the file.
 - ``calls/`` has a file for each subpackage in which a function or class takes other arguments than it did.
 - ``former_*.py`` have behaviour that such a file adds to a module of today.
 """
@@ -24,6 +25,11 @@ MOVED = {
     "commands.docs": "consul_docker_host.maintainers.commands.docs",
     "commands.release": "consul_docker_host.maintainers.commands.release",
     "commands.test": "consul_docker_host.maintainers.commands.test",
+    "compat.names.fleet.host_keys": "consul_docker_host.fleet.ssh.paramiko_login",
+    "compat.names.fleet.proxy": "consul_docker_host.fleet.ssh.paramiko_login",
+    "compat.names.fleet.quorum": "consul_docker_host.fleet.observing.server_watch",
+    "compat.names.fleet.ssh_config": "consul_docker_host.fleet.ssh.paramiko_login",
+    "compat.former_connections": "consul_docker_host.fleet.ssh.paramiko_connections",
     "docs.commands_page": "consul_docker_host.maintainers.docs.commands_page",
     "docs.figures": "consul_docker_host.maintainers.docs.figures",
     "docs.inventory_keys": "consul_docker_host.commands.inventory_keys",
@@ -32,6 +38,45 @@ MOVED = {
     "docs.pictures": "consul_docker_host.maintainers.docs.pictures",
     "docs.settings_page": "consul_docker_host.maintainers.docs.settings_page",
     "docs.site": "consul_docker_host.maintainers.docs.site",
+    "fleet.advice": "consul_docker_host.fleet.ssh.advice",
+    "fleet.closing": "consul_docker_host.fleet.reports.closing",
+    "fleet.cluster": "consul_docker_host.fleet.clusters.cluster",
+    "fleet.comparable": "consul_docker_host.fleet.observing.comparable",
+    "fleet.connections": "consul_docker_host.fleet.ssh.connections",
+    "fleet.connector": "consul_docker_host.fleet.ssh.connector",
+    "fleet.former_release": "consul_docker_host.fleet.planning.former_release",
+    "fleet.gossip": "consul_docker_host.fleet.clusters.gossip",
+    "fleet.history": "consul_docker_host.fleet.executing.history",
+    "fleet.host_state": "consul_docker_host.fleet.observing.host_state",
+    "fleet.hosts": "consul_docker_host.fleet.planning.hosts",
+    "fleet.instances": "consul_docker_host.fleet.planning.instances",
+    "fleet.left": "consul_docker_host.fleet.reports.left",
+    "fleet.lock": "consul_docker_host.fleet.clusters.lock",
+    "fleet.new_key": "consul_docker_host.fleet.clusters.new_key",
+    "fleet.new_package": "consul_docker_host.fleet.observing.new_package",
+    "fleet.observation": "consul_docker_host.fleet.observing.observation",
+    "fleet.openssh": "consul_docker_host.fleet.ssh.openssh",
+    "fleet.paramiko_login": "consul_docker_host.fleet.ssh.paramiko_login",
+    "fleet.placement": "consul_docker_host.fleet.planning.placement",
+    "fleet.plan": "consul_docker_host.fleet.planning.plan",
+    "fleet.plan_report": "consul_docker_host.fleet.reports.plan_report",
+    "fleet.preparation": "consul_docker_host.fleet.executing.preparation",
+    "fleet.progress": "consul_docker_host.fleet.reports.progress",
+    "fleet.prompts": "consul_docker_host.fleet.ssh.prompts",
+    "fleet.quorum": "consul_docker_host.fleet.planning.quorum",
+    "fleet.risks": "consul_docker_host.fleet.planning.risks",
+    "fleet.rollback": "consul_docker_host.fleet.executing.rollback",
+    "fleet.rollout": "consul_docker_host.fleet.executing.rollout",
+    "fleet.rotation": "consul_docker_host.fleet.clusters.rotation",
+    "fleet.running": "consul_docker_host.fleet.reports.running",
+    "fleet.schedule": "consul_docker_host.fleet.planning.schedule",
+    "fleet.session": "consul_docker_host.fleet.ssh.session",
+    "fleet.shell": "consul_docker_host.fleet.ssh.shell",
+    "fleet.ssh_config": "consul_docker_host.fleet.ssh.ssh_config",
+    "fleet.status": "consul_docker_host.fleet.reports.status",
+    "fleet.sudo": "consul_docker_host.fleet.ssh.sudo",
+    "fleet.waves": "consul_docker_host.fleet.planning.waves",
+    "fleet.witness": "consul_docker_host.fleet.observing.witness",
     "image.proof": "consul_docker_host.image.boot_test",
     "prove.bench_build": "consul_docker_host.maintainers.bench.bench_build",
     "prove.bench_image": "consul_docker_host.maintainers.bench.bench_image",
@@ -70,7 +115,9 @@ _HERE = Path(__file__).parent
 
 def _has(directory: str, name: str) -> bool:
     path = _HERE.joinpath(directory, *name.split("."))
-    return path.with_suffix(".py").is_file() or (path / "__init__.py").is_file()
+    return (
+        f"compat.{directory}.{name}" in MOVED or path.with_suffix(".py").is_file() or (path / "__init__.py").is_file()
+    )
 
 
 def _public(module: ModuleType) -> list[str]:

@@ -1,4 +1,4 @@
-"""The methods by which a program could run a part of a Rollout up to 0.5.0. Each runs that part of today's plan."""
+"""Give Rollout and Fleet the members of earlier releases. Each method runs its part of today's plan."""
 
 from __future__ import annotations
 
@@ -7,26 +7,44 @@ from dataclasses import replace
 from itertools import takewhile
 from typing import Any
 
-from consul_docker_host.fleet.hosts import Observed
+from consul_docker_host.fleet.executing.rollback import Rollback
+from consul_docker_host.fleet.executing.rollout import HaltError, Rollout
 from consul_docker_host.fleet.outcome import Outcome, State
-from consul_docker_host.fleet.schedule import Kind, Wave, waves_of
-from consul_docker_host.fleet.session import names_of
-from consul_docker_host.fleet.waves import by_datacenter
-from pyinfra_deploy.cluster import INIT
-from pyinfra_deploy.host import INSTALL
+from consul_docker_host.fleet.planning.hosts import Fleet, Observed
+from consul_docker_host.fleet.planning.instances import Instances
+from consul_docker_host.fleet.planning.schedule import Kind, Wave, waves_of
+from consul_docker_host.fleet.planning.waves import by_datacenter
+from consul_docker_host.fleet.ssh.session import names_of
+from pyinfra_deploy.steps import CHOOSE, INIT, INSTALL
+
+
+def _planned(self: Any) -> dict[str, Any]:
+    return {name: seen.compared.changed for name, seen in self.fleet.observed.items() if name in self.hosts}
+
+
+def _plan(self: Any, steps: dict[str, Any], **state: Any) -> None:
+    compared = (Outcome(host=name, state=State.PLANNED, changed=steps[name]) for name in steps)
+    assumed = {each.host: Observed(compared=each, **state) for each in compared}
+    self.fleet = replace(self.fleet, observed={**self.fleet.observed, **assumed})
+
+
+def _postponed(self: Any) -> dict[str, Outcome]:
+    return {name: outcome for name, outcome in self.done.items() if self._is_postponed(name)}
+
+
+def _postpone(self: Any, outcomes: dict[str, Outcome]) -> None:
+    self.done |= outcomes
+    _plan(self, dict.fromkeys(outcomes, (CHOOSE,)), is_postponed=True)
 
 
 def _complete(rollout: Any) -> None:
     """Take each host that was not compared for one that has to change."""
-    steps = {name: () if name in rollout.done else rollout.planned.get(name, (INSTALL,)) for name in rollout.hosts}
-    assumed = {name: Observed(compared=Outcome(host=name, state=State.PLANNED, changed=steps[name])) for name in steps}
-    rollout.fleet = replace(rollout.fleet, observed=assumed | dict(rollout.fleet.observed))
+    unknown = (name for name in rollout.hosts if name not in rollout.fleet.observed)
+    _plan(rollout, {name: () if name in rollout.done else (INSTALL,) for name in unknown})
 
 
 def _roll(rollout: Any, names: Iterable[str]) -> bool:
     """Deploy to these hosts alone; return False if the deploy has stopped."""
-    from consul_docker_host.fleet.rollout import HaltError  # noqa: PLC0415 - that module is still being loaded
-
     _complete(rollout)
     targets = rollout.fleet.targets
     chosen = set(names)
@@ -78,8 +96,6 @@ def roll_awaited(self: Any) -> bool:
 
 def start_cluster(self: Any, servers: Sequence[str]) -> bool:
     """Deploy to the server that is to run `init`, and return whether there is one."""
-    from consul_docker_host.fleet.rollout import HaltError  # noqa: PLC0415 - that module is still being loaded
-
     first = [name for name in servers if INIT in self.planned.get(name, ())]
     if first and not _roll(self, first):
         raise HaltError(f"stopped at server {first[0]}")
@@ -111,3 +127,24 @@ METHODS = (
     *(left, finished, roll, repair_clients, roll_awaited),
     *(start_cluster, roll_servers, roll_clients, roll_waves, quorum_fault),
 )
+
+
+def _add_members(rollout: Any, fleet: Any) -> None:
+    for method in METHODS:
+        setattr(rollout, method.__name__, method)
+    fleet.placement = property(Instances)
+    rollout.placement = property(lambda self: Instances(self.fleet))
+    rollout.planned = property(_planned, _plan)
+    rollout.postponed = property(_postponed, _postpone)
+    today = rollout.__init__
+
+    def initialize(self: Any, *, planned: Any = (), postponed: Any = (), **fields: Any) -> None:
+        today(self, **fields)
+        self.planned = dict(planned)
+        self.postponed = dict(postponed)
+
+    rollout.__init__ = initialize
+
+
+_add_members(Rollout, Fleet)
+_add_members(Rollback, Fleet)

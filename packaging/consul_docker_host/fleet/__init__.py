@@ -12,7 +12,7 @@ from consul_docker_host.core.invocation import IS_INSTALLED, command
 from consul_docker_host.core.report import is_terminal
 from consul_docker_host.core.run import follow, has_terminal
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.fleet.waves import parse_sizes
+from consul_docker_host.fleet.planning.waves import parse_sizes
 from pyinfra_deploy import sources
 
 DEPLOY_SECONDS = 24 * 3600.0

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -12,28 +12,29 @@ from typing import Any
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
-from consul_docker_host.fleet.admission import Admission
-from consul_docker_host.fleet.closing import INTERRUPTED, closing_lines
-from consul_docker_host.fleet.cluster import add_entries, secure_servers
-from consul_docker_host.fleet.confirmation import confirm_removal
-from consul_docker_host.fleet.connections import close_all
-from consul_docker_host.fleet.gossip import change_keys, names_all_keys
-from consul_docker_host.fleet.history import Recorder
-from consul_docker_host.fleet.inventory import Asked, Hosts, read_request
-from consul_docker_host.fleet.left import left_lines
-from consul_docker_host.fleet.lock import lock_clusters
-from consul_docker_host.fleet.new_key import make_keys
+from consul_docker_host.fleet.clusters.cluster import add_entries, secure_servers
+from consul_docker_host.fleet.clusters.gossip import change_keys, names_all_keys
+from consul_docker_host.fleet.clusters.lock import lock_clusters
+from consul_docker_host.fleet.clusters.new_key import make_keys
+from consul_docker_host.fleet.clusters.rotation import Rotation, StoppedError
+from consul_docker_host.fleet.executing.admission import Admission
+from consul_docker_host.fleet.executing.confirmation import confirm_removal
+from consul_docker_host.fleet.executing.history import Recorder
+from consul_docker_host.fleet.executing.rollback import Rollback
+from consul_docker_host.fleet.executing.rollout import Rollout
+from consul_docker_host.fleet.inventory import Asked, read_request
 from consul_docker_host.fleet.outcome import as_json, summary
-from consul_docker_host.fleet.placement import multiplied_data
-from consul_docker_host.fleet.plan import NO_LEADER, Plan
-from consul_docker_host.fleet.plan_report import plan_as_json, risk_lines
-from consul_docker_host.fleet.progress import shown
-from consul_docker_host.fleet.risks import Verdict
-from consul_docker_host.fleet.rollback import Rollback
-from consul_docker_host.fleet.rollout import Rollout
-from consul_docker_host.fleet.rotation import Rotation, StoppedError
-from consul_docker_host.fleet.session import Tell, silent
-from consul_docker_host.fleet.status import report_status
+from consul_docker_host.fleet.planning.placement import multiplied_data
+from consul_docker_host.fleet.planning.plan import NO_LEADER, Plan
+from consul_docker_host.fleet.planning.risks import Verdict
+from consul_docker_host.fleet.reports.closing import INTERRUPTED, closing_lines
+from consul_docker_host.fleet.reports.left import left_lines
+from consul_docker_host.fleet.reports.plan_report import plan_as_json, risk_lines
+from consul_docker_host.fleet.reports.progress import shown
+from consul_docker_host.fleet.reports.status import report_status
+from consul_docker_host.fleet.ssh.connections import close_all
+from consul_docker_host.fleet.ssh.session import Tell, silent
+from pyinfra_deploy.data import Hosts
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 from pyinfra_deploy.rollback import rolled_back
 
@@ -116,7 +117,7 @@ def begin(rollout: Rollout, keys: GossipKeys, recorder: Recorder) -> str:
 
 def run_rollout(rollout: Rollout, asked: Asked, recorder: Recorder) -> None:
     """Run the rollout under the clusters' lock, unless neither a host nor the record needs anything."""
-    admission = Admission(asked, rollout.hosts, {**rollout.everyone, **rollout.hosts}, rollout.say)
+    admission = Admission(asked, rollout.hosts, rollout.all_hosts, rollout.say)
     rollout.steps = partial(admission.checking, rollout.steps)
     may_be_unchanged = asked.action == "deploy" and not asked.dry and names_all_keys(rollout.hosts)
     is_unchanged = may_be_unchanged and rollout.is_up_to_date()
@@ -223,11 +224,11 @@ def rotate(asked: Asked, hosts: Hosts) -> int:
 
 @contextmanager
 def guarded(
-    hosts: Mapping[str, Mapping[str, Any]], asked: Asked, show_line: Callable[[str], None]
+    hosts: Hosts, asked: Asked, show_line: Callable[[str], None] = say, *, note: Callable[[str], None] | None = None
 ) -> Iterator[Callable[[], str]]:
     """Hold the clusters' lock while hosts are changed; yield a function that returns why it was lost, or nothing."""
     if asked.dry:
-        yield str
+        yield lambda: ""
         return
-    with lock_clusters(hosts, asked.action, tell=silent, say=show_line) as lock:
+    with lock_clusters(hosts, asked.action, tell=silent, say=note or show_line) as lock:  # `note` is its former name
         yield lock.fault

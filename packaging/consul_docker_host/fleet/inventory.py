@@ -18,19 +18,16 @@ from pyinfra_cli.inventory import make_inventory_from_files
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.fleet.cluster import mixed_mistakes
-from consul_docker_host.fleet.gossip import key_mistakes
-from consul_docker_host.fleet.new_key import use_made_keys
-from consul_docker_host.fleet.ssh_config import file_mistakes
-from consul_docker_host.fleet.waves import by_datacenter, parse_sizes
+from consul_docker_host.fleet.clusters.cluster import mixed_mistakes
+from consul_docker_host.fleet.clusters.gossip import key_mistakes
+from consul_docker_host.fleet.clusters.new_key import use_made_keys
+from consul_docker_host.fleet.planning.waves import by_datacenter, parse_sizes
+from consul_docker_host.fleet.ssh.ssh_config import file_mistakes
 from pyinfra_deploy import secret_data
 from pyinfra_deploy.consul import SETTING
-from pyinfra_deploy.data import DEFAULTS, PROJECT, mistakes, name_mistakes
-from pyinfra_deploy.host import package_name
-from pyinfra_deploy.operations import local_packages
+from pyinfra_deploy.data import DEFAULTS, PROJECT, Hosts, mistakes, name_mistakes, package_name
+from pyinfra_deploy.index import local_packages
 from pyinfra_deploy.project import read_project
-
-Hosts = dict[str, dict[str, Any]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,7 +57,8 @@ def read_request(asked: Asked) -> tuple[Hosts, tuple[str, ...], Hosts]:
     with mistakes.collected():
         inventory = read_inventory(Path(asked.inventory))
         # After a mistake in --limit it is unknown which hosts are meant, so the data of all of them is checked.
-        everyone = hosts = {host.name: with_project(host.data.dict()) for host in inventory}
+        everyone: Hosts = {host.name: with_project(host.data.dict()) for host in inventory}
+        hosts = everyone
         use_made_keys(hosts, Path(asked.inventory))
         with mistakes.collected():
             hosts = limit_hosts(hosts, {host.name: set(host.groups) for host in inventory}, asked)
@@ -128,7 +126,7 @@ def limit_hosts(hosts: Hosts, groups: Mapping[str, set[str]], asked: Asked) -> H
     return {name: data for name, data in hosts.items() if name in wanted or groups[name] & set(wanted)}
 
 
-def refuse_mistakes(hosts: Mapping[str, Mapping[str, Any]], asked: Asked, *, is_deploy: bool) -> None:
+def refuse_mistakes(hosts: Hosts, asked: Asked, *, is_deploy: bool) -> None:
     """Raise one BuildError with every mistake in the hosts' data."""
     lines = [line for name, data in hosts.items() for line in file_mistakes(name, data)]
     if is_deploy:
@@ -141,7 +139,7 @@ def refuse_mistakes(hosts: Mapping[str, Mapping[str, Any]], asked: Asked, *, is_
         raise BuildError(text, hint=f"{count}; {command()} deploy.keys lists every key with its default")
 
 
-def deploy_mistakes(hosts: Mapping[str, Mapping[str, Any]]) -> list[str]:
+def deploy_mistakes(hosts: Hosts) -> list[str]:
     """Return the mistakes in what a deploy sets on the hosts."""
     lines = [
         line for name, data in hosts.items() for line in (*mistakes(name, data), *secret_data.mistakes(name, data))
@@ -163,7 +161,7 @@ def missing_package(folder: Path, package: str) -> str:
     return f"package; {command()} build makes them"
 
 
-def repeated_values(hosts: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
+def repeated_values(hosts: Hosts) -> Iterator[str]:
     """Yield a mistake for each host that has another one's node name or address, as a group's data give them."""
     for group in by_datacenter(hosts).values():
         for key in ("cdh_node_name", "cdh_host_ip"):

@@ -9,7 +9,6 @@ from enum import StrEnum
 from typing import Any
 
 from consul_docker_host.core.report import table
-from consul_docker_host.fleet.advice import root_shell_lines
 from pyinfra_deploy.script import printable
 
 
@@ -213,6 +212,12 @@ def summary(outcomes: Sequence[Outcome], *, with_steps: bool = True) -> tuple[st
         *faults(outcomes),
         *root_shell_lines([each.login for each in outcomes if each.warnings or each.state is State.UNHEALTHY]),
     )
+
+
+def root_shell_lines(logins: list[str]) -> list[str]:
+    """Return how to run the remedies that hosts have printed, unless the inventory's user is root there."""
+    login = next((each for each in logins if each.endswith((" sudo", " doas"))), "")
+    return [f"the hosts' own advice is for root; to get a shell as root, run: {login} -s"] if login else []
 
 
 def planned_steps(outcomes: Sequence[Outcome]) -> Iterator[str]:

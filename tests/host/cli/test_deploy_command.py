@@ -1,4 +1,4 @@
-"""The command that answers the deploy; tests/unit/test_deploy_agent.py runs it as the deploy sends it."""
+"""The command that answers the deploy; tests/unit/pyinfra_deploy/test_agent.py runs it as the deploy sends it."""
 
 from __future__ import annotations
 

@@ -58,7 +58,12 @@ OLD_MODULES = {
     "host_module": "pyinfra_deploy.sources",
 }
 # The module of each name in the checkout. Add a name here when it moves.
-MODULES = {**OLD_MODULES}
+MODULES = {
+    **OLD_MODULES,
+    "Connector": "consul_docker_host.fleet.ssh.connector",
+    "Reply": "consul_docker_host.fleet.ssh.shell",
+    "DEFAULT": "consul_docker_host.fleet.planning.waves",
+}
 # The results of these are cached for speed; those of the readers of local files only during one command.
 PURE = ("one_line", "printable", "key_of", "setting_fault", "host_module")
 READERS = ("content_digest", "local_packages", "secret_text")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from consul_docker_host.fleet.risks import Risk, Verdict
+from consul_docker_host.fleet.planning.risks import Risk, Verdict
 from tests.support.simulation.judged import BrokenRuleError, JudgedFleet
 from tests.support.simulation.seam import current_deploy
 
@@ -77,6 +77,6 @@ def test_a_join_token_and_a_record_are_changes_of_a_foreign_host(tmp_path, monke
     fleet.name_fleet()
     fleet.deploy()
     fleet.add_staging("staging", is_blank=True)
-    monkeypatch.setattr("consul_docker_host.fleet.foreign.Identities.other_fleet", lambda *_: "")
+    monkeypatch.setattr("consul_docker_host.fleet.planning.foreign.Identities.other_fleet", lambda *_: "")
     with pytest.raises(BrokenRuleError, match="s1 differs in files, tokens"):
         fleet.staging_slips("deploy", "t1", "s1", limit="x")

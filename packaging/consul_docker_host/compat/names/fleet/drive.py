@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 from consul_docker_host.fleet.inventory import (
     Asked,
-    Hosts,
     deploy_mistakes,
     is_own,
     limit_hosts,
@@ -18,10 +15,10 @@ from consul_docker_host.fleet.inventory import (
     repeated_values,
     with_project,
 )
-from consul_docker_host.fleet.progress import FEW, LAST, SILENT_SECONDS, Beat, is_running, live_table
-from consul_docker_host.fleet.session import ask, silent
+from consul_docker_host.fleet.reports.progress import FEW, LAST, SILENT_SECONDS, Beat, is_running, live_table
+from consul_docker_host.fleet.ssh.session import ask, silent
 from pyinfra_deploy.application_secrets import missing_variables, not_supplied
-from pyinfra_deploy.data import with_defaults
+from pyinfra_deploy.data import Hosts, with_defaults
 
 __all__ = [
     "FEW",
@@ -54,7 +51,7 @@ def read_hosts(path: Path, limit: str) -> Hosts:
     return limit_hosts(hosts, {host.name: set(host.groups) for host in inventory}, asked)
 
 
-def complain(hosts: Mapping[str, Mapping[str, Any]], asked: Asked) -> None:
+def complain(hosts: Hosts, asked: Asked) -> None:
     """Raise one BuildError with every mistake in the hosts' data."""
     refuse_mistakes(hosts, asked, is_deploy=True)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from consul_docker_host.fleet.lock import DeployLock as Lock
-from consul_docker_host.fleet.lock import lock_clusters as locked
+from consul_docker_host.fleet.clusters.lock import DeployLock as Lock
+from consul_docker_host.fleet.clusters.lock import lock_clusters as locked
 
 __all__ = ["Lock", "locked"]

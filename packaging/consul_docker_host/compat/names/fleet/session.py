@@ -6,8 +6,8 @@ from typing import Any
 
 from pyinfra.api.host import Host
 
-from consul_docker_host.fleet.paramiko_login import SILENT_SECONDS
-from consul_docker_host.fleet.session import Session, note_package
+from consul_docker_host.fleet.ssh.paramiko_login import SILENT_SECONDS
+from consul_docker_host.fleet.ssh.session import Session, note_package
 from pyinfra_deploy.facts import InstalledPackage
 
 __all__ = ["SILENT_SECONDS", "version_of"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyinfra.connectors import ssh, util
 
-from consul_docker_host.fleet.sudo import ASKING, ask_once, command_for_host
+from consul_docker_host.fleet.ssh.sudo import ASKING, ask_once, command_for_host
 
 
 def hide_passwords() -> None:

@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from consul_docker_host.fleet.waves import any_succeeded as has_shown
+from consul_docker_host.fleet.planning.waves import any_succeeded as has_shown
 
 __all__ = ["has_shown"]

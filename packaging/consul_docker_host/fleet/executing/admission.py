@@ -1,0 +1,76 @@
+"""Ask the hosts for their fleet and their cluster before a task changes anything, and refuse foreign ones."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from pyinfra.api.exceptions import DeployError
+from pyinfra.context import host as current
+
+from consul_docker_host.fleet.inventory import Asked
+from consul_docker_host.fleet.planning.foreign import Identities
+from consul_docker_host.fleet.planning.plan import Refusal
+from consul_docker_host.fleet.planning.risks import listed
+from consul_docker_host.fleet.reports.closing import command_line
+from consul_docker_host.fleet.ssh.session import ask, names_of, silent
+from pyinfra_deploy.comparison import ask_with_next
+from pyinfra_deploy.data import Hosts, has_membership
+from pyinfra_deploy.identity import identity_questions, read_identity
+
+_MANUAL = "to move a host or rename a fleet on purpose, follow \"The fleet's name\" in the manual's page on fleets"
+
+
+class Admission:
+    """The check of one task. ``ignored`` has the foreign clients that --limit leaves out."""
+
+    def __init__(self, asked: Asked, chosen: Collection[str], everyone: Hosts, say: Callable[[str], None]) -> None:
+        self.ignored: set[str] = set()
+        self._asked = asked
+        self._chosen = chosen
+        self._say = say
+        self._identities = Identities(hosts=everyone, inventory=Path(asked.inventory).name)
+
+    def refusal(self) -> Refusal | None:
+        """Ask all hosts, and return why none may be changed. Servers outside of --limit make tokens and the lock."""
+        identities = self._identities
+        answers, _ = ask(identities.hosts, lambda _opened, _host: read_identity(with_peers=True), silent)
+        identities.found = {host: answers[host] for host in identities.hosts if host in answers}
+        foreign = identities.foreign(self._asked.allow if self._asked.action == "deploy" else ())
+        self.ignored = set(foreign).difference(self._chosen, names_of(identities.hosts, "server"))
+        if refused := {host: line for host, line in foreign.items() if host not in self.ignored}:
+            return Refusal("\n".join(f"refused: {line}" for line in refused.values()), self._remedy(refused))
+        for host, line in foreign.items():
+            self._say(f"warning: {line}; it is ignored, so check its address")
+            del identities.found[host]
+        for line in identities.other_inventories(self._chosen):
+            self._say(line)
+        return None
+
+    def _remedy(self, refused: Mapping[str, str]) -> str:
+        """Return the advice. It has the command that renames a fleet only if nothing points to a wrong address."""
+        identities = self._identities
+        check = f"check the address of {listed(list(refused))} in {self._asked.inventory}"
+        allowances = [value for host, value in identities.renamings().items() if identities.knows_inventory(host)]
+        if refused.keys() & identities.foreign(allowances).keys():
+            return f"{check}; {_MANUAL}"
+        deploy = replace(self._asked, action="deploy", limit="", to="")
+        return f"{check}; only if you have renamed this fleet, run: {command_line(deploy, allowances)}"
+
+    def checking(self, steps: Callable[[], object]) -> None:
+        """Add the current host's steps. If it has not been asked yet, check it within their round trip.
+
+        So a deploy that changes nothing needs no ``refusal``, and a host that answers late does not slip through.
+        """
+        identities = self._identities
+        if current.name in identities.found:
+            steps()
+            return
+        with_peers = not has_membership(identities.hosts[current.name])
+        ask_with_next(identity_questions(with_peers=with_peers))
+        steps()
+        identities.found[current.name] = read_identity(with_peers=with_peers)
+        if line := identities.other_fleet(current.name) or next(iter(identities.other_clusters().values()), ""):
+            del identities.found[current.name]
+            raise DeployError(f"{line}; check the address in {self._asked.inventory}")

@@ -1,0 +1,56 @@
+"""Ask the person at a terminal before the package is removed from all hosts of a named fleet."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.report import say
+from consul_docker_host.fleet import TERMINAL
+from consul_docker_host.fleet.executing.admission import Admission
+from consul_docker_host.fleet.executing.rollout import Rollout
+from consul_docker_host.fleet.interruption import question
+from consul_docker_host.fleet.reports.progress import shown
+from pyinfra_deploy.data import FLEET, Hosts
+from pyinfra_deploy.host import consul_docker_host_removed
+
+if TYPE_CHECKING:
+    # Importing this module patches the standard library for gevent.
+    from consul_docker_host.fleet.inventory import Asked
+
+
+def confirm_removal(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) -> None:
+    """Show the plan, and raise BuildError unless the user agrees. Meanwhile, no lock is held."""
+    terminal = os.environ.get(TERMINAL)
+    names = ", ".join(sorted({str(data[FLEET]) for data in hosts.values() if data.get(FLEET)}))
+    if not terminal or not names or asked.dry or asked.json or hosts.keys() != everyone.keys():
+        return
+    if refusal := Admission(asked, hosts, everyone, say).refusal():
+        raise BuildError(refusal.reason, hint=refusal.remedy)
+    _show_plan(hosts, sizes)
+    with question(f'This removes the package from all hosts of the fleet {names}. Type "yes" to continue:') as text:
+        say(text)
+        answer = _typed_on(terminal)
+    if answer != "yes":
+        raise BuildError("the removal is cancelled, and no host was changed", hint="--limit chooses single hosts")
+
+
+def _show_plan(hosts: Hosts, sizes: tuple[str, ...]) -> None:
+    with shown(list(hosts), quiet=None) as (show_step, show_line):
+        Rollout(
+            hosts=hosts,
+            steps=consul_docker_host_removed,
+            sizes=sizes,
+            dry=True,
+            is_removal=True,
+            tell=show_step,
+            say=show_line,
+            show_plan=show_line,
+        ).run()
+
+
+def _typed_on(terminal: str) -> str:
+    with Path(terminal).open(encoding="utf-8", errors="replace") as lines:
+        return lines.readline().strip().lower()

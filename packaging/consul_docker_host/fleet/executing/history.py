@@ -1,0 +1,265 @@
+"""Record a deploy on its hosts, and let them keep its package. A host that cannot do that is still deployed to."""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from functools import partial
+from typing import Any
+
+from pyinfra.api.command import StringCommand
+from pyinfra.api.exceptions import DeployError
+from pyinfra.api.host import Host
+from pyinfra.context import host as current
+
+from consul_docker_host.fleet.clusters.lock import deployer
+from consul_docker_host.fleet.executing.rollout import Rollout
+from consul_docker_host.fleet.observing.new_package import new_package
+from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.planning import revisions
+from consul_docker_host.fleet.planning.next_record import NextRecord
+from consul_docker_host.fleet.planning.next_revision import Attempt, histories_of
+from consul_docker_host.fleet.ssh.session import (
+    Session,
+    ask,
+    complaint_of,
+    connector_arguments,
+    silent,
+)
+from pyinfra_deploy import operations, releases
+from pyinfra_deploy.content import content_digest
+from pyinfra_deploy.data import FLEET, Hosts, package_name, with_defaults
+from pyinfra_deploy.history import History, Release, Result
+from pyinfra_deploy.host import host_data
+from pyinfra_deploy.index import local_packages, package_version
+from pyinfra_deploy.revision import Build, Revision
+from pyinfra_deploy.rollback import GOAL, WANTED
+from pyinfra_deploy.steps import INSTALL
+
+
+@dataclass(kw_only=True)
+class Recorder:
+    """The record of one deploy. ``has_former`` says afterwards whether a rollback would undo it."""
+
+    say: Callable[[str], None]
+    has_former: bool = False
+    inventory: str = ""
+    time: str = field(init=False, default="")
+    _begun: list[tuple[Attempt, Revision]] = field(init=False, default_factory=list)
+    _records: NextRecord = field(init=False, repr=False, compare=False)
+
+    def is_due(self, rollout: Rollout) -> bool:
+        """Return whether the hosts' record differs from what it would be after this deploy."""
+        return any(map(_has_news, _attempts(rollout, self.time))) or self._records_of(rollout).has_news()
+
+    def _records_of(self, rollout: Rollout) -> NextRecord:
+        names = {name: str(data.get(FLEET) or "") for name, data in rollout.hosts.items()}
+        return NextRecord(rollout.fleet, names, self.inventory)
+
+    def begin(self, rollout: Rollout) -> None:
+        """Give the record to every host that answers, and the package to each one that is to install it.
+
+        So every host can tell that the deploy has not finished, even if the host on which it failed is down.
+        """
+        self.time = releases.timestamp(datetime.now(UTC))
+        self._records = self._records_of(rollout)
+        attempts = filter(_has_news, _attempts(rollout, self.time))
+        self._begun = [(attempt, _signed(attempt.begun())) for attempt in attempts]
+        self._use(self._begun)
+        keepers = self._keepers(rollout)
+        self._give_ids(keepers)
+        self.on_hosts(keepers, partial(self._note_begin, rollout))
+        self._note_former()
+
+    def _give_ids(self, hosts: Hosts) -> None:
+        """Write the new IDs before any record names them: a holder without its ID looks like a replacement."""
+        ids = self._records.ids
+        if new := {name: hosts[name] for name in hosts if ids[name] != self._records.histories[name].data_id}:
+            self.on_hosts(new, lambda opened, host: _write_text(opened, host, releases.DATA_ID, ids[host.name]))
+
+    def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
+        history = self._records.histories[host.name]
+        self._write_record(opened, host, history)
+        if INSTALL not in rollout.fleet.steps(host.name):
+            return
+        release = self.new_release(history.family)
+        if not release.is_same(history.installed):
+            has_served = any(_has_accepted(history, each.previous) for each, _ in self._begun)
+            write(opened, host, with_next(history, release, has_served=has_served), rollout.uploaded.get(host.name))
+
+    def new_release(self, family: str) -> Release:
+        """Return the current host's entry for this deploy."""
+        data = host_data()
+        name = package_name(data)
+        entry = Release(
+            name=name,
+            version=str(data["cdh_version"]),
+            family=family,
+            time=self.time,
+            result=Result.UNFINISHED,
+            who=deployer(),
+        )
+        kept: Release | None = current.data.get(WANTED)
+        if kept:
+            return replace(kept, time=entry.time, result=entry.result, who=entry.who, is_rollback=True)
+        if package := new_package(data, family):
+            return replace(
+                entry,
+                version=package_version(package.path, family, name),
+                digest=content_digest(package.path, family),
+                file=f"{hashlib.sha256(package.path.read_bytes()).hexdigest()}.{family}",
+                programs=package.programs_digest,
+                applications=package.application_digests,
+                selection=package.selection,
+            )
+        return entry
+
+    def finish(self, rollout: Rollout) -> None:
+        """Record how the deploy has ended, unless it has ended before its first wave."""
+        if not self._begun:
+            return
+        outcomes = {each.host: each for each in rollout.outcomes()}
+        has_stopped = bool(rollout.stopped)
+        self._records.note_end(rollout.fleet, outcomes)
+        self._use(
+            [
+                (each, _signed(each.ended(begun, rollout.fleet, outcomes, has_stopped=has_stopped)))
+                for each, begun in self._begun
+            ]
+        )
+        lost = {name for name, each in outcomes.items() if each.step == "connect"}
+        hosts = {name: data for name, data in self._keepers(rollout).items() if name not in lost}
+        self.on_hosts(hosts, partial(self._note_end, outcomes, has_stopped=has_stopped))
+        self._note_former()
+
+    def _note_end(self, outcomes: Mapping[str, Outcome], opened: Session, host: Host, *, has_stopped: bool) -> None:
+        history = releases.read_history(host_data())
+        self._write_record(opened, host, history)
+        state = outcomes[host.name].state if host.name in outcomes else State.OK
+        # A canary has not served yet: it must not push out a kept package, nor be what release 0.6.0 returns to.
+        if state is State.OK and not has_stopped and not _has_accepted(history, self._records.revisions.get(host.name)):
+            return
+        entries = concluded(history, self.time, state, has_stopped=has_stopped)
+        if history.recorded and entries != history.releases:
+            write(opened, host, releases.pruned(entries, history.installed))
+
+    def _use(self, found: list[tuple[Attempt, Revision]]) -> None:
+        """Put these revisions into the records of their hosts."""
+        self._records.revisions = {name: revision for attempt, revision in found for name in attempt.histories}
+
+    def _note_former(self) -> None:
+        """Note what the hosts know now. Before they do, a rollback would take the last good release back."""
+        found = self._records.revisions.values()
+        self.has_former = any(not each.is_accepted and revisions.goal_of(each) for each in found)
+
+    def _keepers(self, rollout: Rollout) -> Hosts:
+        everyone = rollout.all_hosts
+        return {name: everyone[name] for name in self._records.differing()}
+
+    def _write_record(self, opened: Session, host: Host, history: History) -> None:
+        _write_text(opened, host, releases.RECORD, self._records.of(host.name, history).model_dump_json())
+
+    def on_hosts(self, hosts: Hosts, work: Callable[[Session, Host], None]) -> None:
+        """Change the record of these hosts, and warn of those on which that fails."""
+        _, faults = ask(hosts, work, silent)
+        for fault in faults:
+            self.say(f"warning: {fault.host}: a rollback will not know of this deploy: {fault.reason}")
+
+
+def _attempts(rollout: Rollout, time: str) -> Iterator[Attempt]:
+    """Yield the part of a deploy for each package, unless none of its hosts takes part."""
+    for group in revisions.by_package(rollout.all_hosts):
+        histories = histories_of(rollout.fleet, group)
+        chosen = [rollout.hosts[name] for name in histories if name in rollout.hosts]
+        families = {each.family for each in histories.values()}
+        builds = (data.get(GOAL) if rollout.fleet.is_rollback else _new_build(data, families) for data in chosen)
+        if build := next(filter(None, builds), None):
+            yield Attempt(fleet=rollout.fleet, hosts=group, build=build, time=time)
+
+
+def _new_build(given: Mapping[str, Any], families: Iterable[str]) -> Build | None:
+    """Return the build that a host's data name; None if there is no package for these families."""
+    data = with_defaults(given)
+    name = package_name(data)
+    if data["cdh_repository_url"]:
+        return Build(name=name, number=str(data["cdh_version"]).removesuffix("-1"))
+    versions = []
+    digests = {}
+    for family in sorted(families):
+        for path in local_packages(data["cdh_packages"], family, name)[-1:]:
+            versions.append(package_version(path, family, name))
+            # The installation reports a damaged package.
+            with suppress(ValueError):
+                digests[family] = content_digest(path, family)
+    return Build(name=name, number=versions[0].removesuffix("-1"), digests=digests) if versions else None
+
+
+def _has_news(attempt: Attempt) -> bool:
+    """Return whether a deploy changes one of a package's hosts, or what one of them knows of the fleet."""
+    if any(name in attempt.fleet.changing for name in attempt.hosts):
+        return True
+    last, is_guessed, _ = revisions.latest(attempt.histories)
+    if last is None or is_guessed or any(each.record.revision != last for each in attempt.histories.values()):
+        return True
+    ended = attempt.ended(attempt.begun(), attempt.fleet, {}, has_stopped=False)
+    return any(getattr(ended, key) != getattr(last, key) for key in ("build", "target", "is_accepted", "is_sound"))
+
+
+def _signed(revision: Revision) -> Revision:
+    return revisions.numbered(revision, secrets.token_hex(6)).model_copy(update={"who": deployer()})
+
+
+def _has_accepted(history: History, revision: Revision | None) -> bool:
+    return history.installed is not None and revisions.entry_of(revision, history.installed.build) is not None
+
+
+def with_next(history: History, release: Release, *, has_served: bool) -> tuple[Release, ...]:
+    """Return the entries with that of a new deploy; ``has_served`` is about the installed package."""
+    entries = with_result(history, Result.SERVED) if has_served else history.releases
+    # The host's own clock has given the time of a package that was found there.
+    earlier = (replace(each, time=min(each.time, release.time)) for each in entries)
+    return releases.pruned((*earlier, release), history.installed)
+
+
+def with_result(history: History, result: Result) -> tuple[Release, ...]:
+    """Return the entries with this result for the installed package, and with its exact version and digest."""
+    if history.installed is None:
+        return history.releases
+    exact: dict[str, Any] = {"version": history.installed.version, "digest": history.installed.digest}
+    entry = history.current
+    return tuple(replace(each, result=result, **exact) if each is entry else each for each in history.releases)
+
+
+def concluded(history: History, time: str, state: State, *, has_stopped: bool) -> tuple[Release, ...]:
+    """Return the entries after the deploy of this time. Its package has served only if the deploy has not stopped."""
+    if state is State.OK and not has_stopped:
+        return with_result(history, Result.SERVED)
+    result = Result.STOPPED if state in {State.OK, State.WAITING} else Result.FAILED
+    return tuple(
+        replace(each, result=result) if (each.time, each.result) == (time, Result.UNFINISHED) else each
+        for each in history.releases
+    )
+
+
+def write(opened: Session, host: Host, entries: tuple[Release, ...], package: str | None = None) -> None:
+    """Replace a host's record; ``package`` is the path of the last entry's file, which the host is to keep."""
+    text = releases.as_text(entries)
+    kept = (package, entries[-1].file) if package else ()
+    command = operations.run_script("releases-write.sh", releases.DIRECTORY, operations.digest_of(text), *kept)
+    _store(opened, host, command, text)
+
+
+def _write_text(opened: Session, host: Host, path: str, line: str) -> None:
+    text = f"{line}\n"
+    _store(opened, host, operations.writing(path, text, mode="0644", owner="root:root"), text)
+
+
+def _store(opened: Session, host: Host, command: StringCommand, text: str) -> None:
+    arguments = connector_arguments(opened.state, host) | {"_stdin": text}
+    is_written, _ = host.run_shell_command(command, **arguments)
+    if not is_written:
+        raise DeployError(complaint_of(host) or f"{releases.DIRECTORY} cannot be written")

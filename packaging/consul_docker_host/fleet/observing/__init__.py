@@ -1,0 +1,1 @@
+"""Ask the hosts and their clusters for their state. Nothing is changed here."""

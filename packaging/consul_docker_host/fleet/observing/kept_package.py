@@ -1,0 +1,49 @@
+"""Download a package that a host has kept, to learn what its applications need. It is never sent to a host."""
+
+from __future__ import annotations
+
+import hashlib
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from pyinfra.api.host import Host
+
+from consul_docker_host.fleet.observing.new_package import NewPackage
+from consul_docker_host.fleet.planning.former_release import own_copy
+from consul_docker_host.fleet.planning.rollback_goal import Goal
+from consul_docker_host.fleet.ssh.session import TRIES, Session, ask, connector_arguments, silent
+from pyinfra_deploy.content import files_in
+from pyinfra_deploy.data import Hosts
+from pyinfra_deploy.releases import DIRECTORY
+
+# Not a key of an inventory: the content of the package to which a host returns.
+KEPT_PACKAGE = "consul_docker_host_kept_package"
+
+
+def add_kept_packages(hosts: Hosts, goal: Goal) -> None:
+    """Add the package to the data of the hosts that have it. Its name is its SHA-256, so one download is enough."""
+    holders: dict[str, dict[str, dict[str, Any]]] = {}
+    for name, data in hosts.items():
+        history = goal.histories[name]
+        if own := own_copy(history, goal.release(history.family), has_repository=False):
+            holders.setdefault(own.file, {})[name] = data
+    for file, group in holders.items():
+        if package := _downloaded(Path(DIRECTORY, file), group):
+            for data in group.values():
+                data[KEPT_PACKAGE] = package
+
+
+def _downloaded(source: Path, hosts: Hosts) -> NewPackage | None:
+    """Return the package from the first of these hosts on which it is undamaged."""
+
+    def download(opened: Session, host: Host) -> NewPackage | None:
+        with tempfile.TemporaryDirectory(prefix="cdh-kept-") as directory:
+            copy = Path(directory, source.name)
+            host.get_file(str(source), str(copy), **connector_arguments(opened.state, host))
+            if hashlib.sha256(copy.read_bytes()).hexdigest() != source.stem:
+                return None
+            return NewPackage(path=source, files=dict(files_in(copy, source.suffix.removeprefix("."))))
+
+    answers = (ask({name: hosts[name]}, download, silent)[0].get(name) for name in list(hosts)[:TRIES])
+    return next(filter(None, answers), None)

@@ -1,0 +1,97 @@
+"""Warn of versions that differ, and of applications without a host. No host is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from consul_docker_host.fleet.planning.hosts import Fleet, Names, is_known
+from consul_docker_host.fleet.planning.revisions import by_package
+from consul_docker_host.fleet.planning.risks import grouped, listed
+from consul_docker_host.fleet.planning.schedule import count_of
+from pyinfra_deploy.data import APPLICATIONS, Hosts, package_name
+from pyinfra_deploy.script import printable
+from pyinfra_deploy.versions import version_key
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FleetWarning:
+    """Unlike a risk, it never stops a task or changes its exit code. ``commands`` are lines for the user's shell."""
+
+    code: str
+    subject: str
+    hosts: Names = ()
+    text: str
+    remedy: str
+    commands: Names = ()
+
+
+def warning_lines(warnings: Iterable[FleetWarning]) -> Iterator[str]:
+    """Yield the lines of a report."""
+    for each in warnings:
+        yield printable(f"warning: {each.text}")
+        yield printable(f"  {each.remedy}")
+        yield from (printable(f"    {line}") for line in each.commands)
+
+
+def running_nowhere(fleet: Fleet, elsewhere: Collection[str]) -> Iterator[FleetWarning]:
+    """Yield a warning for each application that no host would run; members beyond the inventory run ``elsewhere``."""
+    placed = {name for host in fleet.targets for name in _placed_on(fleet, host)}
+    shipped = {name for target in fleet.targets.values() for name in target.order}
+    for name in sorted(shipped.difference(placed, elsewhere)):
+        hosts = tuple(host for host in fleet.targets if name in fleet.running(host))
+        reason = f"the inventory takes it off {listed(hosts)}" if hosts else "the inventory gives it to no host"
+        yield FleetWarning(
+            code="runs-nowhere",
+            subject=name,
+            hosts=hosts,
+            text=f"{name} would run nowhere, because {reason}",
+            remedy=f"add it to {APPLICATIONS} of a host, or delete it from cdh.toml",
+        )
+
+
+def _placed_on(fleet: Fleet, host: str) -> set[str]:
+    target = fleet.targets[host]
+    if target.applications is None and not is_known(fleet, host):
+        return set(target.order)
+    return fleet.wanted(host) if target.is_chosen else fleet.wanted(host) | fleet.running(host)
+
+
+def found_versions(fleet: Fleet) -> dict[str, str]:
+    """Return the version with which each host was found; empty if it has none, or has not answered."""
+    return {
+        name: seen.history.installed.version if seen.history and seen.history.installed else seen.compared.before
+        for name, seen in fleet.observed.items()
+    }
+
+
+def planned_versions(fleet: Fleet) -> dict[str, str]:
+    """Return the version of each host that is to get a package."""
+    changes = ((host, each) for host in fleet.changing for each in fleet.observed[host].packages)
+    return {host: each.after for host, each in changes if each.name != "consul"}
+
+
+def differing_versions(
+    everyone: Hosts, versions: Mapping[str, str], left_out: Collection[str] = ()
+) -> Iterator[FleetWarning]:
+    """Yield a warning for each group of hosts that are to have the same package, and have different versions."""
+    for group in by_package(everyone):
+        # Only the rpm has this revision.
+        numbers = {host: versions[host].removesuffix("-1") for host in group if versions.get(host)}
+        if len(set(numbers.values())) > 1:
+            yield _version_warning(package_name(everyone[group[0]]), numbers, left_out)
+
+
+def _version_warning(package: str, numbers: Mapping[str, str], left_out: Collection[str]) -> FleetWarning:
+    newest = max(numbers.values(), key=version_key)
+    older = tuple(host for host in numbers if numbers[host] != newest)
+    groups = grouped((number, host) for host, number in numbers.items())
+    places = "; ".join(f"{number} on {listed(hosts)}" for number, hosts in groups)
+    if all(host in left_out for host in older):
+        code = "hosts-behind"
+        text = f"--limit leaves {count_of(len(older), 'host')} behind: {places}"
+    else:
+        code = "different-versions"
+        text = f"the hosts have different versions of {package}: {places}"
+    remedy = "a deploy or a rollback of all hosts gives them the same version"
+    return FleetWarning(code=code, subject=package, hosts=older, text=text, remedy=remedy)

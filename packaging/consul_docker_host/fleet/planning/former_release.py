@@ -1,0 +1,81 @@
+"""Judge releases by the hosts' history.json, for --to and without a current revision. No host is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from pyinfra_deploy.history import History, Release, Result
+from pyinfra_deploy.versions import version_key
+
+Histories = Mapping[str, History]
+
+
+def last_deploy(histories: Histories) -> Release | None:
+    """Return the fleet's latest entry; that of a host on which it has served, if there is one."""
+    entries = (each.releases[-1] for each in histories.values() if each.releases)
+    return max(entries, key=lambda each: (each.time, bool(each.who), each.result is Result.SERVED), default=None)
+
+
+def former_release(histories: Histories) -> Release | None:
+    """Return the last release that has served, or the one before it if the last deploy has succeeded.
+
+    After a rollback it is the same release again, so that a repeated command finishes it, and goes no further.
+    """
+    last = last_deploy(histories)
+    if last is None or last.is_rollback:
+        return last
+    earlier = [each for each in good_releases(histories) if not (last.has_served and each.is_same(last))]
+    return earlier[-1] if earlier else None
+
+
+def good_releases(histories: Histories) -> list[Release]:
+    """Return each release that has served, unless it has failed or was rolled back afterwards; the best one last."""
+    served = sorted((each for each in entries_of(histories) if each.has_served), key=_rank)
+    distinct: list[Release] = []
+    for each in reversed(served):
+        if not any(map(each.is_same, distinct)):
+            distinct.insert(0, each)
+    return [each for each in distinct if not any(_speaks_against(history, each) for history in histories.values())]
+
+
+def _speaks_against(history: History, release: Release) -> bool:
+    """Return whether an upgrade of a host to a release has failed, or a rollback has gone back behind it."""
+    had_another = any(not each.is_same(release) for each in history.releases)
+    own = [each for each in history.releases if each.is_same(release) and not each.is_rollback]
+    if had_another and own and own[-1].result is Result.FAILED and own[-1].time >= release.time:
+        return True
+    rollbacks = (each for each in history.releases if each.is_rollback and each.time > release.time)
+    return any(version_key(each.number) < version_key(release.number) for each in rollbacks)
+
+
+def _rank(release: Release) -> tuple[bool, str]:
+    return release.result is Result.SERVED, release.time
+
+
+def named_release(histories: Histories, version: str) -> Release | None:
+    """Return the release of --to; of several builds with that version, the last one that has served."""
+    number = version.removeprefix("v")
+    return newest(each for each in entries_of(histories) if number in {each.number, each.version})
+
+
+def newest(releases: Iterable[Release]) -> Release | None:
+    """Return the last release that has served; without one, the last of the others."""
+    return max(releases, key=_rank, default=None)
+
+
+def entries_of(histories: Histories) -> list[Release]:
+    """Return the entries of all hosts."""
+    return [each for history in histories.values() for each in history.releases]
+
+
+def own_copy(history: History, release: Release, *, has_repository: bool) -> Release | None:
+    """Return the host's own entry from which it can install a release; no host gets a package from another one."""
+    own = [each for each in reversed(history.releases) if each.is_same(release)]
+    usable = [each for each in own if each.file] or (own if has_repository else [])
+    return next(iter(usable), None)
+
+
+def kept_versions(histories: Iterable[History]) -> list[str]:
+    """Return the versions whose packages all of these hosts have kept."""
+    kept = [{each.number for each in history.releases if each.file} for history in histories if history.releases]
+    return sorted(set.intersection(*kept), key=version_key) if kept else []

@@ -1,0 +1,112 @@
+"""Describe a deploy as a revision of one package, before its first wave and at its end. No host is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.planning import revisions
+from consul_docker_host.fleet.planning.former_applications import placement_of, remembered
+from consul_docker_host.fleet.planning.hosts import Fleet, Names, is_known
+from pyinfra_deploy.history import History
+from pyinfra_deploy.revision import Build, Revision
+from pyinfra_deploy.secret_owners import ENV_FILE
+from pyinfra_deploy.steps import INSTALL, WAIT
+
+
+def histories_of(fleet: Fleet, hosts: Sequence[str]) -> dict[str, History]:
+    """Return the histories of those hosts that answer, and that have a package or are about to get one."""
+    usable = {host: seen for host in hosts if (seen := fleet.observed.get(host)) and seen.compared.is_good}
+    found = {host: seen.history for host, seen in usable.items() if seen.history}
+    return {host: each for host, each in found.items() if each.has_package or each.recorded or host in fleet.changing}
+
+
+def serves_everywhere(fleet: Fleet, histories: Mapping[str, History]) -> bool:
+    """Return whether all hosts with a package have the same one and are healthy, however its deploy has ended."""
+    installed = {name: each.installed for name, each in histories.items() if each.installed}
+    is_same = all(each.is_same(next(iter(installed.values()))) for each in installed.values())
+    return is_same and all(_is_healthy(fleet, name) for name in installed)
+
+
+def _is_healthy(fleet: Fleet, host: str) -> bool:
+    return WAIT not in fleet.observed[host].compared.changed and not fleet.failing(host)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Attempt:
+    """A deploy or a rollback of one build to its ``hosts`` in the inventory; ``fleet`` is as it was before."""
+
+    fleet: Fleet
+    hosts: Sequence[str]
+    build: Build
+    time: str
+
+    @cached_property
+    def histories(self) -> dict[str, History]:
+        """The histories of the hosts that keep the record."""
+        return histories_of(self.fleet, self.hosts)
+
+    @cached_property
+    def previous(self) -> Revision | None:
+        """The last revision. Its build may have come up after its deploy had given up, or was interrupted."""
+        revision = revisions.latest(self.histories).revision
+        if revision is None or self.fleet.is_rollback:
+            return revision
+        have_build = [each.has(revision.build) for each in self.histories.values() if each.has_package]
+        all_answer = all(is_known(self.fleet, host) for host in self.hosts)
+        if all_answer and have_build and all(have_build) and serves_everywhere(self.fleet, self.histories):
+            revision = revisions.accepting(revision, placement_of(self.fleet, self.hosts))
+        return remembered(revision, self.fleet, self.histories)
+
+    def begun(self) -> Revision:
+        """Return the revision before the first wave."""
+        if self.fleet.is_rollback and self.previous:
+            return revisions.returning_to(self.previous, self.build, self.time)
+        revision = revisions.deploying(self.previous, self.build, self.time)
+        changing = [host for host in self.histories if host in self.fleet.changing]
+        secrets = (each for host in changing for each in self._secrets_on(host))
+        changes = (each for host in changing for each in self._changes_on(host))
+        update = {
+            "secrets": tuple(dict.fromkeys((*revision.secrets, *secrets))),
+            "changes": tuple(dict.fromkeys((*revision.changes, *changes))),
+            "shipped": self.fleet.targets[self.hosts[0]].order or None,
+        }
+        return revision.model_copy(update=update)
+
+    def _secrets_on(self, host: str) -> Iterator[str]:
+        for application, names in self.fleet.observed[host].secrets.items():
+            yield from (f"the secret {name} of {application}" for name in names)
+
+    def _changes_on(self, host: str) -> Names:
+        if not self.histories[host].has_package:
+            return (f"the new host {host}",)
+        seen = self.fleet.observed[host]
+        subjects = (line.partition(": ")[0] for line in seen.compared.differences)
+        return tuple(each for each in subjects if each not in {"package", *map(ENV_FILE.format, seen.secrets)})
+
+    def ended(self, revision: Revision, now: Fleet, outcomes: Mapping[str, Outcome], *, has_stopped: bool) -> Revision:
+        """Return the revision after the last wave."""
+        turns = {host: outcomes[host] for host in self.hosts if host in self.fleet.changing}
+        if failed := [host for host, outcome in turns.items() if _has_failed(outcome)]:
+            unwell = (host for host in failed if turns[host].state is State.UNHEALTHY)
+            were_upgraded = any(INSTALL in turns[host].changed for host in unwell)
+            return revisions.failing(revision, failed, were_upgraded=were_upgraded)
+        done = {host for host, outcome in turns.items() if outcome.state is State.OK}
+        others = self._answering(done)
+        is_unproven = any(host in self.hosts and host not in self.histories for host in revision.failed_on)
+        if has_stopped or is_unproven or not all(_is_healthy(self.fleet, host) for host in others):
+            return revision
+        if all(history.has(self.build) for history in others.values()):
+            return revisions.accepting(revision, placement_of(now, self.hosts))
+        return revision.model_copy(update={"is_sound": True, "failed_on": ()})
+
+    def _answering(self, done: set[str]) -> dict[str, History]:
+        """Return the other hosts with a package, also those that the comparison has refused."""
+        found = {host: self.fleet.observed[host].history for host in self.hosts if host in self.fleet.observed}
+        return {host: each for host, each in found.items() if each and each.has_package and host not in done}
+
+
+def _has_failed(outcome: Outcome) -> bool:
+    return outcome.state is State.UNHEALTHY or (outcome.state is State.FAILED and bool(outcome.changed))

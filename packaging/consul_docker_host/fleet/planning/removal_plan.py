@@ -1,0 +1,92 @@
+"""Say what the removal of the package stops, and at what risk. Nothing refuses it, and no host is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from consul_docker_host.fleet.planning.fleet_warnings import FleetWarning
+from consul_docker_host.fleet.planning.hosts import Fleet, Observed
+from consul_docker_host.fleet.planning.plan import Plan, removal_plan, unknown_things
+from consul_docker_host.fleet.planning.risks import Code, Risk, Verdict, listed, only_copy_stops
+from consul_docker_host.fleet.planning.schedule import count_of
+from pyinfra_deploy.repository import NAME
+
+
+def to_observe(fleet: Fleet) -> Fleet:
+    """Return a fleet of which all reachable hosts are still to be looked at, as those outside of --limit are.
+
+    The steps of a removal do not ask what runs, so that they also work on a host that cannot tell.
+    """
+    targets = {name: replace(target, is_chosen=False) for name, target in fleet.targets.items()}
+    down = {name: seen for name, seen in fleet.observed.items() if fleet.is_unreachable(name)}
+    return Fleet(targets=targets, observed=down)
+
+
+def plan_with_risks(fleet: Fleet, found: Mapping[str, Observed], sizes: Sequence[str]) -> Plan:
+    """Return the plan of a removal from hosts that were found like this."""
+    chosen = {name: _merged(seen, found[name]) for name, seen in fleet.observed.items()}
+    fleet = replace(fleet, observed={**found, **chosen})
+    unread = [name for name in fleet.changing if not fleet.observed[name].is_known]
+    return replace(
+        removal_plan(fleet, sizes),
+        risks=dict.fromkeys(_application_risks(fleet), Verdict.WARNING),
+        warnings=(*_server_warnings(fleet), *_kept_packages(fleet)),
+        unknown=tuple(unknown_things(fleet)) or tuple(f"which applications stop on {name}" for name in unread),
+    )
+
+
+def _merged(seen: Observed, found: Observed) -> Observed:
+    compared = replace(seen.compared, applications_before=found.compared.applications_before)
+    return replace(found, compared=compared, applications=(), is_unread=not found.is_known)
+
+
+def _application_risks(fleet: Fleet) -> Iterator[Risk]:
+    for hosts in fleet.datacenters.values():
+        for name in sorted({name for host in hosts for name in fleet.stopping(host)}):
+            serving = tuple(host for host in hosts if name in fleet.serving(host))
+            if risk := only_copy_stops(fleet, hosts, name):
+                yield replace(risk, remedy="first back up its data, or move it to another host")
+            elif serving and all(host in fleet.changing for host in serving):
+                yield Risk(
+                    code=Code.LAST_INSTANCE,
+                    subject=name,
+                    hosts=serving,
+                    text=f"the removal would stop the last serving instance of {name}, on {listed(serving)}",
+                    remedy="first let it serve on another host",
+                )
+
+
+def _server_warnings(fleet: Fleet) -> Iterator[FleetWarning]:
+    for datacenter in fleet.datacenters:
+        # After `leave`, the agent is a client.
+        servers = [name for name in fleet.all_servers(datacenter) if fleet.agent(name).get("role") != "client"]
+        running = [name for name in servers if fleet.agent(name)]
+        removed = tuple(name for name in running if name in fleet.changing)
+        if not removed:
+            continue
+        has_quorum = len(running) - len(removed) > len(servers) // 2
+        result = "a stopped server still counts as a voter" if has_quorum else "the cluster would have no quorum"
+        share = f"{len(removed)} of {count_of(len(servers), 'server')}"
+        yield FleetWarning(
+            code="servers-removed" if has_quorum else "quorum-lost",
+            subject="consul",
+            hosts=removed,
+            text=f"the removal takes away {share} ({listed(removed)}), and {result}",
+            remedy=f"if the cluster is to go on, first run on each of them: {NAME} leave",
+        )
+
+
+def _kept_packages(fleet: Fleet) -> Iterator[FleetWarning]:
+    histories = {name: history for name in fleet.changing if (history := fleet.observed[name].history)}
+    kept = [(name, each) for name, history in histories.items() for each in history.recorded if each.file]
+    for package in dict.fromkeys(each.name for _, each in kept):
+        hosts = tuple(dict.fromkeys(name for name, each in kept if each.name == package))
+        numbers = ", ".join(dict.fromkeys(each.number for _, each in kept if each.name == package))
+        yield FleetWarning(
+            code="kept-packages",
+            subject=package,
+            hosts=hosts,
+            text=f"the removal deletes the record of deploys and the kept packages ({numbers}) on {listed(hosts)}",
+            remedy="a rollback cannot undo a removal; only a deploy installs the package again",
+        )

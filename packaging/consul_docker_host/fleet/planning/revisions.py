@@ -1,0 +1,166 @@
+"""Find a package's last revision, and derive the next one from it. No host is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import NamedTuple
+
+from consul_docker_host.fleet.planning.former_release import Histories, good_releases, last_deploy
+from pyinfra_deploy.data import Hosts, package_name
+from pyinfra_deploy.history import KEPT_PACKAGES, History
+from pyinfra_deploy.revision import Accepted, Build, Revision
+from pyinfra_deploy.versions import version_key
+
+# A host that has missed more revisions than these is taken to be merely behind.
+_ANCESTORS = 50
+# Not a key of an inventory: cdh_packages, in the data of a rollback, which must not find a package there.
+SOURCE = "consul_docker_host_source"
+
+
+class Latest(NamedTuple):
+    """The last revision. It is guessed from history.json if the record is missing, outdated or in conflict."""
+
+    revision: Revision | None
+    is_guessed: bool = False
+    conflict: tuple[str, ...] = ()  # two hosts, neither of which knows the other's revision
+
+
+def by_package(hosts: Hosts) -> list[list[str]]:
+    """Return the groups of hosts to which the inventory gives the same package; each has its own revisions."""
+    groups: dict[tuple[str, str], list[str]] = {}
+    for name, data in hosts.items():
+        directory = data.get(SOURCE, data.get("cdh_packages"))
+        source = data.get("cdh_version") if data.get("cdh_repository_url") else directory
+        groups.setdefault((package_name(data), str(source)), []).append(name)
+    return list(groups.values())
+
+
+def latest(histories: Histories) -> Latest:
+    """Return the last revision of these hosts."""
+    found = {name: each.record.revision for name, each in histories.items() if each.record.revision}
+    if not found:
+        return Latest(_guessed(histories, None), is_guessed=True)
+    first = max(found, key=lambda name: found[name].number)
+    head = found[first]
+    rivals = {name: each.id for name, each in found.items() if not _precedes(each, head)}
+    if not rivals and not any(_has_changed(each, head) for each in histories.values()):
+        return Latest(head)
+    merged = head.model_copy(update={"ancestors": (*head.ancestors, *dict.fromkeys(rivals.values()))})
+    return Latest(_guessed(histories, merged), is_guessed=True, conflict=(first, *rivals)[:2] if rivals else ())
+
+
+def _precedes(revision: Revision, head: Revision) -> bool:
+    return revision.id in {head.id, *head.ancestors} or revision.number < head.number - _ANCESTORS
+
+
+def _has_changed(history: History, head: Revision) -> bool:
+    """Return whether apt or an earlier release of the deploy has given a host a package after a revision."""
+    own = history.record.revision
+    if own and history.last_time in {history.record.seen, own.time}:
+        return False
+    if own and own.id == head.id:
+        return True
+    return any(each.who and each.time > head.time for each in history.releases[-1:])
+
+
+def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
+    """Return the last deploy in history.json as a revision, with what an outdated one knows of the accepted builds."""
+    last = last_deploy(histories)
+    if last is None:
+        return None
+    good = [each.build for each in good_releases(histories)]
+    earlier = [each for each in good if not each.is_same(last.build)]
+    is_good = len(earlier) < len(good)
+    installed = [each.installed for each in histories.values() if each.installed]
+    is_canary = last.has_served and bool(last.who) and not all(map(last.is_same, installed))
+    is_accepted = is_good and last.has_served and not is_canary
+    builds = earlier if is_canary else good
+    if is_accepted or last.is_rollback:
+        builds = [*earlier, last.build]
+    return Revision(
+        **(head.model_dump(include={"number", "id", "ancestors"}) if head else {}),
+        build=last.build,
+        since=last.time,
+        is_rollback=last.is_rollback,
+        is_accepted=is_accepted,
+        target=last.build if last.is_rollback else _last(earlier),
+        accepted=tuple(entry_of(head, each) or Accepted(build=each) for each in builds[-KEPT_PACKAGES:]),
+        shipped=None if last.applications is None or last.is_rollback else tuple(last.applications),
+    )
+
+
+def _last(builds: Iterable[Build]) -> Build | None:
+    return next(reversed(list(builds)), None)
+
+
+def entry_of(revision: Revision | None, build: Build) -> Accepted | None:
+    """Return the entry of an accepted build; None for any other."""
+    return next((each for each in (revision.accepted if revision else ()) if each.build.is_same(build)), None)
+
+
+def goal_of(revision: Revision) -> Build | None:
+    """Return the build to which a rollback leads."""
+    if revision.is_accepted or (revision.is_rollback and not revision.failed_on):
+        return revision.target
+    return _last(each.build for each in revision.accepted)
+
+
+def suspects_of(revision: Revision) -> tuple[str, ...]:
+    """Return what a deploy has changed that has gone wrong without a new package, so that no rollback undoes it."""
+    is_suspect = revision.is_accepted and not revision.is_sound and not revision.is_rollback
+    return (*revision.secrets, *revision.changes) if is_suspect else ()
+
+
+def numbered(revision: Revision, ident: str) -> Revision:
+    """Return a changed revision as the successor of the one that it was derived from."""
+    ancestors = tuple(filter(None, (*revision.ancestors, revision.id)))[-_ANCESTORS:]
+    return revision.model_copy(update={"number": revision.number + 1, "id": ident, "ancestors": ancestors})
+
+
+def deploying(previous: Revision | None, build: Build, time: str) -> Revision:
+    """Return the revision of a deploy that begins. One that brings no new build inherits the target."""
+    revision = _begun(previous or Revision(build=build, since=time), build, time)
+    if previous and not build.is_same(previous.build):
+        target = _last(each.build for each in _others(previous, build))
+        revision = revision.model_copy(update={"target": target})
+    return revision.model_copy(update={"is_rollback": False})
+
+
+def returning_to(previous: Revision, build: Build, time: str) -> Revision:
+    """Return the revision of a rollback that begins; it abandons the builds that have followed its own."""
+    if entry := entry_of(previous, build):
+        kept = previous.accepted[: previous.accepted.index(entry) + 1]
+    else:
+        kept = tuple(each for each in previous.accepted if version_key(each.build.number) <= version_key(build.number))
+    return _begun(previous, build, time).model_copy(update={"is_rollback": True, "target": build, "accepted": kept})
+
+
+def _begun(previous: Revision, build: Build, time: str) -> Revision:
+    update: dict[str, object] = {"time": time, "is_sound": False}
+    if previous.is_sound:
+        update |= {"secrets": (), "changes": ()}
+    if not build.is_same(previous.build):
+        update |= {"build": build, "since": time, "is_accepted": False, "failed_on": ()}
+    return previous.model_copy(update=update)
+
+
+def _others(revision: Revision, build: Build) -> tuple[Accepted, ...]:
+    return tuple(each for each in revision.accepted if not each.build.is_same(build))
+
+
+def accepting(revision: Revision, placement: Mapping[str, tuple[str, ...]]) -> Revision:
+    """Return a revision whose build serves on all hosts, with these applications on each."""
+    entry = entry_of(revision, revision.build) or Accepted(build=revision.build)
+    # A host that has missed a rollback still needs the former placement.
+    if not revision.is_rollback:
+        entry = entry.model_copy(update={"placement": dict(placement), "pinned": ()})
+    accepted = (*_others(revision, revision.build), entry)[-KEPT_PACKAGES:]
+    return revision.model_copy(update={"accepted": accepted, "is_accepted": True, "is_sound": True, "failed_on": ()})
+
+
+def failing(revision: Revision, hosts: Collection[str], *, were_upgraded: bool) -> Revision:
+    """Return a revision whose build has failed on hosts; it is to blame if they have got nothing else."""
+    update: dict[str, object] = {"failed_on": tuple(sorted({*revision.failed_on, *hosts}))}
+    if were_upgraded and not (revision.is_rollback or revision.secrets or revision.changes):
+        update |= {"is_accepted": False, "accepted": _others(revision, revision.build)}
+    return revision.model_copy(update=update)

@@ -1,0 +1,112 @@
+"""Choose the build to which a rollback returns the hosts of each package. No host is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from consul_docker_host.fleet.planning import former_release, revisions
+from consul_docker_host.fleet.planning.former_release import Histories
+from consul_docker_host.fleet.planning.plan import Refusal
+from consul_docker_host.fleet.planning.risks import listed
+from pyinfra_deploy.history import Release, Result
+from pyinfra_deploy.revision import Accepted, Build, Revision
+
+REBUILD = "build the former version from its commit, and deploy it with --allow {}:downgrade"
+
+
+class NoWayBackError(Exception):
+    """A rollback is refused before its first change."""
+
+    def __init__(self, reason: str, remedy: str) -> None:
+        super().__init__(reason)
+        self.refusal = Refusal(f"stopped before the first host: {reason}", remedy)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Goal:
+    """The build to which the hosts of one package return, from their last revision."""
+
+    build: Build
+    revision: Revision
+    histories: Histories
+    is_guessed: bool
+
+    @property
+    def entry(self) -> Accepted:
+        """What the record knows of the build."""
+        return revisions.entry_of(self.revision, self.build) or Accepted(build=self.build)
+
+    def release(self, family: str = "") -> Release:
+        """Return the build as an entry of history.json, for hosts of this family or of any."""
+        entries = (each for each in former_release.entries_of(self.histories) if family in {"", each.family})
+        unknown = Release(
+            name=self.build.name,
+            version=self.build.number,
+            family=family,
+            time="",
+            result=Result.FOUND,
+            digest=self.build.digests.get(family, ""),
+        )
+        return former_release.newest(each for each in entries if self.build.is_same(each.build)) or unknown
+
+
+def goals_of(packages: Sequence[Histories], version: str) -> list[Goal]:
+    """Return the goals of the packages that have this version, or else of those that the last release has changed."""
+    everyone = {name: history for histories in packages for name, history in histories.items()}
+    if not everyone:
+        raise NoWayBackError("no host answers", "correct the cause, and try again")
+    if goals := list(_named(packages, version) if version else _former(packages)):
+        return goals
+    last = former_release.last_deploy(everyone)
+    what = f"version {version}" if version else "an earlier version that has served"
+    remedy = "; or ".join(filter(None, (choice_among(everyone), REBUILD.format(last.name) if last else "")))
+    raise NoWayBackError(f"{what} is not in the record of {listed(list(everyone))}", remedy or "deploy first")
+
+
+def _named(packages: Sequence[Histories], version: str) -> Iterator[Goal]:
+    for histories in packages:
+        revision, is_guessed, _ = revisions.latest(histories)
+        release = former_release.named_release(histories, version)
+        if revision and release:
+            accepted = [each.build for each in revision.accepted if each.build.number == release.number]
+            build = accepted[-1] if accepted else release.build
+            yield Goal(build=build, revision=revision, histories=histories, is_guessed=is_guessed)
+
+
+def _former(packages: Sequence[Histories]) -> Iterator[Goal]:
+    found = [(histories, revisions.latest(histories)) for histories in packages]
+    last_time = max((latest.revision.since for _, latest in found if latest.revision), default="")
+    for histories, (revision, is_guessed, conflict) in found:
+        if conflict:
+            reason = f"the records of {' and '.join(conflict)} conflict, because each has missed a deploy to the other"
+            raise NoWayBackError(reason, choice_among(histories) or "choose the version with --to")
+        if revision and (revision.since == last_time or not revision.is_accepted or _is_last(revision, found)):
+            _require_new_package(revision)
+            if build := revisions.goal_of(revision):
+                yield Goal(build=build, revision=revision, histories=histories, is_guessed=is_guessed)
+
+
+def _is_last(revision: Revision, found: Sequence[tuple[Histories, revisions.Latest]]) -> bool:
+    """Return whether a deploy has gone wrong without a new package, and no package has had a release since."""
+    others = (latest.revision for _, latest in found if latest.revision)
+    return bool(revisions.suspects_of(revision)) and all(each.since < revision.time for each in others)
+
+
+def _require_new_package(revision: Revision) -> None:
+    """Refuse to take a good release back for what a later deploy has done."""
+    if suspects := revisions.suspects_of(revision):
+        reason = (
+            f"{revision.build.number} has served, and the last deploy, which has not succeeded, has brought no other"
+            f" version; a rollback does not undo what it has changed: {listed(suspects)}"
+        )
+        remedy = "correct that, and deploy again"
+        if revision.target and not revision.target.is_same(revision.build):
+            remedy += f"; or to go back all the same, add: --to {revision.target.number}"
+        raise NoWayBackError(reason, remedy)
+
+
+def choice_among(histories: Histories) -> str:
+    """Return which versions --to accepts for all of these hosts; empty if there is none."""
+    versions = ", ".join(former_release.kept_versions(histories.values()))
+    return versions and f"choose with --to among the versions that all hosts have kept: {versions}"

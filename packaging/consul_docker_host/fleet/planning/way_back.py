@@ -1,0 +1,91 @@
+"""Decide which applications each host runs after a rollback. No host is asked here."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+
+from consul_docker_host.fleet.planning.hosts import Fleet, Names
+from consul_docker_host.fleet.planning.risks import listed
+from consul_docker_host.fleet.planning.rollback_goal import Goal, NoWayBackError
+from pyinfra_deploy.data import APPLICATIONS
+
+
+@dataclass(frozen=True, kw_only=True)
+class WayBack:
+    """The return of some hosts to a build whose applications are known."""
+
+    goal: Goal
+    required: Mapping[str, Names]  # the build's applications, each with the variables that it needs
+    selections: Mapping[str, str]  # the value of APPLICATIONS that each of the hosts would have with that build
+    inventory: Mapping[str, Names]  # the applications that today's inventory gives each of them
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the build serves already, so that a change of applications is no part of a release to undo."""
+        goal = self.goal
+        has_build = all(goal.histories[host].has(goal.build) for host in self.selections)
+        return has_build and goal.revision.is_accepted and goal.build.is_same(goal.revision.build)
+
+    def applications(self, host: str) -> Names:
+        """Return what a host is to run."""
+        names = self._selected(host)
+        former = self.goal.entry.placement.get(host)
+        if former is None:
+            names |= self._dropped(host).intersection(self.inventory[host])
+        else:
+            undone = self._dropped(host) | self._movable
+            names = names - undone | undone.intersection(former)
+        return tuple(name for name in self.required if name in names)
+
+    def keeps_selection(self, host: str) -> bool:
+        """Return whether a host's setting leads to these applications; it would refuse a name that the build lacks."""
+        return self._selected(host) == set(self.applications(host))
+
+    def _selected(self, host: str) -> set[str]:
+        words = set(self.selections[host].lower().replace(",", " ").split())
+        return set(self.required) if "all" in words else words - {"none"}
+
+    def _dropped(self, host: str) -> set[str]:
+        """Return the build's applications that the host's package lacks, or the one that it was about to get."""
+        current = self.goal.histories[host].current
+        later = (self.goal.revision.shipped, current.applications if current else None)
+        return {name for name in self.required for names in later if names is not None and name not in names}
+
+    @cached_property
+    def _movable(self) -> set[str]:
+        """The applications that have no data, and whose former hosts all take part."""
+        entry = self.goal.entry
+        absent = {name for host, names in entry.placement.items() if host not in self.selections for name in names}
+        return set() if self.goal.is_guessed else set(self.required).difference(entry.pinned, absent)
+
+    def notes(self, fleet: Fleet) -> Iterator[str]:
+        """Yield a line for each application that does not return to the hosts on which it ran."""
+        placement = self.goal.entry.placement
+        number = self.goal.build.number
+        for name in self.required:
+            former = [host for host, names in placement.items() if name in names]
+            wanted = [host for host in self.selections if name in self.applications(host)]
+            if any((host in former) != (host in wanted) for host in self.selections if host in placement):
+                yield (
+                    f"  {name} stays on {listed(wanted) or 'no host'}, although {number} ran it on"
+                    f" {listed(former) or 'no host'}; to move it, change {APPLICATIONS} and deploy"
+                )
+        yield from (f"warning: {self._unplaced_text(name)}" for name in self._unplaced(fleet))
+
+    def require_successors(self, fleet: Fleet, allowed: Collection[str]) -> None:
+        """Refuse to stop an application that may be the new name of one whose hosts are unknown."""
+        stopping = sorted({name for host in self.selections for name in fleet.stopping(host)})
+        for name in self._unplaced(fleet):
+            if stopping and name not in allowed:
+                remedy = f"add {name} to {APPLICATIONS} of its hosts; or if it is to run nowhere, add: --allow {name}"
+                raise NoWayBackError(f"{listed(stopping)} would stop, and {self._unplaced_text(name)}", remedy)
+
+    def _unplaced(self, fleet: Fleet) -> list[str]:
+        unknown = [host for host in self.selections if host not in self.goal.entry.placement]
+        dropped = {name for host in unknown for name in self._dropped(host)}
+        return sorted(dropped.difference(*map(fleet.wanted, self.selections)))
+
+    def _unplaced_text(self, name: str) -> str:
+        return f"{name} would run on no host, because no record says where {self.goal.build.number} ran it"

@@ -1,0 +1,1 @@
+"""Show the plan, the progress, the result and the status."""

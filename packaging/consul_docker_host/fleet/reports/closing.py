@@ -1,0 +1,112 @@
+"""The last lines of a deploy: how many hosts have ended in which state, and what to do next."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from consul_docker_host.core.invocation import command
+from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.planning.fleet_warnings import warning_lines
+from consul_docker_host.fleet.planning.plan import NO_LEADER, Fallback, Plan
+from consul_docker_host.fleet.planning.risks import Verdict, listed
+from consul_docker_host.fleet.planning.waves import DEFAULT
+from pyinfra_deploy.script import printable
+
+if TYPE_CHECKING:
+    # Importing this module patches the standard library for gevent.
+    from consul_docker_host.fleet.inventory import Asked
+
+INTERRUPTED = "interrupted"
+
+
+def closing_lines(
+    asked: Asked, plan: Plan, outcomes: Sequence[Outcome], stopped: str, *, has_former: bool = False
+) -> list[str]:
+    """Return the warnings, the counts and the next step.
+
+    ``stopped`` is why the deploy has ended early, and ``has_former`` whether a rollback would undo it.
+    """
+    is_ok = not stopped and all(outcome.is_good for outcome in outcomes)
+    result = INTERRUPTED if stopped.startswith(INTERRUPTED) else "finished" if is_ok else "failed"
+    counts = ", ".join(f"{count} {word}" for word, count in Counter(map(word_of, outcomes)).items())
+    title = "dry run" if asked.dry else asked.action
+    # Those of a removal are of use only before it.
+    warnings = () if asked.action == "remove" else warning_lines(plan.warnings)
+    lines = [*warnings, f"{title} {result}: {counts}", f"next: {next_step(asked, plan, result)}"]
+    if plan.fallback and not plan.refusal:
+        lines.append(f"  {_fallback_step(asked, plan.fallback)}")
+    if has_former and not is_ok and asked.action == "deploy":
+        # A host outside of this deploy's --limit may have got the release earlier.
+        living = [name for name in plan.inventory if name not in plan.down_servers]
+        limit = ",".join(living) if plan.down_servers else ""
+        is_leaderless = NO_LEADER in asked.allow
+        rollback = command_line(replace(asked, action="rollback", limit=limit), [NO_LEADER] if is_leaderless else [])
+        lines.append(f"  or to go back to the former version, run: {rollback}")
+    return lines
+
+
+def word_of(outcome: Outcome) -> str:
+    """Return what a host is counted as."""
+    if not outcome.is_good:
+        return outcome.state.value
+    if not outcome.changed:
+        return "unchanged"
+    return "to change" if outcome.state is State.PLANNED else "changed"
+
+
+def next_step(asked: Asked, plan: Plan, result: str) -> str:
+    """Return what the user should do now."""
+    again = command_line(asked, asked.allow)
+    if result == INTERRUPTED:
+        return f"to continue with the hosts that still differ, run: {again}"
+    if plan.refusal:
+        remedy = plan.refusal.remedy.replace("repeat the deploy", f"repeat the {asked.action}")
+        return f"{remedy}; {_fallback_step(asked, plan.fallback)}" if plan.fallback else remedy
+    if refused := plan.with_verdict(Verdict.REFUSED):
+        allowing = command_line(asked, [*asked.allow, *(risk.allowance for risk in refused)])
+        return f"correct the cause; or to accept the risk, run: {allowing}"
+    if result == "failed":
+        return f"correct the cause; to continue with the hosts that still differ, run: {again}"
+    return after_success(asked, plan, again)
+
+
+def _fallback_step(asked: Asked, fallback: Fallback) -> str:
+    """Return the command for the hosts that can be changed while servers are down, with what it accepts."""
+    allowed = [*asked.allow, *(risk.allowance for risk in fallback.risks)]
+    purpose = "to go on with the hosts that can be changed now"
+    if fallback.is_leaderless:
+        allowed.append(NO_LEADER)
+        purpose = "for an urgent change of the clients' applications"
+    if fallback.risks:
+        purpose += f", although {', and '.join(risk.text for risk in fallback.risks)}"
+    return f"or {printable(purpose)}, run: {command_line(replace(asked, limit=','.join(fallback.hosts)), allowed)}"
+
+
+def after_success(asked: Asked, plan: Plan, again: str) -> str:
+    """Return what the user should do after a run that has found no fault."""
+    if asked.dry and plan.waves:
+        return f"to carry out this plan, run: {again}"
+    steps = []
+    if asked.action == "rollback" and plan.waves:
+        steps.append("fix or revert the release in your project, because the next deploy installs its package again")
+    if plan.left_out:
+        when = " once all servers are back" if plan.down_servers else ""
+        unlimited = command_line(replace(asked, limit=""), ())
+        steps.append(f"--limit has left out {listed(plan.left_out)}; to include every host{when}, run: {unlimited}")
+    if plan.warnings and not steps and asked.action != "remove":
+        return "see the warnings above"
+    return "; ".join(steps) or "nothing is left to do"
+
+
+def command_line(asked: Asked, allowed: Sequence[str]) -> str:
+    """Return the command for the same hosts, without --dry and --json."""
+    words = ["deploy" if asked.action == "deploy" else f"deploy.{asked.action}", "--inventory", asked.inventory]
+    words += ["--to", asked.to] if asked.to else []
+    words += ["--limit", asked.limit] if asked.limit else []
+    words += ["--waves", asked.waves] if asked.waves != DEFAULT else []
+    words += [word for name in dict.fromkeys(allowed) for word in ("--allow", name)]
+    return f"{command()} {shlex.join(words)}"

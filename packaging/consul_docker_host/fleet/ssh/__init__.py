@@ -1,0 +1,1 @@
+"""Log in to hosts, and run pyinfra's steps and facts on them."""
