@@ -8,7 +8,8 @@
 The package does not wait for restarts, which are systemd jobs, so this waits until none is left: until then the check
 may report the former state. A program that keeps crashing is well in between, so the same ones must still run at a
 second look, unless they have run for a while. The check that has found the host healthy is printed. Before it, a line
-that begins with "awaiting" is printed whenever something else is awaited.
+that begins with "awaiting" is printed whenever something else is awaited, and one with "failing" has the reason why a
+new container fails.
 """
 
 from __future__ import annotations
@@ -132,13 +133,23 @@ def announce(bad: list[Bad], announced: str) -> str:
     return awaited
 
 
+def _print_failures(bad: list[Bad], printed: str) -> str:
+    """Print why new containers fail, unless ``printed`` has a reason for each application; return all reasons."""
+    if all(f"failing {each.application}: " in printed for each in bad if each.name == "application"):
+        return printed
+    reasons = output_of("consul-docker-host", "failing")
+    sys.stdout.buffer.write(reasons.encode())
+    sys.stdout.flush()
+    return printed + reasons
+
+
 def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
     """Wait until the host is healthy, and print the remaining lines when ``timeout`` is over."""
     begin = last = time.monotonic()
     end = begin + int(timeout)
     latest = end + int(pull)
     former, failed = "", set()
-    announced = ""
+    announced = reasons = ""
     while True:
         before = running_programs()
         is_restarting = has_restart()
@@ -156,6 +167,7 @@ def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
             return 0
         former = before if is_well else ""
         announced = announce(bad, announced)
+        reasons = _print_failures(bad, reasons)
         # A host that has just become well gets its second look.
         if time.monotonic() >= end + (LOOK_SECONDS if is_well else 0):
             lines = [each.line(now - begin) for each in bad]

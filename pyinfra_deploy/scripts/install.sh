@@ -3,6 +3,7 @@
 # these packages, newer or older ones; the package lists are refreshed only if they are not
 # sufficient. It removes no package of the container engine or of Consul but those of --may-remove.
 # With the option --without-compose, apt and dnf leave out the Compose that a package recommends.
+. ./failing.sh
 . ./managers.sh
 . ./relations.sh
 . ./simulate.sh
@@ -62,7 +63,8 @@ for argument; do
     fi
 done
 scratch=$(mktemp -d) || exit
-trap 'rm -r "$scratch"' EXIT
+watch_applications "$(date +%s)"
+trap 'stop_watching; rm -r "$scratch"' EXIT
 
 if [ "$family" != rpm ]; then
     install_by_apt "$@" || { unlocked apt-get update && install_by_apt "$@"; }

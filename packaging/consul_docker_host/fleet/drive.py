@@ -27,7 +27,8 @@ from consul_docker_host.fleet.outcome import as_json, summary
 from consul_docker_host.fleet.planning.placement import multiplied_data
 from consul_docker_host.fleet.planning.plan import NO_LEADER, Plan
 from consul_docker_host.fleet.planning.risks import Verdict
-from consul_docker_host.fleet.reports.closing import INTERRUPTED, closing_lines
+from consul_docker_host.fleet.reports.closing import INTERRUPTED, closing_lines, rollback_command
+from consul_docker_host.fleet.reports.failures import EarlyFailures
 from consul_docker_host.fleet.reports.left import left_lines
 from consul_docker_host.fleet.reports.plan_report import plan_as_json, risk_lines
 from consul_docker_host.fleet.reports.progress import shown
@@ -96,6 +97,7 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
             prepare=keys.prepare if is_deploy else str,
         )
         recorder = Recorder(say=show_line, inventory=Path(asked.inventory).name)
+        rollout.tell = _with_early_failures(asked, rollout, recorder)
         if not is_removal:
             rollout.begin = partial(begin, rollout, keys, recorder)
         try:
@@ -105,6 +107,15 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
         has_removed = is_removal and not asked.dry and not rollout.stopped.startswith(INTERRUPTED)
         left = left_lines(hosts, rollout.outcomes()) if has_removed else ()
     return report(asked, rollout, messages, left, has_former=recorder.has_former)
+
+
+def _with_early_failures(asked: Asked, rollout: Rollout, recorder: Recorder) -> Tell:
+    def way_back() -> str:
+        return rollback_command(asked, rollout.plan) if recorder.has_former and asked.action == "deploy" else ""
+
+    # The messages of --json are printed only at the end.
+    at_once = partial(print, file=sys.stderr, flush=True) if asked.json else rollout.say
+    return EarlyFailures(show_step=rollout.tell, say=at_once, way_back=way_back).tell
 
 
 def begin(rollout: Rollout, keys: GossipKeys, recorder: Recorder) -> str:

@@ -40,13 +40,15 @@ def closing_lines(
     if plan.fallback and not plan.refusal:
         lines.append(f"  {_fallback_step(asked, plan.fallback)}")
     if has_former and not is_ok and asked.action == "deploy":
-        # A host outside of this deploy's --limit may have got the release earlier.
-        living = [name for name in plan.inventory if name not in plan.down_servers]
-        limit = ",".join(living) if plan.down_servers else ""
-        is_leaderless = NO_LEADER in asked.allow
-        rollback = command_line(replace(asked, action="rollback", limit=limit), [NO_LEADER] if is_leaderless else [])
-        lines.append(f"  or to go back to the former version, run: {rollback}")
+        lines.append(f"  or to go back to the former version, run: {rollback_command(asked, plan)}")
     return lines
+
+
+def rollback_command(asked: Asked, plan: Plan) -> str:
+    """Return the command that undoes a deploy. A host outside of its --limit may have got the release earlier."""
+    up = [name for name in plan.inventory if name not in plan.down_servers]
+    limit = ",".join(up) if plan.down_servers else ""
+    return command_line(replace(asked, action="rollback", limit=limit), [NO_LEADER] if NO_LEADER in asked.allow else [])
 
 
 def word_of(outcome: Outcome) -> str:

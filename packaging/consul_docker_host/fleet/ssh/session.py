@@ -49,6 +49,8 @@ PARALLEL = LARGEST
 KEPT = "cdh_kept"
 # How scripts/healthy.py begins a line about what it waits for.
 AWAITING = "awaiting "
+# How scripts/failing.sh begins the reason why an application fails. Such a line is told as a step.
+FAILING = "failing "
 # How many hosts are asked a question before it counts as unanswered.
 TRIES = 3
 Tell = Callable[[str, str], None]  # host, step
@@ -287,16 +289,26 @@ def run_shown(opened: Session, host: Host, op_hash: str) -> bool:
     """Run a step, and return whether it has succeeded. One that was found to have nothing to do is not shown."""
     meta = opened.state.ops[host][op_hash].operation_meta
     step = step_of(opened.state, host, op_hash)
-    if not is_health_check(meta):
-        if meta.will_change:
-            opened.tell(host.name, step)
-        return run_host_op(opened.state, host, op_hash)
-    seconds = with_defaults(host.data.dict())["cdh_patience"]
-    showing = gevent.spawn(show_awaited, opened, host, f"{step}, for up to {seconds} s")
+    showing = [gevent.spawn(_show_failures, opened, host)]
+    if is_health_check(meta):
+        seconds = with_defaults(host.data.dict())["cdh_patience"]
+        showing.append(gevent.spawn(show_awaited, opened, host, f"{step}, for up to {seconds} s"))
+    elif meta.will_change:
+        opened.tell(host.name, step)
     try:
         return run_host_op(opened.state, host, op_hash)
     finally:
-        showing.kill()
+        for each in showing:
+            each.kill()
+
+
+def _show_failures(opened: Session, host: Host) -> None:
+    """Pass on why applications fail, until this is killed."""
+    while isinstance(host.connector, Connector):
+        gevent.sleep(0.5)
+        for line in host.connector.printed_so_far():
+            if line.startswith(FAILING):
+                opened.tell(host.name, one_line(line))
 
 
 def show_awaited(opened: Session, host: Host, step: str) -> None:
@@ -312,7 +324,7 @@ def awaited_check(opened: Session, host: Host) -> dict[str, Any] | None:
     """Return the check by which the steps have found a host healthy; None if they did not wait for one."""
     metas = (opened.state.ops[host][step].operation_meta for step in steps_with_commands(opened, host, dry=False))
     lines = next((meta.stdout_lines for meta in metas if is_health_check(meta)), [])
-    return Check().process([line for line in lines if not line.startswith(AWAITING)])
+    return Check().process([line for line in lines if not line.startswith((AWAITING, FAILING))])
 
 
 def step_of(state: PyinfraState, host: Host, op_hash: str) -> str:

@@ -306,6 +306,7 @@ INTERNAL = {
     "catch-up": Command("consul.restarting.catching_up:main"),
     "cut-off": Command("firewall.firewall_block:main", hidden=("--first",)),
     "deploy": Command("cli.deploy:main"),
+    "failing": Command("applications.failing:main", parses=True),
     "discard-keyring": Command("cli.consul:discard_keyring"),
     "dnsmasq": Command("cli.dns:dnsmasq", parses=True),
     "guard": Command("cli.firewall:guard", parses=True),
