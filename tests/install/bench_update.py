@@ -2,14 +2,17 @@
 
 One server runs no application, and two clients run a small one. They have its images, or else pull each from a
 registry that takes some seconds. By hand, the steps of docs/operate/application.md update a second project with the
-same file, over ssh and on one client after the other.
+same file, over ssh and on one client after the other. Release 0.6.0 builds and deploys to three hosts of its own.
 """
 
 from __future__ import annotations
 
+import os
+import signal
+import subprocess
 import sys
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -22,12 +25,14 @@ from tests.support.containers import application
 from tests.support.figures import OWN, compare, in_turn, tell
 from tests.support.inventory import new_key, write_ssh_config
 from tests.support.packages import NAME
+from tests.support.releases import SEVENTH, export_release
 
 BY_HAND = "by hand over ssh"
-A_DEPLOY = "a deploy of a new version"
+RELEASED = "release 0.6.0"
 PULL_SECONDS = 15
 PRESENT, PULLED = "a new version", f"a new version whose image takes {PULL_SECONDS} s to pull"
 GOALS = {PRESENT: 2.2, PULLED: 1.1}
+EXITS = "docker events --filter event=die --filter container=shop-web-1 --format '{{.TimeNano}} {{.Actor.ID}}'"
 REGISTRY = ROOT / "tests/support/programs/slow_registry.py"
 PROJECT = '[package]\nversion = "1.{0}.0"\n\n[[applications]]\nname = "shop"\ndirectory = "shop"\n'
 COMPOSE = """services:
@@ -49,6 +54,7 @@ class Site:
 
     directory: Path
     clients: list
+    source: Path
     version: int = 0
     is_pulled: bool = False
 
@@ -56,10 +62,16 @@ class Site:
         """Return the image of a project's present version."""
         return f"localhost:5000/{project}:{self.version}" if self.is_pulled else f"app:{self.version}"
 
+    @property
+    def environment(self):
+        """What lets Python find the builder."""
+        return {"PYTHONPATH": f"{self.source}/packaging:{self.source}", **Workspace().bytecode}
+
     def cdh(self, *arguments, check=True):
         """Run the builder in the project."""
-        environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode}
-        return run([sys.executable, *CDH, *arguments], cwd=self.directory, env=environment, timeout=900, check=check)
+        return run(
+            [sys.executable, *CDH, *arguments], cwd=self.directory, env=self.environment, timeout=900, check=check
+        )
 
     def build(self):
         """Build the next version, and give the clients its image unless they are to pull it."""
@@ -79,14 +91,28 @@ class Site:
         print(self.cdh("deploy", "--inventory=fleet.py").stdout)
         return self.seconds_since(begin, "shop")
 
-    def roll_back(self):
-        """Deploy a version that does not come up, and return the seconds of its rollback."""
-        good = (self.directory / "shop/compose.yaml").read_text()
-        (self.directory / "shop/compose.yaml").write_text(good.replace("/bin/ordinary", "/bin/missing"))
+    def fail(self):
+        """Deploy a version that exits, and interrupt that at its reason; return the seconds since the first exit."""
+        compose = self.directory / "shop/compose.yaml"
+        compose.write_text(compose.read_text().replace("/bin/ordinary", "/bin/missing"))
         self.cdh("build", f"--version=1.{self.version}.1")
-        write_ssh_config(self.directory, cdh_patience=5)
-        assert "unhealthy" in self.cdh("deploy", "--inventory=fleet.py", check=False).stdout
-        write_ssh_config(self.directory)
+        argv = [sys.executable, *CDH, "deploy", "--inventory=fleet.py"]
+        options = {"cwd": self.directory, "env": os.environ | self.environment, "start_new_session": True}
+        with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True, **options) as process:
+            assert any("/bin/missing" in line for line in process.stdout)
+            shown = time.time()
+            process.send_signal(signal.SIGINT)
+            assert "deploy interrupted" in process.stdout.read()
+        return shown - self.first_exit(shown)
+
+    def first_exit(self, until):
+        """Return when the first client's present container has exited for the first time."""
+        ident = self.clients[0].output("docker inspect --format {{.Id}} shop-web-1")
+        exits = self.clients[0].output(f"{EXITS} --since 1 --until {until}").splitlines()
+        return next(int(line.split()[0]) / 1e9 for line in exits if line.endswith(ident))
+
+    def roll_back(self):
+        """Return the seconds of a rollback."""
         begin = time.monotonic()
         print(self.cdh("deploy.rollback", "--inventory=fleet.py").stdout)
         return self.seconds_since(begin, "shop")
@@ -108,22 +134,21 @@ class Site:
         return seconds
 
 
-@pytest.fixture(scope="module")
-def site(lab, upstream, installer, tmp_path_factory):
+@contextmanager
+def new_site(lab, upstream, installer, tmp_path, source):
     """Give a cluster on which both projects serve."""
-    tmp_path = tmp_path_factory.mktemp("project")
     image, key = application.ready_with_ssh(lab, installer), new_key(tmp_path)
     write_ssh_config(tmp_path)
     (tmp_path / "shop").mkdir()
     with ExitStack() as stack:
         server, *clients = hosts = [
-            stack.enter_context(lab.host(image, name=name, resolv_conf=upstream.resolv_conf))
+            stack.enter_context(lab.host(image, name=f"{tmp_path.name}-{name}", resolv_conf=upstream.resolv_conf))
             for name in ("server", "client-1", "client-2")
         ]
         for host in hosts:
             host.put("/root/.ssh/authorized_keys", key, mode=0o600)
             run(["ssh", "-F", "ssh_config", host.address(), "true"], cwd=tmp_path)
-        made = Site(directory=tmp_path, clients=clients)
+        made = Site(directory=tmp_path, clients=clients, source=source)
         made.build()
         addresses = ",".join(host.address() for host in clients)
         made.cdh("deploy.init", f"--servers={server.address()}", f"--clients={addresses}")
@@ -135,20 +160,40 @@ def site(lab, upstream, installer, tmp_path_factory):
         yield made
 
 
-@pytest.mark.timeout(3600)
-def test_a_new_version_beside_the_steps_by_hand(site, rounds):
-    for case, goal in GOALS.items():
-        site.is_pulled = case == PULLED
-        seconds = in_turn(rounds, case, {OWN: site.deploy, BY_HAND: site.by_hand})
-        compare(f"Seconds for {case}", seconds)
-        tell(f"{case}: `cdh deploy` / {BY_HAND}", f"{seconds[OWN] / seconds[BY_HAND]:.2f}", f"<= {goal}")
+@pytest.fixture(scope="module")
+def site(lab, upstream, installer, tmp_path_factory):
+    with new_site(lab, upstream, installer, tmp_path_factory.mktemp("own"), ROOT) as made:
+        yield made
 
 
-@pytest.mark.timeout(3600)
-def test_a_rollback_beside_a_deploy(site, rounds):
-    case = "the rollback of a failed deploy"
-    site.is_pulled = False
-    site.deploy()
-    seconds = in_turn(rounds, case, {OWN: site.roll_back, A_DEPLOY: site.deploy})
+@pytest.fixture
+def released(lab, upstream, installer, tmp_path_factory, tmp_path):
+    source = export_release(SEVENTH, tmp_path / "source")
+    with new_site(lab, upstream, installer, tmp_path_factory.mktemp("released"), source) as made:
+        yield made
+
+
+def report(case, seconds):
     compare(f"Seconds for {case}", seconds)
-    tell(f"{case} / {A_DEPLOY}", f"{seconds[OWN] / seconds[A_DEPLOY]:.2f}", "<= 1.0")
+    tell(f"{case}: `cdh deploy` / {BY_HAND}", f"{seconds[OWN] / seconds[BY_HAND]:.2f}", f"<= {GOALS[case]}")
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.needs("history")
+def test_a_new_version_beside_the_last_release_and_the_steps_by_hand(site, released, rounds):
+    seconds = in_turn(rounds, PRESENT, {OWN: site.deploy, RELEASED: released.deploy, BY_HAND: site.by_hand})
+    report(PRESENT, seconds)
+    tell(f"{PRESENT}: `cdh deploy` / that of {RELEASED}", f"{seconds[OWN] / seconds[RELEASED]:.2f}", "<= 0.8")
+
+
+@pytest.mark.timeout(3600)
+def test_a_bad_version_and_its_rollback(site, rounds):
+    seconds = in_turn(rounds, "a bad version", {"deploy": site.deploy, "reason": site.fail, "back": site.roll_back})
+    tell("seconds from a container's first exit until the deploy prints its log", f"{seconds['reason']:.1f}", "<= 15")
+    tell("the rollback after Ctrl-C at that line / a deploy", f"{seconds['back'] / seconds['deploy']:.2f}", "<= 1.0")
+
+
+@pytest.mark.timeout(3600)
+def test_a_slow_pull_beside_the_steps_by_hand(site, rounds):
+    site.is_pulled = True
+    report(PULLED, in_turn(rounds, PULLED, {OWN: site.deploy, BY_HAND: site.by_hand}))
