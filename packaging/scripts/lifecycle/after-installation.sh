@@ -11,18 +11,6 @@ create_settings_file() {
     cp "$root/usr/lib/consul-docker-host/templates/settings" "$settings"
 }
 
-# compile_program: translate our Python program once. Otherwise each command does so, which takes
-# half of its time. The files of two versions may have the same time and size, so hashes decide
-# whether the translation is current. A module's bytes depend on what its process has compiled
-# before, so each of the two processes gets a fixed half, which `-j 2` would not give them.
-compile_program() {
-    [ -z "$root" ] || return 0
-    set -- timeout 60 python3 -I -m compileall -q --invalidation-mode checked-hash
-    "$@" /usr/lib/consul-docker-host/host_program/c* >/dev/null 2>&1 &
-    "$@" -x /host_program/c /usr/lib/consul-docker-host >/dev/null 2>&1 || :
-    wait $! || :
-}
-
 # update_saved_copy: releases 0.2 and 0.3 saved dnsmasq's files apart from Consul's, and 0.3 a third
 # set for the next boot. An image gets dnsmasq's arguments, for a first boot without Python.
 update_saved_copy() {

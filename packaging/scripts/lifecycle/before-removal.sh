@@ -17,14 +17,6 @@ give_consul_back() {
     consul-docker-host restart-consul --give-back || true
 }
 
-# forget_compiled: remove what the installation translated, because no package owns it, and the
-# directories that only this has kept since an upgrade
-forget_compiled() {
-    program="$root/usr/lib/consul-docker-host"
-    find "$program" -name __pycache__ -prune -exec rm -rf {} + || true
-    find "$program" -type d -empty -delete || true
-}
-
 undo_everything() {
     CONSUL_DOCKER_HOST_ROOT="$root" "$root/usr/lib/consul-docker-host/environment" remove || true
     if is_running_system; then
