@@ -67,7 +67,13 @@ watch_applications "$(date +%s)"
 trap 'stop_watching; rm -r "$scratch"' EXIT
 
 if [ "$family" != rpm ]; then
-    install_by_apt "$@" || { unlocked apt-get update && install_by_apt "$@"; }
+    # Reading the lists takes apt longer than the installation. Unlike dpkg, it still honours holds
+    # and hooks, and writes its history.
+    without_lists=
+    ! $routine || without_lists='-oDir::Etc::SourceList=/dev/null -oDir::Etc::SourceParts=/dev/null
+        -oDir::Cache::pkgcache= -oDir::Cache::srcpkgcache= -oAPT::Default-Release='
+    # shellcheck disable=SC2086 # several options
+    install_by_apt $without_lists "$@" || { unlocked apt-get update && install_by_apt "$@"; }
     exit
 fi
 action=install
