@@ -138,7 +138,8 @@ def test_a_failing_migration_stops_at_one_host_and_keeps_trying(site):
 
     with site.requests("failing migration") as failed:
         stopped = site.release_by_pipeline("003-customer.sql", "second-job", code=1)
-        assert stopped.output.count("contains null values") == 1
+        early, _, late = stopped.stdout.partition(f"you can interrupt with Ctrl-C, and roll back with: {ROLLBACK}\n")
+        assert (early.count("contains null values"), late.count("contains null values")) == (1, 1)
         assert sorted(site.containers("shop-web-1")) == ["", f"{REGISTRY}/shop:2"]
         before = attempts()
         site.database.wait_until(lambda: attempts() > before, 60, what="the migration is tried again")
