@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Any
 
 from pyinfra.api.facts import FactBase
@@ -108,4 +109,23 @@ class RunningImages(FactBase[dict[str, list[Image]] | None]):
     @staticmethod
     def default() -> dict[str, list[Image]]:
         """Return the value for a host without containers."""
+        return {}
+
+
+class ApiAnswers(FactBase[dict[str, str]]):
+    """Several answers of the fact Api by their paths; one start of Python on the host gives them all."""
+
+    def command(self, paths: tuple[str, ...]) -> str:
+        """Print each path, and then its answer if there is one."""
+        self._paths = paths
+        return script.agent_command("api-each", *paths)
+
+    def process(self, output: list[str]) -> dict[str, str]:
+        """Return the lines as a mapping."""
+        script.raise_unusable(output)
+        return {path: line for path, line in pairwise(output) if path in self._paths and line not in self._paths}
+
+    @staticmethod
+    def default() -> dict[str, str]:
+        """Return the value for a host without the package."""
         return {}

@@ -2,7 +2,7 @@
 
 The token is the first line of standard input, and a gossip key or a join token the second. The answer is printed as
 "STATE TEXT" or as the JSON of its value; for "seen" as a line "NODE STATE" for each member. Nothing is printed without
-a cluster.
+a cluster. The action "api-each" takes several paths, and prints each as a line before its answer.
 
 Release 0.1 lacks the command, but a cluster is locked and checked before its hosts are upgraded. LOCK and DEPLOY are
 the sources of the command's two modules, which run there on the modules of that release.
@@ -13,11 +13,10 @@ from __future__ import annotations
 import io
 import json
 import os
-import subprocess
+import runpy
 import sys
-from contextlib import redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout
 from importlib import import_module
-from pathlib import Path
 from types import ModuleType
 
 ROOT = os.environ.get("CONSUL_DOCKER_HOST_ROOT", "")
@@ -30,14 +29,17 @@ class UnusableError(Exception):
 
 
 def ask_command(request: str) -> str:
-    """Return the answer of the host's command."""
-    argv = [sys.executable, "-ISB", LIBRARY, "deploy"]
-    done = subprocess.run(argv, input=request, capture_output=True, encoding="utf-8", errors="replace", check=False)
-    if done.returncode:
-        raise UnusableError(
-            done.stderr.removeprefix("consul-docker-host: ") or f"python3 exited with {done.returncode}"
-        )
-    return done.stdout
+    """Return the answer of the host's command. It runs in this process, because a second Python would start slowly."""
+    sys.argv = [LIBRARY, "deploy"]
+    sys.stdin = io.StringIO(request)
+    with redirect_stdout(io.StringIO()) as answer, redirect_stderr(io.StringIO()) as errors:
+        try:
+            runpy.run_path(LIBRARY, run_name="__main__")
+        except SystemExit as end:
+            if end.code:
+                reason = errors.getvalue().removeprefix("consul-docker-host: ")
+                raise UnusableError(reason or f"python3 exited with {end.code}") from None
+    return answer.getvalue()
 
 
 def ask_first_release(request: str, lock: str, deploy: str) -> str:
@@ -72,7 +74,7 @@ def main(lock: str, deploy: str, action: str, *arguments: str) -> None:
     token = "" if action in {"api", "membership", "itself", "seen"} else sys.stdin.readline().strip()
     key = sys.stdin.readline().strip() if action in {"gossip-look", "gossip-change", "revoke"} else ""
     request = json.dumps({"action": action, "arguments": arguments, "token": token, "key": key})
-    has_command = Path(LIBRARY, "host_program/cli/deploy.py").exists()
+    has_command = os.access(f"{LIBRARY}/host_program/cli/deploy.py", os.F_OK)
     try:
         answer = json.loads(ask_command(request) if has_command else ask_first_release(request, lock, deploy))
     except UnusableError as error:
@@ -88,5 +90,11 @@ def main(lock: str, deploy: str, action: str, *arguments: str) -> None:
         sys.stdout.buffer.write(f"{printable.rstrip()}\n".encode())
 
 
+def _read_each(lock: str, deploy: str, _action: str, *paths: str) -> None:
+    for path in paths:
+        sys.stdout.buffer.write(f"{path}\n".encode())
+        main(lock, deploy, "api", path)
+
+
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    (_read_each if sys.argv[3] == "api-each" else main)(*sys.argv[1:])

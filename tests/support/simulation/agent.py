@@ -28,6 +28,9 @@ class Agent:
         status, body = self.cluster.get(self.host, path)
         return json.dumps(body) if status == HTTPStatus.OK else ""
 
+    def api_each(self, *paths):
+        return [line for path in paths for line in (path, self.api(path)) if line]
+
     def itself(self):
         host = self.host
         identity = {"node": host.name, "address": host.address, "datacenter": "dc1", "role": host.role or "client"}

@@ -17,6 +17,7 @@ from consul_docker_host.fleet.reports.closing import command_line
 from consul_docker_host.fleet.ssh.session import ask, names_of, silent
 from pyinfra_deploy.comparison import ask_with_next
 from pyinfra_deploy.data import Hosts, has_membership
+from pyinfra_deploy.history import Identity
 from pyinfra_deploy.identity import identity_questions, read_identity
 
 _MANUAL = "to move a host or rename a fleet on purpose, follow \"The fleet's name\" in the manual's page on fleets"
@@ -35,7 +36,7 @@ class Admission:
     def refusal(self) -> Refusal | None:
         """Ask all hosts, and return why none may be changed. Servers outside of --limit make tokens and the lock."""
         identities = self._identities
-        answers, _ = ask(identities.hosts, lambda _opened, _host: read_identity(with_peers=True), silent)
+        answers = _identities_of(identities.hosts)
         identities.found = {host: answers[host] for host in identities.hosts if host in answers}
         foreign = identities.foreign(self._asked.allow if self._asked.action == "deploy" else ())
         self.ignored = set(foreign).difference(self._chosen, names_of(identities.hosts, "server"))
@@ -74,3 +75,13 @@ class Admission:
         if line := identities.other_fleet(current.name) or next(iter(identities.other_clusters().values()), ""):
             del identities.found[current.name]
             raise DeployError(f"{line}; check the address in {self._asked.inventory}")
+
+
+def _identities_of(hosts: Hosts) -> dict[str, Identity]:
+    """Return the identities of the hosts that answer. If all have the same CA, no agent need name its servers."""
+    answers, _ = ask(hosts, lambda _opened, _host: read_identity(with_peers=False), silent)
+    authorities = {each.cluster.ca for each in answers.values()}
+    if len(authorities) > 1 or "" in authorities:
+        answering = {name: hosts[name] for name in answers}
+        answers, _ = ask(answering, lambda _opened, _host: read_identity(with_peers=True), silent)
+    return answers

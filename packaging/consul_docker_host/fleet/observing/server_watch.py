@@ -24,11 +24,13 @@ from consul_docker_host.fleet.planning.schedule import Wave
 from consul_docker_host.fleet.ssh.session import Session, Tell
 from pyinfra_deploy.data import Hosts
 from pyinfra_deploy.facts import Api
+from pyinfra_deploy.plan_facts import ApiAnswers
 
 # A server that has just returned votes within this time: it must be stable for 10 s, and autopilot looks every 10 s.
 _VOTE_SECONDS = 25.0
 # The status of a member that gossip reaches.
 _ALIVE = 1
+_FIRST_PATHS = ("status/leader", "status/peers", "agent/self")
 Views = Mapping[str, View]
 
 
@@ -147,10 +149,11 @@ def servers_to_ask(fleet: Fleet, datacenter: str) -> Names:
 
 def view_of(opened: Session, host: Any) -> View:
     """Return a server's view, as its own agent reports it."""
+    first = opened.fact(host, ApiAnswers, paths=_FIRST_PATHS)
 
     def answer(path: str) -> Any:
         try:
-            return json.loads(opened.fact(host, Api, path=path))
+            return json.loads(first.get(path, "") if path in _FIRST_PATHS else opened.fact(host, Api, path=path))
         except ValueError:
             return None
 

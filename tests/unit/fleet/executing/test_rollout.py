@@ -31,8 +31,10 @@ class Asked:
     def __init__(self, answers: Mapping[str, object]) -> None:
         self.answers = answers
 
-    def fact(self, _host: object, _kind: object, *, path: str) -> str:
-        """Return what the agent says of a path."""
+    def fact(self, host, kind, *, path="", paths=()):
+        """Return what the agent says of a path, or of several."""
+        if paths:
+            return {each: self.fact(host, kind, path=each) for each in paths}
         return json.dumps(self.answers[path]) if path in self.answers else ""
 
 

@@ -20,7 +20,7 @@ from collections.abc import Callable
 from typing import Any
 
 from host_program import state
-from host_program.consul import admin_agent, api
+from host_program.consul import api
 from host_program.consul.lock import Lock, RefusedError
 from host_program.settings import Host
 from host_program.system.files import read_text
@@ -262,6 +262,8 @@ def change_gossip(agent: Agent) -> Reply:
             raise
         # The agent for root is a member itself, so the same one must receive the key and then use it.
         try:
+            from host_program.consul import admin_agent  # noqa: PLC0415 - it would slow down every other action
+
             with admin_agent.running(agent.host) as second:
                 _send_key(agent, at=second.socket)
         except Failure as failure:
