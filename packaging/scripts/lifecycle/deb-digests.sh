@@ -3,6 +3,10 @@
 
 # packaged_digests: a conffile names the package, because it outlasts a removal
 packaged_digests() {
+    if [ -n "${read_digests:-}" ]; then
+        printf '%s\n' "$read_digests"
+        return 0
+    fi
     owner=$(dpkg-query --search /etc/consul-docker-host/container.env 2>/dev/null) || return 0
     dpkg-query --show --showformat '${Conffiles}\n' "${owner%%:*}" 2>/dev/null |
         sed -nE 's/^ (.*) ([0-9a-f]{32})( obsolete)?$/\2 \1/p'
