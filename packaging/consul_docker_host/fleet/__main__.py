@@ -1,8 +1,14 @@
 """Run the deploy's own process, with gevent's patches before every other import: else pyinfra's ssh would block."""
 
 # ruff: noqa: E402 - see above
+import atexit
+import gc
+
 from consul_docker_host.fleet.entry_points import read_once
 
+# The imports leave next to no garbage, and what is left at the end need not be collected.
+gc.set_threshold(100_000)
+atexit.register(gc.freeze)
 read_once()
 
 from gevent import monkey

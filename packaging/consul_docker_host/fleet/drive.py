@@ -34,7 +34,7 @@ from consul_docker_host.fleet.reports.plan_report import plan_as_json, risk_line
 from consul_docker_host.fleet.reports.progress import shown
 from consul_docker_host.fleet.reports.status import report_status
 from consul_docker_host.fleet.ssh.connections import close_all
-from consul_docker_host.fleet.ssh.session import Tell, silent
+from consul_docker_host.fleet.ssh.session import Tell, begin_logins, silent
 from pyinfra_deploy.data import Hosts
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 from pyinfra_deploy.rollback import rolled_back
@@ -55,6 +55,7 @@ def drive(asked: Asked) -> int:
         if asked.action == "rotate":
             return rotate(asked, hosts)
         if asked.action in {"deploy", "status"}:
+            begin_logins(hosts)
             add_entries(hosts, everyone)
         if asked.action == "status":
             return report_status(hosts, as_json=asked.json, everyone=everyone)

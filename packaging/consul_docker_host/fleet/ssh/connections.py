@@ -8,13 +8,29 @@ from __future__ import annotations
 import gevent
 from pyinfra.api.host import Host
 
-from consul_docker_host.fleet.ssh import paramiko_connections
+from consul_docker_host.fleet.ssh import paramiko_connections, paramiko_login
 from consul_docker_host.fleet.ssh.connector import Connector
 from consul_docker_host.fleet.ssh.shell import Shell
 
 # A connection that stays silent for longer is replaced, so a crashed host is reported as unreachable.
 ANSWER_SECONDS = 2.0
 _idle: dict[str, list[Shell]] = {}
+_logins: dict[str, gevent.Greenlet[[Host], Exception | None]] = {}
+
+
+def begin_login(host: Host) -> None:
+    """Log in with OpenSSH in the background; ``resume`` takes the connection, or raises the error."""
+    if isinstance(host.connector, Connector) and not paramiko_login.is_needed(host.data.dict()):
+        _logins[_key(host)] = gevent.spawn(_log_in, host)
+
+
+def _log_in(host: Host) -> Exception | None:
+    try:
+        host.connector.connect()
+    except Exception as error:
+        return error
+    keep(host)
+    return None
 
 
 def keep(host: Host) -> None:
@@ -26,6 +42,10 @@ def keep(host: Host) -> None:
 
 def resume(host: Host) -> bool:
     """Give a host its former connection; return False if it has none that still answers."""
+    if _key(host) in _logins:
+        _logins[_key(host)].join()
+        if error := _logins.pop(_key(host)).value:
+            raise error
     shells = _idle.get(_key(host))
     if not shells or not isinstance(host.connector, Connector):
         return paramiko_connections.resume(_key(host), host, ANSWER_SECONDS)
@@ -41,6 +61,8 @@ def resume(host: Host) -> bool:
 
 def close_all() -> None:
     """End the connections that were put aside."""
+    gevent.killall(list(_logins.values()))
+    _logins.clear()
     closing = [gevent.spawn(shell.close) for shells in _idle.values() for shell in shells]
     _idle.clear()
     gevent.joinall(closing)

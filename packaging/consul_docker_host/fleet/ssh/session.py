@@ -47,6 +47,8 @@ from pyinfra_deploy.unknown import UnknownAnswerError
 HOST_SECONDS = 1800.0
 PARALLEL = LARGEST
 KEPT = "cdh_kept"
+# Not a key of an inventory: what node_of has said of the host's agent at the comparison.
+NODE = "consul_docker_host_node"
 # How scripts/healthy.py begins a line about what it waits for.
 AWAITING = "awaiting "
 # How scripts/failing.sh begins the reason why an application fails. Such a line is told as a step.
@@ -156,6 +158,12 @@ def session(hosts: Hosts, tell: Tell) -> Iterator[Session]:
     ctx_state.reset()
 
 
+def begin_logins(hosts: Hosts) -> None:
+    """Log in to the first hosts in the background, because the first questions go to a few of them."""
+    for host in Session(dict(list(hosts.items())[:PARALLEL]), silent).inventory:
+        connections.begin_login(host)
+
+
 def connector_arguments(state: PyinfraState, host: Host) -> dict[str, Any]:
     """Return the arguments, such as _sudo, with which the steps would run a command on the host."""
     arguments, _ = pop_global_arguments(state, host, {})
@@ -263,10 +271,11 @@ def run_steps(
             with still_connected(host):
                 after[host.name] = note_package(host)
             if after[host.name] and steps_with_commands(opened, host, dry=False):
-                nodes[host.name] = node_of(opened.fact(host, Itself))
                 host.connector_data[LAST_CHECK] = awaited_check(opened, host) or opened.fact(host, Check)
                 if agent and agent == opened.fact(host, AgentStart):
                     steady.add(host.name)
+                known = host.data.get(NODE) if host.name in steady else ""
+                nodes[host.name] = known or node_of(opened.fact(host, Itself))
             tell(host.name, "")
 
         state.set_stage(StateStage.Prepare)
