@@ -40,9 +40,9 @@ def write_choice(data: Mapping[str, Any]) -> OperationMeta:
 
 
 def add_compose(data: Mapping[str, Any], family: str) -> None:
-    """Add the step that installs Compose, unless the host is to run no application."""
+    """Add the step that installs Compose, unless the host is to run no application, or the plan has found it."""
     names = applications_of(data)
-    if names != ():
+    if names != () and not host.data.get(operations.ONLY_APPLICATIONS):
         install_compose(family=family, is_needed=bool(names), name=COMPOSE)
 
 

@@ -93,7 +93,7 @@ def given_data(arguments: Mapping[str, object]) -> dict[str, Any]:
 def host_data(**arguments: object) -> dict[str, Any]:
     """Return the host's data, with our defaults for missing keys."""
     given = given_data(arguments)
-    own = {*DEFAULTS, consul.SETTING, PROJECT}
+    own = {*DEFAULTS, consul.SETTING, PROJECT, operations.ONLY_APPLICATIONS}
     return with_defaults({key: value for key, value in given.items() if key in own})
 
 
@@ -175,7 +175,7 @@ def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Questi
         yield from ((ConsulPin, {"family": family}) for family in ("deb", "rpm"))
     yield from ((InstalledPackage, {"manager": data["cdh_manager"], "package": package}) for package in packages)
     yield Content, {"package": package_name(data)}
-    if applications_of(data) != ():
+    if applications_of(data) != () and not data.get(operations.ONLY_APPLICATIONS):
         yield LacksCompose, {}
     if installs_missing(data):
         yield FoundPrograms, {}

@@ -63,6 +63,8 @@ SPARE_KIB = 64
 UPLOADED = "consul_docker_host_uploaded"
 # Nor this: the packages of the container engine or of Consul whose removal --allow accepts.
 MAY_REMOVE = "consul_docker_host_may_remove"
+# Nor this: the plan has found a healthy host on which nothing changes but applications.
+ONLY_APPLICATIONS = "consul_docker_host_only_applications"
 OWN_KEYS = frozenset((*SETTINGS.values(), *SECRETS.values()))
 BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy", "# END deploy"
 INSTALL_SECONDS = 900
@@ -161,11 +163,15 @@ def run_script(name: str, *arguments: str, **options: Any) -> StringCommand:
     return StringCommand(script.command(name, *arguments), **options)
 
 
+def _scope() -> list[str]:
+    return ["--only-applications"] if host.data.get(ONLY_APPLICATIONS) else []
+
+
 def installing(family: str, *arguments: str) -> StringCommand:
     """Return the command that installs packages, unless that removes the container engine or Consul without --allow."""
     allowed = host.data.get(MAY_REMOVE)
     option = [f"--may-remove={','.join(allowed)}"] if allowed else []
-    return run_script("install.sh", family, *option, *arguments, _timeout=INSTALL_SECONDS)
+    return run_script("install.sh", family, *option, *_scope(), *arguments, _timeout=INSTALL_SECONDS)
 
 
 def install_command(family: str, targets: Iterable[str]) -> str:
@@ -455,7 +461,7 @@ def apply(paths: tuple[str, ...], after: tuple[OperationMeta, ...] = ()) -> Comm
     if outdated:
         note_difference("consul needs a restart", *outdated)
     if has_written or outdated or not known(IsApplied, paths=paths) or has_outdated_application():
-        yield run_script("apply.sh", APPLIED, _timeout=APPLY_SECONDS)
+        yield run_script("apply.sh", APPLIED, *_scope(), _timeout=APPLY_SECONDS)
     else:
         host.noop("the settings are applied")
 

@@ -3,10 +3,18 @@
 # these packages, newer or older ones; the package lists are refreshed only if they are not
 # sufficient. It removes no package of the container engine or of Consul but those of --may-remove.
 # With the option --without-compose, apt and dnf leave out the Compose that a package recommends.
+# With --only-applications, which precedes --reinstall, the package leaves their update to apply.sh.
 . ./failing.sh
 . ./managers.sh
 . ./relations.sh
 . ./simulate.sh
+
+# For a routine release, apt needs neither its lists nor debconf's search for questions. Unlike dpkg,
+# it still honours holds, runs its Pre-Invoke and Post-Invoke hooks, and writes its history.
+ROUTINE_APT='#clear DPkg::Pre-Install-Pkgs;
+Dir::Etc { SourceList "/dev/null"; SourceParts "/dev/null"; };
+Dir::Cache { pkgcache ""; srcpkgcache ""; };
+APT::Default-Release "";'
 
 # Most installations remove nothing, and apt needs no simulation to ensure that.
 install_by_apt() {
@@ -45,6 +53,10 @@ case $1 in --may-remove=*)
     shift
     ;;
 esac
+if [ "$1" = --only-applications ]; then
+    export CONSUL_DOCKER_HOST_ONLY_APPLICATIONS=1
+    shift
+fi
 routine=false
 if is_routine "$@"; then
     routine=true
@@ -67,13 +79,12 @@ watch_applications "$(date +%s)"
 trap 'stop_watching; rm -r "$scratch"' EXIT
 
 if [ "$family" != rpm ]; then
-    # Reading the lists takes apt longer than the installation. Unlike dpkg, it still honours holds
-    # and hooks, and writes its history.
-    without_lists=
-    ! $routine || without_lists='-oDir::Etc::SourceList=/dev/null -oDir::Etc::SourceParts=/dev/null
-        -oDir::Cache::pkgcache= -oDir::Cache::srcpkgcache= -oAPT::Default-Release='
-    # shellcheck disable=SC2086 # several options
-    install_by_apt $without_lists "$@" || { unlocked apt-get update && install_by_apt "$@"; }
+    config=
+    if $routine; then
+        config=$scratch/apt.conf
+        printf '%s\n' "$ROUTINE_APT" >"$config"
+    fi
+    install_by_apt ${config:+"--config-file=$config"} "$@" || { unlocked apt-get update && install_by_apt "$@"; }
     exit
 fi
 action=install

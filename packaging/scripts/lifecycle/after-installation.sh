@@ -88,6 +88,11 @@ undo_former_settings() {
 # take_effect installed|upgraded: start or restart units as needed, without waiting for Consul; a
 # disabled target stays disabled
 take_effect() {
+    # The deploy has found that no unit and no setting changes, and its next step is `apply`.
+    if [ -n "${CONSUL_DOCKER_HOST_ONLY_APPLICATIONS:-}" ]; then
+        rm -f /run/consul-docker-host/defaults.former
+        return 0
+    fi
     # Our Registrator had a name that others use as well.
     case $(systemctl show -p ExecStart registrator.service 2>/dev/null) in
         */consul-docker-host/registrator*)

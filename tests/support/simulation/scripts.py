@@ -202,6 +202,8 @@ class Scripts:
         host.installed_at = int(self.world.now)
         host.is_partial = True
         self.world.trace.step(host, "postinst")
+        if "--only-applications" in arguments:
+            host.is_partial = False
         host.configure_pending()
 
     def remove_sh(self, _family, _action, _package):
@@ -252,7 +254,7 @@ class Scripts:
     def applied_sh(self, mark, *paths):
         return ["asked", *(sorted(self.host.unapplied.intersection(paths)) if self.host.build else [mark])]
 
-    def apply_sh(self, _mark):
+    def apply_sh(self, _mark, *_options):
         self.host.apply()
         if problem := self.host.key_problem():
             raise ScriptError(problem)

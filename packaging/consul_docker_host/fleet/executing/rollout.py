@@ -38,9 +38,9 @@ from consul_docker_host.fleet.planning.risks import Risk, Verdict, last_instance
 from consul_docker_host.fleet.planning.schedule import Kind, Wave, after, count_of, removal_waves, waves_of
 from consul_docker_host.fleet.planning.waves import is_sound
 from consul_docker_host.fleet.reports.plan_report import plan_lines, risk_lines
-from consul_docker_host.fleet.ssh.session import Tell, ask, run_steps, silent
+from consul_docker_host.fleet.ssh.session import NODE, Tell, ask, node_of, run_steps, silent
 from pyinfra_deploy.data import APPLICATIONS, Hosts
-from pyinfra_deploy.operations import MAY_REMOVE, UPLOADED
+from pyinfra_deploy.operations import MAY_REMOVE, ONLY_APPLICATIONS, UPLOADED
 from pyinfra_deploy.steps import APPLY, INSTALL, JOIN
 
 QUORUM_SECONDS = 90.0
@@ -281,7 +281,7 @@ class Rollout:
     def change(self, chosen: Hosts) -> list[Outcome]:
         """Run the steps on these hosts, and let other members confirm that they are in the cluster."""
         self.fresh_until = 0.0
-        chosen = {name: {**data, MAY_REMOVE: removable_packages(self.allowed)} for name, data in chosen.items()}
+        chosen = {name: data | self._known_by_plan(name) for name, data in chosen.items()}
         joining = {name: data for name, data in chosen.items() if JOIN in self.fleet.steps(name)}
         with invited(joining, self.secure_servers, self.say) as with_tokens:
             outcomes = run_steps(
@@ -291,6 +291,16 @@ class Rollout:
             return list(outcomes)
         ready = [name for name, outcome in self.done.items() if outcome.is_good]
         return confirmed(outcomes, self.hosts, ready, self.tell)
+
+    def _known_by_plan(self, name: str) -> dict[str, Any]:
+        """Return the data by which a host's steps learn what the plan has decided."""
+        keeps_programs = name in self.fleet.changing and self.fleet.observed[name].keeps_programs
+        return {
+            MAY_REMOVE: removable_packages(self.allowed),
+            # A rollback that is repeated after an interruption applies nothing, so there the package must.
+            ONLY_APPLICATIONS: keeps_programs and not self.fleet.is_rollback,
+            NODE: node_of(self.fleet.agent(name)) if keeps_programs else "",
+        }
 
     def tell_step(self, host: str, step: str) -> None:
         """Show a host's step; the package and `apply` return only when the applications serve."""

@@ -73,6 +73,7 @@ class HostState:
             required=self._required(),
             history=read_history(self.data),
             is_unread=self.is_unread,
+            is_outdated=bool(operations.outdated_applications(self.check)),
             agent=known(Itself),
             sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
         )

@@ -94,6 +94,7 @@ class Observed:
     keeps_consul: bool = False  # nothing that is known to change restarts Consul
     upgrades_unmanaged_server: bool = False  # its running server gets a new Consul before the host has our package
     sees_leader: bool = False
+    is_outdated: bool = False  # an application still runs with former files or secrets
     agent: Mapping[str, Any] = field(default_factory=dict)  # the fact Itself
     is_unread: bool = False  # it has the package, but has not told what its applications have
     is_postponed: bool = False  # a server that is done, but for applications that start or stop in a later wave

@@ -27,7 +27,8 @@ def serves_everywhere(fleet: Fleet, histories: Mapping[str, History]) -> bool:
     """Return whether all hosts with a package have the same one and are healthy, however its deploy has ended."""
     installed = {name: each.installed for name, each in histories.items() if each.installed}
     is_same = all(each.is_same(next(iter(installed.values()))) for each in installed.values())
-    return is_same and all(_is_healthy(fleet, name) for name in installed)
+    is_applied = not any(fleet.observed[name].is_outdated for name in installed)
+    return is_same and is_applied and all(_is_healthy(fleet, name) for name in installed)
 
 
 def _is_healthy(fleet: Fleet, host: str) -> bool:

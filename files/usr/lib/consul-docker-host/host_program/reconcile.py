@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import enum
 import io
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import cached_property
 
 from host_program import overlay, restarts, state
@@ -46,11 +46,18 @@ class Mode(enum.Enum):
 class Reconciliation:
     """One pass over a host. With ``is_dry`` the caller executes no change, and no lock is taken.
 
-    ``is_reloaded`` says that the caller has just reloaded systemd's units.
+    ``is_reloaded`` says that the caller has just reloaded systemd's units. ``updating`` are the applications whose
+    units it has just restarted.
     """
 
     def __init__(
-        self, host: Host, mode: Mode = Mode.ADMINISTRATOR, *, is_dry: bool = False, is_reloaded: bool = False
+        self,
+        host: Host,
+        mode: Mode = Mode.ADMINISTRATOR,
+        *,
+        is_dry: bool = False,
+        is_reloaded: bool = False,
+        updating: Sequence[project.Application] = (),
     ) -> None:
         self.host = host
         self.mode = mode
@@ -58,7 +65,8 @@ class Reconciliation:
         self._is_reloaded = is_reloaded
         self._consul = consul_render.Plan()
         self.is_consul_started = False
-        self.applications: list[project.Application] = []
+        self.applications = list(updating)
+        self._is_updating = bool(updating)
         self._yielded: list[Change] = []
         self._is_booted = not host.root and systemd.is_booted(host)
 
@@ -163,8 +171,9 @@ class Reconciliation:
         yield from consul_restart.changes(host, pending, is_package=self.mode is Mode.PACKAGE)
         if host.built_in.registrator:
             yield from restarts.restart_if_stale(host, restarts.registrar(host), pending)
-        self.applications = applications_plan.outdated(host)
-        yield from map(applications_plan.restart, self.applications)
+        if not self._is_updating:
+            self.applications = applications_plan.outdated(host)
+            yield from map(applications_plan.restart, self.applications)
         stopped = self._stopped(units)
         self.is_consul_started = consul_restart.last_start(host) != started or host.built_in.consul_unit in stopped
         if stopped or self._yielded:

@@ -17,7 +17,7 @@ from host_program.system.process import timeout_factor
 
 # An upgrade may restart Consul and the registrar at the same time.
 WAIT_SECONDS = 30.0
-PAUSE = 0.2
+PAUSE = 0.05
 
 
 def drain(application: Application, services: Collection[str]) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from host_program.applications import plan as applications
+from host_program.applications.project import Application
 from host_program.consul.restarting.restart import wait_until_ready
 from host_program.reconcile import Mode, Reconciliation
 from host_program.settings import Host
@@ -15,13 +16,18 @@ from host_program.system.process import timeout_factor
 WAIT_SECONDS = 60
 # The deploy sets this variable, because it judges the applications by `check`, with a timeout of its own.
 CHECK_FOLLOWS = "CONSUL_DOCKER_HOST_CHECK_FOLLOWS"
+# And this one, if a release changes nothing else on a healthy host. Then the drain need not wait for the rest.
+_ONLY_APPLICATIONS = "CONSUL_DOCKER_HOST_ONLY_APPLICATIONS"
 
 
 def main(host: Host, arguments: list[str]) -> int:
     """Apply the settings; return 0, or REPORTED if a setting is wrong or a change has failed."""
     is_upgrade = arguments == ["--upgrade"]
     reconciliation = Reconciliation(
-        host, Mode.PACKAGE if is_upgrade else Mode("".join(arguments)), is_reloaded=is_upgrade
+        host,
+        Mode.PACKAGE if is_upgrade else Mode("".join(arguments)),
+        is_reloaded=is_upgrade,
+        updating=_update_first(host),
     )
     if is_upgrade:
         from host_program.cli import upgrade  # noqa: PLC0415 - only the package manager needs it
@@ -41,3 +47,9 @@ def main(host: Host, arguments: list[str]) -> int:
         is_serving = applications.wait(reconciliation.applications, WAIT_SECONDS * timeout_factor())
         is_ok = is_ok and (is_serving or CHECK_FOLLOWS in os.environ)
     return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
+
+
+def _update_first(host: Host) -> list[Application]:
+    """Restart the units of changed applications if nothing has to precede that, and return these applications."""
+    outdated = applications.outdated(host) if os.environ.get(_ONLY_APPLICATIONS) else []
+    return outdated if changes.execute(map(applications.restart, outdated)) else []

@@ -301,7 +301,7 @@ Removing the package leaves it on.""",
 # Commands for this package's scripts have no help, and they may change in any version.
 INTERNAL = {
     "advertise": Command("cli.internal:print_advertised_address"),
-    "application": Command("applications.unit:main", parses=True),
+    "application": Command("applications.command:main", parses=True),
     "block-list": Command("consul.admin.block_list:main"),
     "catch-up": Command("consul.restarting.catching_up:main"),
     "cut-off": Command("firewall.firewall_block:main", hidden=("--first",)),
