@@ -33,6 +33,7 @@ SERVER, WEB, DATABASE = "10.0.0.1", "10.0.0.2", "10.0.0.3"
 ROLLBACK = "cdh deploy.rollback --inventory fleet.py"
 SWAP = f"sed -i 's/{WEB}/OTHER/; s/{DATABASE}/{WEB}/; s/OTHER/{DATABASE}/' fleet.py"
 ADD_DB = f"""sed -i '/{WEB}/s/\\["shop"]/["db", "shop"]/' fleet.py"""
+COMPILED = f"stat --format %y /usr/lib/{NAME}/__pycache__/*.pyc"
 UNPROTECT = "sed -i /cdh_protect/d fleet.py"
 LEFT_BEHIND = f"db would start on {WEB} without its data, which stays on {DATABASE} (volume db_data)"
 ONLY_COPY = f"db would stop on {DATABASE} (volume db_data), and no other host runs it with that data"
@@ -153,11 +154,13 @@ def test_a_tag_that_does_not_exist_stops_the_deploy_while_every_host_serves(site
 
 def test_a_server_on_which_nothing_restarts_goes_with_the_last_wave(site):
     before = pids(site.server)
+    compiled = site.server.output(COMPILED)
     with site.requests("new version") as failed:
         done = site.shell(block_with(GUIDE, "002-note.sql"))
     assert has(site, done, f"== wave 2, 1 of 2 clients, and 1 host on which nothing restarts: {WEB}, {SERVER}\n")
     assert (failed, pids(site.server)) == ([], before)
     assert site.server.output(f"dpkg-query --show {NAME}").split()[1] == "1.1.0"
+    assert (site.server.output(COMPILED), "is failing" in done.output) == (compiled, False)
 
 
 def test_ctrl_c_ends_with_the_counts_and_the_next_step(site):

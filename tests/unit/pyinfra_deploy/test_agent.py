@@ -16,6 +16,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from pyinfra_deploy import script
+from pyinfra_deploy.plan_facts import ApiAnswers
 from tests.host.conftest import copy_tree, render
 from tests.support.releases import export_release
 from tests.unit.kit import fake_program, path_with
@@ -138,6 +139,13 @@ def test_an_answer_is_printed_as_json_and_asked_with_the_agents_own_token(host: 
     assert json.loads(host.ask("api", "status/leader")) == "192.0.2.2:8300"
     assert host.agent.token("GET status/leader") == OWN
     assert host.ask("api", "agent/self") == ""
+
+
+def test_several_answers_are_told_apart_although_one_is_missing(host):
+    paths = ("agent/self", "status/leader")
+    fact = ApiAnswers()
+    fact.command(paths)
+    assert fact.process(host.ask("api-each", *paths).splitlines()) == {"status/leader": '"192.0.2.2:8300"'}
 
 
 def test_a_server_asks_and_locks_with_its_management_token(host: Host) -> None:

@@ -180,3 +180,13 @@ def test_an_obsoleted_engine_is_named_and_kept(tmp_path, monkeypatch, output):
 def test_a_damaged_package_has_no_metadata(tmp_path, name):
     (tmp_path / name).write_text("damaged" * 100)
     assert metadata_of(tmp_path / name) == b""
+
+
+@WITH_APT
+@pytest.mark.parametrize("options", [(), ("--only-applications", "--without-compose")])
+def test_a_routine_release_reads_no_lists_and_honours_a_hold(host, options):
+    assert host.install(*options, host.build("acme", "2", RELATIONS.format(2))).returncode == 0
+    assert ("--config-file" in host.calls(), "update" in host.calls()) == (True, False)
+    host.run("echo acme hold | dpkg --set-selections")
+    assert host.install(*options, host.build("acme", "3", RELATIONS.format(3))).returncode != 0
+    assert host.installed()["acme"] == "2"

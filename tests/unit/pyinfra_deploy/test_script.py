@@ -291,3 +291,25 @@ def test_the_settings_are_read_in_any_encoding(tmp_path: Path, encoding: str, en
     path = tmp_path / "settings"
     path.write_bytes(f"# é{end}A=2{end}".encode(encoding))
     assert on_host(tmp_path, "settings-read.sh", str(path)).stdout.rstrip("\n") == "# é\nA=2"
+
+
+REASON = "failing shop: web exited"
+# It ends when the script has asked twice, and so has printed the first answer.
+UNTIL_ASKED = """timeout 60 sh -c 'until [ "$(grep -c failing "$HOME/log")" -gt 1 ]; do sleep; done'"""
+
+
+@pytest.mark.parametrize("command", [("install.sh", "deb", "a=1"), ("apply.sh", "mark")])
+def test_a_script_prints_why_an_application_fails_while_it_waits(tmp_path, command):
+    fake_program(tmp_path / "bin", "sleep", "exec /bin/sleep 0.05")
+    logging(tmp_path, "dpkg")
+    logging(tmp_path, "apt-get", UNTIL_ASKED)
+    logging(tmp_path, "consul-docker-host", f'[ "$1" = apply ] || exec echo {REASON}\n{UNTIL_ASKED}')
+    done = on_host(tmp_path, *command)
+    assert (done.returncode, set(done.stdout.splitlines())) == (0, {"", REASON})
+
+
+def test_the_wait_for_health_prints_it_too(tmp_path):
+    check = LINKS.replace("dns", "application") % "starting"
+    fake_program(tmp_path / "bin", "consul-docker-host", f"[ $1 = check ] || exec echo {REASON}\necho '{check}'")
+    fake_program(tmp_path / "bin", "systemctl", "")
+    assert REASON in on_host(tmp_path, "healthy.py", "0", "[]", "[]").stdout.splitlines()

@@ -177,7 +177,9 @@ class HostState:
         harmless = {"package", "registry logins", *map(ENV_FILE.format, self.secrets)}
         has_same_settings = self.package is not None and self.package.has_settings(self.stored.built_in)
         has_same_files = all(path.startswith(APPLICATIONS) for path in files) and not self.installed.other
-        return self.is_settled() and has_same_settings and has_same_files and harmless.issuperset(self.differences)
+        # Half an installation has unpacked files that have not taken effect yet.
+        is_settled = self.is_settled() and not self.installed.partial
+        return is_settled and has_same_settings and has_same_files and harmless.issuperset(self.differences)
 
     def keeps_consul(self, files: set[str] | None) -> bool:
         """Return whether only applications, their secrets and their choice are known to change on a server."""

@@ -5,9 +5,11 @@ from __future__ import annotations
 import io
 import os
 import signal
+from unittest.mock import Mock
 
 import pytest
 from pyinfra.api.command import StringCommand
+from pyinfra.api.exceptions import ConnectError
 
 from consul_docker_host.fleet.outcome import State
 from consul_docker_host.fleet.ssh import connections, openssh, paramiko_login
@@ -134,3 +136,19 @@ def test_a_second_question_logs_in_again_only_if_the_connection_is_dead(logins, 
     logins[0].signal(number)
     answers, _ = ask({"web": {}}, lambda _, host: result(host, "echo second"), silent)
     assert (answers, len(logins)) == ({"web": (True, ["second"], [])}, count)
+
+
+def test_an_early_login_runs_beside_another_hosts_question_and_is_not_repeated(logins):
+    sessions.begin_logins({"web": {}, "db": {}})
+    ask({"web": {}}, lambda *_: None, silent)
+    assert len(logins) == 2
+    answers, _ = ask({"db": {}}, lambda _, host: result(host, "echo here"), silent)
+    assert (answers, len(logins)) == ({"db": (True, ["here"], [])}, 2)
+
+
+def test_an_early_login_that_fails_is_the_fault_of_the_first_question(logins, monkeypatch):
+    log_in = Mock(side_effect=ConnectError("no route"))
+    monkeypatch.setattr(openssh, "log_in", log_in)
+    sessions.begin_logins({"web": {}})
+    _, (fault,) = ask({"web": {}}, lambda *_: None, silent)
+    assert (fault.state, fault.reason, log_in.call_count) == (State.UNREACHABLE, "no route", 1)
