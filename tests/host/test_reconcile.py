@@ -6,6 +6,7 @@ import json
 
 import pytest
 
+from tests.host.applications.kit import ship
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, needs_root
 from tests.host.inplace import calls_of, run_consul, run_in_place
 
@@ -70,3 +71,16 @@ def test_shell_scripts_get_the_settings_as_python_reads_them(host: FakeHost) -> 
     assert host.run(show).stdout == "|10.1.2.3"
     host.replace("python3", "exit 1")
     assert host.run(show).stdout == "-tags it's,a;b|"
+
+
+@pytest.mark.slow
+@needs_root
+@pytest.mark.parametrize("only", ["", "1"])
+def test_an_application_restarts_once_and_first_if_nothing_else_changes(host: FakeHost, only) -> None:
+    record = host.replace("systemctl", RUNNING.replace("ActiveState=active", "ActiveState=active\\nSubState=exited"))
+    host.write("etc/resolv.conf", "nameserver 192.0.2.1\n")
+    run_consul(host)
+    restart = f"restart {ship(host, {'compose.yaml': '{}'}).unit}"
+    run_in_place(host, f"CONSUL_DOCKER_HOST_ONLY_APPLICATIONS={only} consul-docker-host apply")
+    before, _, after = record.read_text().partition("show-environment")
+    assert (before.count(restart), after.count(restart)) == ((1, 0) if only else (0, 1))
