@@ -9,8 +9,8 @@
 . ./relations.sh
 . ./simulate.sh
 
-# For a routine release, apt needs neither its lists nor debconf's search for questions. Unlike dpkg,
-# it still honours holds, runs its Pre-Invoke and Post-Invoke hooks, and writes its history.
+# For a routine release, apt needs neither its lists nor debconf's search for questions. Unlike
+# dpkg, it still honours holds, runs its Pre-Invoke and Post-Invoke hooks, and writes its history.
 ROUTINE_APT='#clear DPkg::Pre-Install-Pkgs;
 Dir::Etc { SourceList "/dev/null"; SourceParts "/dev/null"; };
 Dir::Cache { pkgcache ""; srcpkgcache ""; };
@@ -84,7 +84,8 @@ if [ "$family" != rpm ]; then
         config=$scratch/apt.conf
         printf '%s\n' "$ROUTINE_APT" >"$config"
     fi
-    install_by_apt ${config:+"--config-file=$config"} "$@" || { unlocked apt-get update && install_by_apt "$@"; }
+    install_by_apt ${config:+"--config-file=$config"} "$@" ||
+        { unlocked apt-get update && install_by_apt "$@"; }
     exit
 fi
 action=install
