@@ -88,7 +88,7 @@ def test_one_module_alone_starts_programs(path: Path) -> None:
     # speed.py measures how long the bare start of a process takes.
     allowed = {BUILDER / "core" / "run.py": {"subprocess"}, BUILDER / "testbed" / "speed.py": {"os.posix_spawn"}}
     # These run on hosts of every release, whose own module for it has different names.
-    scripts = ("agent.py", "applications.py", "healthy.py", "pull.py")
+    scripts = ("applications.py", "healthy.py", "pull.py")
     allowed |= {ROOT / "pyinfra_deploy/scripts" / name: {"subprocess"} for name in scripts}
     assert found == allowed.get(path, set())
     assert "shell=" not in used

@@ -69,4 +69,4 @@ def test_the_manual_has_every_command_and_option(plan):
     for name, command in COMMANDS.items():
         assert re.search(rf"^ +{name}\b", page, re.MULTILINE), name
         assert [word.name for word in command.words if word.meaning not in page] == []
-    assert "settings, link, address" in page
+    assert "settings, disk, link, address" in page

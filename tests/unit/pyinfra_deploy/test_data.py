@@ -63,7 +63,7 @@ def test_cloud_joins_stand_between_semicolons() -> None:
         ({"cdh_backup_command": "a\nb"}, "cdh_backup_command: cannot be written as one line"),
         ({"cdh_backup_dir": "backups"}, "cdh_backup_dir: "),
         ({"cdh_patience": 0}, "cdh_patience: 0 is not a number of seconds"),
-        ({"cdh_may_break": ["dcoker"]}, "'dcoker': is not an item of the check; known: settings, link, "),
+        ({"cdh_may_break": ["dcoker"]}, "'dcoker': is not an item of the check; known: settings, disk, "),
         (
             {"cdh_extra_packages": "docker.io"},
             "cdh_extra_packages: 'docker.io' is a string; write a list: ['docker.io']",

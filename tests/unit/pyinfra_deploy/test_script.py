@@ -100,8 +100,8 @@ LOCKS = [
 def test_the_wait_for_a_lock_ends_with_its_holder_and_a_remedy(tmp_path, family, program, message, words):
     logging(tmp_path, "dpkg")
     logging(tmp_path, program, f"echo '{message}' >&2; exit 2")
-    # Each pause takes 100 s by this clock.
-    fake_program(tmp_path / "bin", "sleep", 'echo $(($(date) + 100)) >"$HOME/now"')
+    # Each pause for the lock takes 100 s by this clock.
+    fake_program(tmp_path / "bin", "sleep", '[ $1 = 2 ] && echo $(($(date) + 100)) >"$HOME/now"')
     fake_program(tmp_path / "bin", "date", 'cat "$HOME/now"')
     (tmp_path / "now").write_text("0\n")
     done = on_host(tmp_path, words[0], family, *words[1:])
