@@ -41,6 +41,9 @@ def fleet(lab, tmp_path_factory):
         running.inv(
             "deploy.init", f"--servers={','.join(servers)}", f"--clients={client}", f"--user={USER}", check=True
         )
+        # These hosts have no Docker, and no repository with it; test_bare.py covers the key.
+        with (running.folder / "fleet.py").open("a") as inventory:
+            inventory.write('servers[1]["cdh_install_missing"] = clients[1]["cdh_install_missing"] = False\n')
         yield running
 
 

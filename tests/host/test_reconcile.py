@@ -77,7 +77,8 @@ def test_shell_scripts_get_the_settings_as_python_reads_them(host: FakeHost) -> 
 @needs_root
 @pytest.mark.parametrize("only", ["", "1"])
 def test_an_application_restarts_once_and_first_if_nothing_else_changes(host: FakeHost, only) -> None:
-    record = host.replace("systemctl", RUNNING.replace("ActiveState=active", "ActiveState=active\\nSubState=exited"))
+    finished = RUNNING.replace("ActiveState=active", "ActiveState=active\\nSubState=exited")
+    record = host.replace("systemctl", f'[ "$2" != --property=Job ] || exit 0\n{finished}')
     host.write("etc/resolv.conf", "nameserver 192.0.2.1\n")
     run_consul(host)
     restart = f"restart {ship(host, {'compose.yaml': '{}'}).unit}"
