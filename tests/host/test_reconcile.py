@@ -82,6 +82,7 @@ def test_an_application_restarts_once_and_first_if_nothing_else_changes(host: Fa
     host.write("etc/resolv.conf", "nameserver 192.0.2.1\n")
     run_consul(host)
     restart = f"restart {ship(host, {'compose.yaml': '{}'}).unit}"
-    run_in_place(host, f"CONSUL_DOCKER_HOST_ONLY_APPLICATIONS={only} consul-docker-host apply")
+    first = f"consul-docker-host apply --package; /{SCRIPTS}/render consul; : >{record}"
+    run_in_place(host, f"{first}; CONSUL_DOCKER_HOST_ONLY_APPLICATIONS={only} consul-docker-host apply")
     before, _, after = record.read_text().partition("show-environment")
     assert (before.count(restart), after.count(restart)) == ((1, 0) if only else (0, 1))
