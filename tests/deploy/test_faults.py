@@ -42,7 +42,7 @@ def report(faulty: Fleet) -> dict[str, Any]:
     )
 
     def strike() -> None:
-        dies.wait_until("pgrep -x apt-get", 120, what="apt-get is at work")
+        dies.wait_until("pgrep -f '^apt-get --yes'", 120, what="apt-get installs")
         dies.container.kill()
 
     striking = threading.Thread(target=strike)
