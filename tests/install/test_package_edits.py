@@ -142,10 +142,11 @@ def test_from_the_last_release_and_back_to_it(new_host, packages, expected, dist
     run_task(source, f"build.{distribution.family}", "--backend=nfpm", "--settings=own.toml")
     (released,) = source.glob(f"dist/*.{distribution.family}")
     with new_host(released) as host:
+        as_new = seen_on(host)["files"]
         install(host, packages[1])
         assert_becomes(host, expected[1])
         install(host, released)
         # That release stops and restarts none of the overlay's units.
-        assert_becomes(host, {"files": expected[0]["files"]})
+        assert_becomes(host, {"files": as_new})
         # It has a copy in place of the symlink, which enables nothing.
         assert host.run("systemctl is-active acme-linked.timer", check=False).stdout.strip() == "inactive"
