@@ -126,13 +126,13 @@ class Site:
 def copy_commands() -> tuple[str, str]:
     """Return the documented two commands that copy a repository to where it is served."""
     guide = ROOT / "docs" / "build" / "publish.md"
-    first, second = re.findall(r"^(rsync .+ HOST:DIR/)$", guide.read_text(encoding="utf-8"), re.MULTILINE)
+    first, second = re.findall(r'^(rsync .+ "\$site/")$', guide.read_text(encoding="utf-8"), re.MULTILINE)
     return first, second
 
 
 def copy_by(command: str, source: Path, target: Path) -> None:
     """Copy a repository by a documented command."""
-    places = {"dist/repository/": f"{source}/", "HOST:DIR/": f"{target}/"}
+    places = {"dist/repository/": f"{source}/", "$site/": f"{target}/"}
     run([places.get(word, word) for word in shlex.split(command)])
 
 
