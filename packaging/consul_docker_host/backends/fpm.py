@@ -46,6 +46,8 @@ RPM_DEFINES = (
     "source_date_epoch_from_changelog 0",
     "_build_id_links none",
     f"_buildhost {BUILD_HOST}",
+    # rpm 6 would write its own format, which neither nfpm nor the deploy knows.
+    "_rpmformat 4",
 )
 
 

@@ -81,7 +81,7 @@ def test_an_rpm_is_reproducible_and_has_no_weak_digest(plan: Plan) -> None:
     words = arguments(plan, "rpm")
     assert after(words, "--rpm-digest") == ["sha256"]
     defines = after(words, "--rpm-rpmbuild-define")
-    assert "_buildhost reproducible" in defines
+    assert {"_buildhost reproducible", "_rpmformat 4"} <= set(defines)
     assert {"use_source_date_epoch_as_buildtime 1", "clamp_mtime_to_source_date_epoch 1"} <= set(defines)
     assert after(words, "--depends") == list(plan.relations.named("depends", "rpm"))
 
