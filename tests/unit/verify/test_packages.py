@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -123,6 +124,11 @@ def test_shellcheck_sees_the_scripts_their_parts_and_those_of_the_package_manage
     assert {entry.path for entry in plan.entries if entry.mode & 0o100} <= names
     assert {"usr/lib/consul-docker-host/shell/base.sh", "usr/lib/consul-docker-host/defaults"} <= names
     assert {"postinst", "post"} <= {path.name for path in seen}
+
+
+def test_shellcheck_accepts_the_maintainer_scripts_with_their_shared_parts(plan):
+    (verdict,) = packages.shellcheck(dataclasses.replace(plan, entries=()))
+    assert verdict.returncode == 0, verdict.output
 
 
 def test_each_package_has_its_own_judge_and_warnings_count(plan: Plan) -> None:
