@@ -14,13 +14,16 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from consul_docker_host.core.apt import offered
 from consul_docker_host.core.architectures import ELF, ELF_MACHINES, own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run, start
 from consul_docker_host.image.bake import SCRIPTS, WITH_US
 
-# Contains the emulators as static programs and their registrations. Debian 13 splits it, and keeps the name.
+# Contains the emulators as static programs and their registrations.
 PACKAGE = "qemu-user-static"
+# Replaces it after Debian 13. Up to Debian 12, the emulators of this one are not static.
+_SUCCESSOR = "qemu-user-binfmt"
 REGISTRATIONS = Path("/usr/lib/binfmt.d")
 # Architecture -> QEMU's name for it.
 QEMU_NAMES = {"amd64": "x86_64", "arm64": "aarch64"}
@@ -33,6 +36,11 @@ LOADED_AT = 0x10000
 HEADERS = 64 + 56
 EMULATE = SCRIPTS / "emulate.sh"
 OPEN_SECONDS = 30.0
+
+
+def emulators_package() -> str:
+    """Return the name that the package with the emulators has on this machine."""
+    return next(iter(offered(PACKAGE, _SUCCESSOR)), PACKAGE)
 
 
 def smallest_program(architecture: str) -> bytes:
@@ -79,7 +87,8 @@ def emulating(architecture: str, folder: Path) -> Iterator[tuple[str, ...]]:
         return
     registration = registration_of(architecture)
     if registration is None:
-        raise BuildError(f"not installed: {PACKAGE}", hint=f"apt-get install {PACKAGE}")
+        package = emulators_package()
+        raise BuildError(f"not installed: {package}", hint=f"apt-get install {package}")
     folder.mkdir()
     log = folder / "log"
     argv = [*WITH_US, "unshare", "--user", "--mount", "--propagation", "private", "--", "sh", str(EMULATE)]
@@ -94,7 +103,7 @@ def emulating(architecture: str, folder: Path) -> Iterator[tuple[str, ...]]:
             reason = log.read_text(encoding="utf-8", errors="replace").strip() or "its programs do not run"
             hint = (
                 "before Linux 6.7 the machine itself must register the emulator: systemctl restart systemd-binfmt; "
-                f"for a container, install {PACKAGE} on its host"
+                f"for a container, install {emulators_package()} on its host"
             )
             raise BuildError(f"this machine cannot run programs for {architecture}: {reason}", hint=hint)
         yield emulated

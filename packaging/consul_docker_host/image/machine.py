@@ -10,7 +10,7 @@ from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.run import find_program
 from consul_docker_host.image.boot_test import missing_emulator
-from consul_docker_host.image.emulation import PACKAGE, is_missing
+from consul_docker_host.image.emulation import emulators_package, is_missing
 from consul_docker_host.image.request import ImageFormat, Request
 from consul_docker_host.image.sudo import sudo_command
 
@@ -69,7 +69,7 @@ def refuse_missing_tools(request: Request, *, has_boot_test: bool) -> None:
         tools = BASE_TOOLS
     missing = {package for name, package in tools.items() if find_program(name) is None}
     if is_missing(request.architecture):
-        missing.add(PACKAGE)
+        missing.add(emulators_package())
     emulator = missing_emulator(request.architecture) if has_boot_test else set()
     if names := sorted(missing | emulator):
         listed = ", ".join(f"{name} (for the boot test)" if name in emulator else name for name in names)

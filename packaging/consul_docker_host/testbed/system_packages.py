@@ -8,7 +8,8 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.apt import offered
+from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import find_program, network_environment, run
 
@@ -39,7 +40,7 @@ class SystemPackage:
 
     def apt_name(self) -> str:
         """Return the name to install: ``otherwise`` on a release that has no package of this name."""
-        if self.otherwise and has_apt() and not run(["apt-cache", "show", self.name], check=False).stdout.strip():
+        if self.otherwise and has_apt() and not offered(self.name):
             return self.otherwise
         return self.name
 
@@ -56,8 +57,9 @@ def has_apt() -> bool:
 
 
 def install_command(packages: Collection[SystemPackage]) -> list[str]:
-    """Return the command that installs these packages."""
-    return ["apt-get", "install", "-y", "--no-install-recommends", *dict.fromkeys(each.apt_name() for each in packages)]
+    """Return the command that installs these packages, or those that apt has: it would refuse all for a missing one."""
+    names = list(dict.fromkeys(each.apt_name() for each in packages))
+    return ["apt-get", "install", "-y", "--no-install-recommends", *(offered(*names) or names)]
 
 
 def ensure_packages(
@@ -76,10 +78,21 @@ def ensure_packages(
         raise BuildError(f"not installed:\n{lines}", hint="run: sudo " + " ".join(install_command(missing)))
     for package in missing:
         say(f"apt-get install {package.name} ({package.purpose})")
-    quiet = {"DEBIAN_FRONTEND": "noninteractive", **network_environment()}
     with stage(f"installing {len(missing)} system packages"):
-        run(["apt-get", "update", "-qq"], env=quiet, timeout=APT_TIMEOUT)
-        run(install_command(missing), env=quiet, timeout=APT_TIMEOUT)
+        _install(missing)
     still = [package.name for package in missing if not package.is_present()]
     if still:
         raise BuildError(f"still missing after apt-get install: {', '.join(still)}")
+
+
+def _install(packages: Collection[SystemPackage]) -> None:
+    """Install them together, and the rest one by one; BuildError has apt's reason for each that it refuses."""
+    quiet = {"DEBIAN_FRONTEND": "noninteractive", **network_environment()}
+    run(["apt-get", "update", "-qq"], env=quiet, timeout=APT_TIMEOUT)
+    run(install_command(packages), env=quiet, timeout=APT_TIMEOUT, check=False)
+    mistakes = Mistakes()
+    for package in packages:
+        if not package.is_present():
+            with mistakes.collected():
+                run(install_command([package]), env=quiet, timeout=APT_TIMEOUT)
+    mistakes.refuse()

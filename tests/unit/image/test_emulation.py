@@ -44,9 +44,23 @@ def test_this_machine_s_own_programs_need_nothing(tmp_path: Path) -> None:
     assert not is_missing(own_architecture())
 
 
+@pytest.mark.parametrize(
+    ("in_apt", "package"),
+    [
+        (["qemu-user-binfmt", "qemu-user-static"], "qemu-user-static"),
+        (["qemu-user-binfmt"], "qemu-user-binfmt"),
+        ([], "qemu-user-static"),
+    ],
+)
+def test_the_remedy_names_a_package_that_apt_has(monkeypatch, in_apt, package):
+    monkeypatch.setattr(emulation, "offered", lambda *names: [name for name in names if name in in_apt])
+    assert emulation.emulators_package() == package
+
+
 def test_only_an_emulator_that_works_in_any_root_counts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(emulation, "REGISTRATIONS", tmp_path)
     monkeypatch.setattr(emulation, "runs", lambda *_: False)
+    monkeypatch.setattr(emulation, "offered", lambda *names: names)
     monkeypatch.setattr(platform, "machine", lambda: "x86_64")
     file = tmp_path / "qemu-aarch64.conf"
     assert registration_of("arm64") is None

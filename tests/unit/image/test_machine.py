@@ -57,6 +57,7 @@ FOREIGN = dataclasses.replace(REQUEST, architecture="arm64")
 def test_all_that_another_architecture_needs_is_in_one_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(emulation, "REGISTRATIONS", tmp_path)
     monkeypatch.setattr(emulation, "runs", lambda _: False)
+    monkeypatch.setattr(emulation, "offered", lambda *names: names)
     monkeypatch.setattr(boot_test, "EMULATORS", {"arm64": ("no-such-qemu", "virt", str(tmp_path / "none"), "")})
     with pytest.raises(BuildError) as caught:
         check_machine(FOREIGN, tmp_path, has_boot_test=True)

@@ -125,3 +125,33 @@ def test_a_release_without_a_package_gets_the_other_one(tmp_path, monkeypatch, a
     fake_program(tmp_path, "apt-cache", answer)
     monkeypatch.setenv("PATH", path_with(tmp_path))
     assert SystemPackage(name="cli", otherwise="engine", probe="x", purpose="y", suites=()).apt_name() == name
+
+
+REFUSING_APT = """case "$*" in
+    *gone*) echo "E: Package 'gone' has no installation candidate" >&2; exit 100 ;;
+    *broken*) echo "E: Unable to correct problems, you have held broken packages." >&2; exit 100 ;;
+    *thing*) touch {} ;;
+esac"""
+
+
+@pytest.fixture
+def refusing_apt(tmp_path, monkeypatch, missing):
+    fake_program(tmp_path / "bin", "apt-get", REFUSING_APT.format(missing.probe))
+    fake_program(tmp_path / "bin", "apt-cache", "printf 'Package: %s\\n\\n' thing broken")
+    monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
+
+
+@pytest.mark.usefixtures("refusing_apt")
+@pytest.mark.parametrize(("name", "reason"), [("gone", "no installation candidate"), ("broken", "broken packages")])
+def test_a_package_that_apt_refuses_does_not_keep_the_others_out(missing, name, reason):
+    refused = SystemPackage(name=name, probe="/nowhere", purpose="y", suites=())
+    with pytest.raises(BuildError, match=f"(?s)recommends {name}\n.*{reason}"):
+        ensure_packages((refused, missing), is_root=True)
+    assert missing.is_present()
+
+
+@pytest.mark.usefixtures("refusing_apt")
+def test_the_command_for_a_user_leaves_out_what_apt_lacks(missing):
+    gone = SystemPackage(name="gone", probe="/nowhere", purpose="y", suites=())
+    with pytest.raises(BuildError, match=r"(?s)gone: y\n.*--no-install-recommends thing$"):
+        ensure_packages((gone, missing), is_root=False)
