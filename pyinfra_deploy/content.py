@@ -6,6 +6,7 @@ does not change them.
 
 from __future__ import annotations
 
+import functools
 import gzip
 import hashlib
 import io
@@ -14,7 +15,7 @@ import stat
 import struct
 import tarfile
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -43,13 +44,39 @@ DAMAGED = (
 )
 
 
+class _FormatError(ValueError):
+    """The package may be valid, but this module cannot read it."""
+
+
 def content_digest(package: Path, family: str) -> str:
     """Return the SHA-256 of what describes the package's files and scripts."""
     data = package.read_bytes()
     try:
         return hashlib.sha256(_rpm_header(data) if family == "rpm" else _control_files(data)).hexdigest()
-    except (ValueError, EOFError, struct.error, tarfile.TarError) as error:
-        raise ValueError(f"{package} is not a valid {family}; {command()} build makes a new one") from error
+    except DAMAGED as error:
+        raise _unreadable(package, family, error) from error
+
+
+def package_files(package: Path, family: str) -> Mapping[str, bytes]:
+    """Return the content of each regular file by its path; ValueError says why the package cannot be read."""
+    try:
+        status = package.stat()
+        return _read_once(package.absolute(), family, (status.st_mtime_ns, status.st_size))
+    except DAMAGED as error:
+        raise _unreadable(package, family, error) from error
+
+
+@functools.cache
+def _read_once(package: Path, family: str, _state: object) -> dict[str, bytes]:
+    return dict(files_in(package, family))
+
+
+def _unreadable(package: Path, family: str, error: Exception) -> ValueError:
+    if isinstance(error, OSError) and error.strerror:
+        reason = f"cannot be read: {error.strerror}"
+    else:
+        reason = str(error) if isinstance(error, _FormatError) else f"is not a valid {family}"
+    return ValueError(f"{package} {reason}; {command()} build makes a new one")
 
 
 def file_in(package: Path, family: str, path: str) -> bytes | None:
@@ -65,10 +92,20 @@ def files_in(package: Path, family: str) -> Iterator[tuple[str, bytes]]:
 
 def _deb_files(deb: bytes) -> Iterator[tuple[str, bytes]]:
     size = int(struct.unpack_from("48x10s", deb, CONTROL_HEADER)[0])
-    with tarfile.open(fileobj=io.BytesIO(deb[CONTROL_START + size + size % 2 + AR_HEADER :])) as archive:
+    with _member_at(deb, CONTROL_START + size + size % 2) as archive:
         for member in archive:
             if member.isreg() and (file := archive.extractfile(member)):
                 yield member.name.removeprefix("."), file.read()
+
+
+def _member_at(deb: bytes, header: int) -> tarfile.TarFile:
+    """Open the archive that follows this header of ar."""
+    size = int(struct.unpack_from("48x10s", deb, header)[0])
+    (data,) = struct.unpack_from(f"{size}s", deb, header + AR_HEADER)
+    # Ubuntu's dpkg-deb packs with zstd, which tarfile knows only from Python 3.14 on.
+    if data.startswith(zstandard.FRAME_HEADER):
+        data = zstandard.ZstdDecompressor().decompressobj().decompress(data)
+    return tarfile.open(fileobj=io.BytesIO(data))
 
 
 def _rpm_files(rpm: bytes) -> Iterator[tuple[str, bytes]]:
@@ -77,18 +114,22 @@ def _rpm_files(rpm: bytes) -> Iterator[tuple[str, bytes]]:
     # cpio(5), "new ASCII format": hexadecimal numbers; the name and the content are each padded to four bytes.
     with opened(io.BytesIO(payload)) as archive:
         while header := archive.read(CPIO_HEADER):
+            if header.startswith(b"07070X"):
+                raise _FormatError("has the format of rpm 6, which the deploy cannot read")
             mode, size, length = (int(header[start : start + 8], 16) for start in (14, 54, 94))
             name = archive.read(length + -(CPIO_HEADER + length) % 4).rstrip(b"\0")
             if name == b"TRAILER!!!":
-                break
+                # The checksum of the compression comes last.
+                archive.read()
+                return
             content = archive.read(size + -size % 4)[:size]
             if stat.S_ISREG(mode):
                 yield name.removeprefix(b".").decode(errors="surrogateescape"), bytes(content)
+    raise EOFError("the archive has no trailer")
 
 
 def _control_files(deb: bytes) -> bytes:
-    (size,) = struct.unpack_from("48x10s", deb, CONTROL_HEADER)
-    with tarfile.open(fileobj=io.BytesIO(deb[CONTROL_START : CONTROL_START + int(size)])) as archive:
+    with _member_at(deb, CONTROL_HEADER) as archive:
         files = {Path(member.name).name: file.read() for member in archive if (file := archive.extractfile(member))}
     return b"".join(files.get(name, b"") for name in CONTROL_FILES)
 

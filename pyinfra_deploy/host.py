@@ -14,6 +14,7 @@ from pyinfra.context import host
 from pyinfra_deploy import application_secrets, applications, cluster, consul, operations, programs, secret_data
 from pyinfra_deploy.additions import COMPOSE, CONSUL
 from pyinfra_deploy.comparison import Question, ask_at_once, known
+from pyinfra_deploy.content import package_files
 from pyinfra_deploy.data import (
     CONSUL_LATER,
     DEFAULTS,
@@ -197,6 +198,14 @@ def lacks_consul(data: dict[str, Any]) -> bool:
     return not known(ConsulProgram)
 
 
+def _require_readable(package: Path, family: str) -> None:
+    """Refuse a package whose applications, risks and owners of secrets would stay unknown."""
+    try:
+        package_files(package, family)
+    except ValueError as error:
+        raise DeployError(str(error)) from None
+
+
 def install(data: dict[str, Any]) -> OperationMeta:
     """Install the version from the repository, or the local package if the data name no repository."""
     manager, extra, name = data["cdh_manager"], tuple(data["cdh_extra_packages"]), package_name(data)
@@ -206,6 +215,7 @@ def install(data: dict[str, Any]) -> OperationMeta:
     options = ("--without-compose",) if spares_compose(data) else ()
     if not data["cdh_repository_url"]:
         package = operations.local_package(data["cdh_packages"], family, name)
+        _require_readable(package, family)
         version = package_version(package, family, name)
         return operations.install_local(
             package=str(package),

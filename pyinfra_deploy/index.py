@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 from collections.abc import Mapping
@@ -9,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pyinfra_deploy.content import DAMAGED, file_in
+from pyinfra_deploy.content import package_files
 from pyinfra_deploy.data import with_defaults
 from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.versions import version_key
@@ -60,17 +61,14 @@ def applications_index(data: Mapping[str, Any]) -> tuple[Indexed, ...] | None:
         return None
     for family in (data["cdh_manager"],) if data["cdh_manager"] else ("deb", "rpm"):
         if packages := local_packages(data["cdh_packages"], family, data["cdh_package_name"] or NAME):
-            return _read(packages[-1].absolute(), family, packages[-1].stat().st_mtime_ns)
+            # The steps of a host refuse a package that cannot be read.
+            with contextlib.suppress(ValueError):
+                return _parsed(package_files(packages[-1], family).get(INDEX))
     return None
 
 
 @functools.cache
-def _read(package: Path, family: str, _modified: int) -> tuple[Indexed, ...] | None:
-    try:
-        text = file_in(package, family, INDEX)
-    except DAMAGED:
-        # The installation reports a damaged package.
-        return None
+def _parsed(text: bytes | None) -> tuple[Indexed, ...] | None:
     if text is None:
         return None
     return tuple(

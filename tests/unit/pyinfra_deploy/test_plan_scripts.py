@@ -83,6 +83,12 @@ def test_a_volume_is_data_if_it_has_a_file_on_this_host(root):
     assert data_of(root) == {"db": ["volume db_data", "volume anonymous"]}
 
 
+@pytest.mark.parametrize("more", [{"Driver": "rexray/ebs"}, {"Options": {"type": "ext4", "device": "/dev/sdb"}}])
+def test_a_volume_that_is_mounted_only_while_it_is_used_is_data(root, more):
+    root.volume("db_data", is_full=False, Labels=PROJECT, **more)
+    assert data_of(root) == {"db": ["volume db_data"]}
+
+
 def test_a_mount_is_data_if_it_has_a_file_that_is_not_from_the_package(root):
     paths = [root.write(name).parent for name in (f"{STATE}/db/conf/db.conf", f"{STATE}/db/rows/1", "srv/db/1")]
     root.mounts += [{"Type": "bind", "Source": str(path), "RW": True} for path in (*paths, "/etc")]

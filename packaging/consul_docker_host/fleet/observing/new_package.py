@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pyinfra_deploy.content import DAMAGED, files_in
+from pyinfra_deploy.content import package_files
 from pyinfra_deploy.data import package_name
 from pyinfra_deploy.index import INDEX, local_packages
 from pyinfra_deploy.repository import NAME
@@ -107,7 +107,7 @@ def application_at(path: str) -> str:
 
 
 def new_package(data: Mapping[str, Any], family: str) -> NewPackage | None:
-    """Return a host's package; None if it comes from a repository, or is damaged, which its installation reports."""
+    """Return a host's package; None if it comes from a repository, or is unreadable, which its steps refuse."""
     packages = [] if data["cdh_repository_url"] else local_packages(data["cdh_packages"], family, package_name(data))
     return _read(packages[-1], family, packages[-1].stat().st_mtime_ns) if packages else None
 
@@ -115,6 +115,6 @@ def new_package(data: Mapping[str, Any], family: str) -> NewPackage | None:
 @functools.cache
 def _read(path: Path, family: str, _modified: int) -> NewPackage | None:
     try:
-        return NewPackage(path=path, files=dict(files_in(path, family)))
-    except DAMAGED:
+        return NewPackage(path=path, files=package_files(path, family))
+    except ValueError:
         return None
