@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from functools import cached_property, partial, partialmethod
 from itertools import takewhile
 from typing import Any
 
+from consul_docker_host.compat.names.fleet.placement import Placement
 from consul_docker_host.fleet.executing.rollback import Rollback
 from consul_docker_host.fleet.executing.rollout import HaltError, Rollout
 from consul_docker_host.fleet.outcome import Outcome, State
@@ -16,6 +18,41 @@ from consul_docker_host.fleet.planning.schedule import Kind, Wave, waves_of
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.session import names_of
 from pyinfra_deploy.steps import CHOOSE, INIT, INSTALL
+
+
+class _Table(dict[str, Any]):
+    """A dictionary that is derived from a rollout, and hands each change back to it."""
+
+    def __init__(self, content: Any, store: Callable[[Any], None]) -> None:
+        super().__init__(content)
+        self._store = store
+
+    def _change(self, method: str, /, *arguments: Any, **entries: Any) -> Any:
+        result = getattr(dict, method)(self, *arguments, **entries)
+        self._store(self)
+        return result
+
+
+for _method in ("__setitem__", "__delitem__", "__ior__", "clear", "pop", "popitem", "setdefault", "update"):
+    setattr(_Table, _method, partialmethod(_Table._change, _method))
+
+
+def _table(read: Callable[[Any], Any], add: Callable[[Any, Any], None]) -> property:
+    """Return an attribute whose entries can be read, added and removed."""
+
+    def store(rollout: Any, wanted: dict[str, Any]) -> None:
+        before = read(rollout)
+        kept = {name: seen for name, seen in rollout.fleet.observed.items() if name in wanted or name not in before}
+        rollout.fleet = replace(rollout.fleet, observed=kept)
+        add(rollout, {name: value for name, value in wanted.items() if before.get(name) != value})
+
+    return property(lambda rollout: _Table(read(rollout), partial(store, rollout)), store)
+
+
+def _placement(fleet: Fleet) -> Placement:
+    placement = Placement({}, {})
+    Instances.__init__(placement, fleet)
+    return placement
 
 
 def _planned(self: Any) -> dict[str, Any]:
@@ -132,10 +169,11 @@ METHODS = (
 def _add_members(rollout: Any, fleet: Any) -> None:
     for method in METHODS:
         setattr(rollout, method.__name__, method)
-    fleet.placement = property(Instances)
-    rollout.placement = property(lambda self: Instances(self.fleet))
-    rollout.planned = property(_planned, _plan)
-    rollout.postponed = property(_postponed, _postpone)
+    fleet.placement = cached_property(_placement)
+    fleet.placement.__set_name__(fleet, "placement")
+    rollout.placement = property(lambda self: self.fleet.placement)
+    rollout.planned = _table(_planned, _plan)
+    rollout.postponed = _table(_postponed, _postpone)
     today = rollout.__init__
 
     def initialize(self: Any, *, planned: Any = (), postponed: Any = (), **fields: Any) -> None:

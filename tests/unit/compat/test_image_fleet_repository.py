@@ -195,6 +195,20 @@ def test_the_parts_of_a_rollout_can_be_run_one_by_one(monkeypatch):
     )
 
 
+def test_the_tables_of_a_rollout_can_be_changed_in_place():
+    deploy = rollout.Rollout(hosts={"s": {}, "a": {}}, steps=str, sizes=("1",), dry=False, tell=print, say=print)
+    deploy.planned["a"] = ("Install",)
+    assert deploy.fleet.steps("a") == ("Install",)
+    del deploy.planned["a"]
+    assert deploy.planned == {}
+    deploy.postponed.update(s=Outcome(host="s", state=State.OK))
+    assert deploy.outcomes()[0].state is State.WAITING
+    assert deploy.postponed.pop("s").host == "s"
+    assert deploy.outcomes()[0].state is State.OK
+    deploy.fleet.placement.add("b", "dc1", ["shop"], ["shop"], {})
+    assert deploy.placement.wanted["b"] == {("dc1", "shop")}
+
+
 def test_a_connection_of_the_connector_of_pyinfra_is_kept_and_resumed():
     first, second = (Mock(data=Mock(dict=dict), connected=False) for _ in range(2))
     first.name = second.name = "a"
