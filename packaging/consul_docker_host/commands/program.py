@@ -32,7 +32,7 @@ OPTION_HELP = {"help": "Show this help, or that of a task", "list": "List the ta
 # The exit code that a shell reports for a program that SIGPIPE has ended.
 PIPE_CLOSED = 141
 # What `./inv` alone shows, and the list begins with.
-COMMON = ("build", "verify", "test", "deploy", "deploy.status", "image", "repo", "consul")
+COMMON = ("build", "verify", "test", "deploy", "deploy.status", "deploy.rollback", "image", "repo", "consul")
 # Invoke's name for the default task of a group, such as "build.all (build)".
 DEFAULT_TASK = re.compile(r"(?P<group>[a-z]+)\.all \((?P=group)\)")
 UNKNOWN = re.compile(r"No idea what '(?P<word>.*)' is!", re.DOTALL)
