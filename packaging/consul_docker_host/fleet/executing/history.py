@@ -192,7 +192,7 @@ def _new_build(given: Mapping[str, Any], families: Iterable[str]) -> Build | Non
     for family in sorted(families):
         for path in local_packages(data["cdh_packages"], family, name)[-1:]:
             versions.append(package_version(path, family, name))
-            # The installation reports a damaged package.
+            # The hosts that need a damaged package have been refused.
             with suppress(ValueError):
                 digests[family] = content_digest(path, family)
     return Build(name=name, number=versions[0].removesuffix("-1"), digests=digests) if versions else None

@@ -27,12 +27,12 @@ def serves_everywhere(fleet: Fleet, histories: Mapping[str, History]) -> bool:
     """Return whether all hosts with a package have the same one and are healthy, however its deploy has ended."""
     installed = {name: each.installed for name, each in histories.items() if each.installed}
     is_same = all(each.is_same(next(iter(installed.values()))) for each in installed.values())
-    is_applied = not any(fleet.observed[name].is_outdated for name in installed)
-    return is_same and is_applied and all(_is_healthy(fleet, name) for name in installed)
+    return is_same and all(_is_healthy(fleet, name) for name in installed)
 
 
 def _is_healthy(fleet: Fleet, host: str) -> bool:
-    return WAIT not in fleet.observed[host].compared.changed and not fleet.failing(host)
+    seen = fleet.observed[host]
+    return WAIT not in seen.compared.changed and not seen.is_outdated and not fleet.failing(host)
 
 
 @dataclass(frozen=True, kw_only=True)

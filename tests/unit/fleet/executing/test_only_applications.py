@@ -33,10 +33,13 @@ def test_only_a_release_on_a_healthy_host_with_a_complete_package_is_applied_onc
     assert deferring == set()
 
 
-def test_a_version_that_is_installed_but_has_never_run_has_not_served(fleet):
+@pytest.mark.parametrize("is_continued_elsewhere", [False, True])
+def test_a_version_that_is_installed_but_has_never_run_has_not_served(fleet, is_continued_elsewhere):
     fleet.move_application("shop", "b")
     ends(0, fleet.deploy())
-    release(fleet, fails_on="b", limit="s1,a")
-    ends(130, fleet.deploy(interrupt="b apply.sh"))
+    release(fleet, fails_on="b", limit="s1" if is_continued_elsewhere else "s1,a")
+    ends(130, fleet.deploy(interrupt="b apply.sh", limit="b" if is_continued_elsewhere else ""))
+    if is_continued_elsewhere:
+        ends(0, fleet.deploy(limit="a"))
     release(fleet, 1, fails_on="b")
     assert rolled_back(fleet) == "1.1.0"

@@ -26,12 +26,12 @@ SUMS = b"d41d8cd98f00b204e9800998ecf8427e  etc/empty\n"
 
 
 def small_deb() -> bytes:
-    """Return a deb up to the end of its control archive, which has only SUMS."""
+    """Return a deb without files, whose control archive has only SUMS."""
     control, member = io.BytesIO(), tarfile.TarInfo("./md5sums")
     member.size = len(SUMS)
     with tarfile.open(fileobj=control, mode="w") as archive:
         archive.addfile(member, io.BytesIO(SUMS))
-    members = {"debian-binary": b"2.0\n", "control.tar": control.getvalue()}
+    members = {"debian-binary": b"2.0\n", "control.tar": control.getvalue(), "data.tar": bytes(1024)}
     return b"!<arch>\n" + b"".join(f"{name:48}{len(data):<10}`\n".encode() + data for name, data in members.items())
 
 
