@@ -16,9 +16,6 @@ from tests.package.conftest import BACKENDS, artefact, built
 from tests.package.readers import Deb, Rpm, read_deb, read_rpm
 from tests.unit.kit import ARCHIVE_KEY, RICH, VERSION, copy_checkout, plan_of
 
-# In KiB, the unit of the build's table. An rpm has its scripts and the list of its files uncompressed, and nfpm packs
-# it less tightly than rpm does.
-LIMITS = {".deb": 465, ".rpm": 565}
 Builds = dict[str, Workspace]
 CONFIG, DOC, NOREPLACE = 1, 2, 16
 RPM_TAGS = {"pre": "PREIN", "post": "POSTIN", "preun": "PREUN", "postun": "POSTUN", "posttrans": "POSTTRANS"}
@@ -158,12 +155,6 @@ def test_the_rpm_is_what_the_plan_says(rich_builds: Builds, rich_plan: Plan, bac
     assert rpm.relations["RECOMMEND"] == set(rich_plan.relations.named("recommends", "rpm"))
     for name, tag in RPM_TAGS.items():
         assert rpm.scripts[tag][0].rstrip("\n") == rich_plan.scripts["rpm"][name].read_text().rstrip("\n")
-
-
-@pytest.mark.parametrize("suffix", LIMITS)
-@pytest.mark.parametrize("backend", BACKENDS)
-def test_a_package_is_small(builds: Builds, backend: str, suffix: str) -> None:
-    assert artefact(builds[backend], suffix).stat().st_size <= LIMITS[suffix] * 1024
 
 
 def test_the_rpm_owns_the_directories_that_it_makes(builds: Builds) -> None:

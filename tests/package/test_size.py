@@ -1,0 +1,21 @@
+"""The packages that users get are small: those of this checkout's version, with its changelog."""
+
+import pytest
+
+from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.maintainers.release.version import current_version, write_version
+from tests.package.conftest import BACKENDS, artefact, built
+from tests.unit.kit import copy_checkout
+
+# In KiB, the unit of the build's table. An rpm has its scripts and the list of its files uncompressed, and nfpm packs
+# it less tightly than rpm does.
+LIMITS = {".deb": 465, ".rpm": 565}
+
+
+@pytest.mark.parametrize("backend", BACKENDS)
+def test_the_packages_of_this_version_are_small(tmp_path, cache, backend):
+    work = copy_checkout(tmp_path / "checkout")
+    write_version(work, current_version(Workspace()))
+    built(work, backend, cache=cache, rich=False)
+    sizes = {suffix: artefact(work, suffix).stat().st_size / 1024 for suffix in LIMITS}
+    assert all(sizes[suffix] <= LIMITS[suffix] for suffix in LIMITS), sizes
