@@ -68,7 +68,7 @@ def test_each_application_s_line_counts():
 @pytest.mark.slow
 def test_the_timeout_does_not_run_while_the_unit_is_at_work(tmp_path, text, pull, code):
     starting, serving = json.dumps(report(("starting", f"shop: {text}"))), json.dumps(report(("ok", "shop: serves")))
-    body = f"""if [ "$(wc -l <"$HOME/log")" -le 2 ]; then echo '{starting}'; else echo '{serving}'; fi"""
+    body = f"""if [ "$(grep -c check "$HOME/log")" -le 2 ]; then echo '{starting}'; else echo '{serving}'; fi"""
     logging(tmp_path, "consul-docker-host", body)
     fake_program(tmp_path / "bin", "systemctl", "")
     assert on_host(tmp_path, "healthy.py", "1", "[]", "[]", pull).returncode == code
