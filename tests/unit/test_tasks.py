@@ -52,6 +52,8 @@ def test_the_list_has_the_tasks_of_users_before_those_of_developers(capsys: pyte
     parts = capsys.readouterr().out.split("Tasks for developing consul-docker-host:")
     users, developers = ({line.split()[0] for line in part.splitlines() if line.strip()} for part in parts)
     assert {"build", "build.deb", "image.ami", "repo.key", "test.own"} <= users
+    assert parts[0].partition("Common tasks:")[2].split()[0] == "build"
+    assert parts[0].index("Common tasks:") < parts[0].index("deploy.rollback") < parts[0].index("Other tasks:")
     assert {"bench.build", "lint", "release", "test.unit"} <= developers - users
 
 
