@@ -21,7 +21,15 @@ FIFTH = "fff1f3a2"
 SIXTH = "fb653f85"
 SEVENTH = "7ab1720e"
 # The version that each released commit gives its packages.
-RELEASES = {FIRST: "0.1.0", SECOND: "0.1.0", THIRD: "0.2.0", FOURTH: "0.3.0", FIFTH: "0.4.0", SIXTH: "0.5.0"}
+RELEASES = {
+    FIRST: "0.1.0",
+    SECOND: "0.1.0",
+    THIRD: "0.2.0",
+    FOURTH: "0.3.0",
+    FIFTH: "0.4.0",
+    SIXTH: "0.5.0",
+    SEVENTH: "0.6.0",
+}
 # Single files of releases, as COMMIT/PATH, so that the tests that read them need no history.
 COPIES = ROOT / "tests/released/files"
 TASK_SECONDS = 300.0
