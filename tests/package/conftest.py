@@ -36,7 +36,7 @@ def built(
 ) -> Workspace:
     """Build a copy of the checkout by its own tasks, from the rich settings or the default ones."""
     if backend == "fpm":
-        need("fpm", "rpm")
+        need("fpm", "rpm", "binutils", "xz-utils")
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
     (work.root / "rich.toml").write_text(RICH.read_text(encoding="utf-8"), encoding="utf-8")
     options = ("--settings", "rich.toml") if rich else ()

@@ -53,17 +53,14 @@ RPM_DEFINES = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FpmBackend:
-    """Build packages with fpm; an rpm needs rpmbuild as well."""
+    """Build packages with fpm, which runs tools of the system."""
 
     fpm: Fpm
     name: str = "fpm"
 
     def build(self, plan: Plan, package_format: Format, out: Path) -> None:
         """Write the package to ``out``."""
-        if package_format == "rpm" and not find_program("rpmbuild"):
-            raise BuildError(
-                "rpmbuild is not installed, and fpm needs it", hint="apt-get install rpm, or --backend nfpm"
-            )
+        _require_tools(plan, package_format)
         # fpm and rpmbuild pass their working directory to shells unquoted.
         usual = tempfile.gettempdir()
         with tempfile.TemporaryDirectory(prefix="fpm-", dir=usual if PLAIN_PATH.fullmatch(usual) else PLAIN) as name:
@@ -80,6 +77,15 @@ class FpmBackend:
             # rpmbuild spends half of its time on guessing each file's type with libmagic, for a field that nfpm omits.
             environment["MAGIC"] = str(folder / "types")
             run([str(self.fpm.program), *fpm_arguments(plan, package_format, folder, out)], cwd=folder, env=environment)
+
+
+def _require_tools(plan: Plan, package_format: Format) -> None:
+    """Raise BuildError if fpm would miss a program; its own messages name no package."""
+    for_deb = {"ar": "binutils"} | ({"xz": "xz-utils"} if plan.compression == "xz" else {})
+    packages = for_deb if package_format == "deb" else {"rpmbuild": "rpm"}
+    if missing := [program for program in packages if not find_program(program)]:
+        hint = f"apt-get install {' '.join(packages[program] for program in missing)}, or --backend nfpm"
+        raise BuildError(f"{missing[0]} is not installed, and fpm needs it", hint=hint)
 
 
 def write_root(plan: Plan, package_format: Format, root: Path) -> None:

@@ -111,7 +111,7 @@ def backend(tmp_path: Path) -> FpmBackend:
     return FpmBackend(fpm=Fpm(program=program, environment={"GEM_HOME": "/gems", "GEM_PATH": "/gems"}))
 
 
-@pytest.mark.needs("rpm")
+@pytest.mark.needs("rpm", "binutils", "xz-utils")
 @pytest.mark.parametrize("package_format", FORMATS)
 def test_fpm_sees_nothing_of_the_caller_s_environment(
     plan: Plan, backend: FpmBackend, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, package_format: Format
@@ -148,3 +148,10 @@ def test_rpmbuild_that_is_missing_is_reported_before_fpm_starts(
         "rpmbuild is not installed, and fpm needs it\n  apt-get install rpm, or --backend nfpm"
     )
     assert not (tmp_path / "x.argv").exists()
+
+
+@pytest.mark.parametrize(("program", "package"), [("ar", "binutils"), ("xz", "xz-utils")])
+def test_a_missing_tool_for_a_deb_is_reported_before_fpm_starts(plan, tmp_path, monkeypatch, program, package):
+    monkeypatch.setattr("consul_docker_host.backends.fpm.find_program", lambda name: name != program)
+    with pytest.raises(BuildError, match=f"{program} is not installed, and fpm needs it\n  apt-get install {package},"):
+        FpmBackend(fpm=Fpm(program=tmp_path / "fpm")).build(plan, "deb", tmp_path / "a.deb")
