@@ -17,7 +17,7 @@ READ = {"/etc/shop/tls.key": 1000, "/etc/shop/db": 70}
 def test_the_deploy_follows_a_local_package_and_else_the_project(tmp_path, monkeypatch, built, owners):
     text = shipped(*project(tmp_path, text=SHOP + built))["index.json"]
     monkeypatch.setattr(index, "local_packages", lambda *_: [tmp_path])
-    monkeypatch.setattr(index, "file_in", lambda *_: text)
+    monkeypatch.setattr(index, "package_files", lambda *_: {index.INDEX: text})
     project(tmp_path, text=SHOP + 'secret_owners = { "/etc/later" = 5 }\n')
     data = with_defaults({PROJECT: read_project(tmp_path)})
     assert owners_of(data) == owners
