@@ -23,7 +23,9 @@ class PrivateRoot:
         self.family = family
         for name in ("host", "tmp", "var/tmp", "var/lib/dpkg/info", "var/lib/dpkg/updates"):
             (path / name).mkdir(parents=True)
-        shared = ("lib/rpm", "share/dpkg", *(f"lib/{each.name}" for each in Path("/usr/lib").glob("*-linux-gnu")))
+        libraries = [f"lib/{each.name}" for each in Path("/usr/lib").glob("*-linux-gnu")]
+        # Rust's coreutils are in lib/cargo.
+        shared = ("lib/cargo", "lib/rpm", "share/dpkg", *libraries)
         self.write({name: PurePath("/host", name) for name in ("bin", "sbin", "lib", "lib64")})
         self.write({f"usr/{name}": PurePath("/host", name) for name in shared})
         self.write({"usr/bin/awk": PurePath("/bin", Path(shutil.which("awk")).resolve().name)})

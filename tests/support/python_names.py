@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import ast
 import dis
+import enum
 import functools
 import importlib
 import importlib.util
@@ -70,7 +71,7 @@ def members_of(cls):
     for base in reversed(cls.__mro__):
         if not base.__module__.startswith(PACKAGES):
             continue
-        members |= dict.fromkeys([*vars(base).get("__annotations__", ()), *getattr(base, "__members__", ())], "")
+        members |= dict.fromkeys([*inspect.get_annotations(base), *getattr(base, "__members__", ())], "")
         if code := getattr(vars(base).get("__init__"), "__code__", None):
             members |= dict.fromkeys(attributes_set_by(code), "")
         for name, member in vars(base).items():
@@ -157,6 +158,9 @@ def fault_of(module, line):
         return "" if member else "is missing"
     if member and member not in (members_of(value) if inspect.isclass(value) else ()):
         return "is missing"
+    # Python itself defines how an enumeration is called, and describes that differently in each version.
+    if not member and isinstance(value, enum.EnumMeta):
+        return ""
     today = members_of(value)[member] if member else signature_of(value)
     return f"is now {today or 'not callable'}" if bracket and not accepts(today, bracket + rest) else ""
 

@@ -15,7 +15,9 @@ from tests.host.conftest import COMMAND, FakeHost
 FILE = "etc/docker/daemon.json"
 
 
-@pytest.mark.parametrize("original", ['{"log-driver":"journald",  "mtu": 1400}', "{}\n", '{\n\t"a": [1,\n2]\n}\n\n'])
+@pytest.mark.parametrize(
+    "original", ['{"log-driver":"journald",  "mtu": 1400}', "{}\n", '{\n\t"labels": ["a=1",\n"b=2"]\n}\n\n']
+)
 def test_on_and_off_restore_the_file_byte_for_byte(host: FakeHost, original: str) -> None:
     host.write(FILE, original).chmod(0o600)
 
@@ -105,11 +107,11 @@ def test_our_address_in_front_of_other_servers_is_on(host: FakeHost) -> None:
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_another_encoding_is_read_without_a_loss_and_restored(host: FakeHost, encoding: str) -> None:
-    original = '{\r\n"labels": ["ü\\ud800"]}\r\n'.encode(encoding)
+    original = '{\r\n"labels": ["a=ü\\ud800"]}\r\n'.encode(encoding)
     file, loaded = host.write(FILE, original), load_host(str(host.root))
     assert docker_dns.find_fault(loaded) == ""
     docker_dns.turn_on(loaded)
-    assert json.loads(host.read(FILE)) == {"labels": ["ü\ud800"], "dns": ["169.254.1.1"]}
+    assert json.loads(host.read(FILE)) == {"labels": ["a=ü\ud800"], "dns": ["169.254.1.1"]}
     docker_dns.turn_off(loaded)
     assert file.read_bytes() == original
 
@@ -196,6 +198,8 @@ def test_a_wrong_file_is_named_with_its_line_and_left_alone(host: FakeHost, reas
 
 def test_the_order_of_keys_and_every_character_is_kept(host: FakeHost) -> None:
     """As jq wrote the file before: two spaces for each level, nothing escaped that need not be."""
+    # Like Docker 20.10, it has no --validate, which would refuse these keys.
+    host.fake("dockerd", "")
     host.write(FILE, '{"z": ["a"], "labels": {"b": "ü\\u0001", "a": {}}, "n": 9007199254740993, "x": [], "y": false}')
     host.call(COMMAND, "docker-dns", "on")
     assert host.read(FILE) == (

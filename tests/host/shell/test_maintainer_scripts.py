@@ -94,7 +94,9 @@ def test_a_former_file_is_moved_into_no_directory(root: Path) -> None:
     (root / FILE).unlink()
     (root / BEFORE / FILE.replace("service", "other")).write_text("")
     plant(root, "mkdir", "etc/dnsmasq.d")
-    call(root, "deb/postrm", "restore_former_files")
+    done = call(root, "deb/postrm", "restore_former_files || echo refused")
+    # GNU's mv replaces the link, and Rust's refuses to.
+    assert not done.output or "cannot overwrite directory" in done.stderr
     assert list((root / "etc/dnsmasq.d").iterdir()) == []
 
 

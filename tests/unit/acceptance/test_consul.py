@@ -184,6 +184,12 @@ def test_a_file_of_another_version_is_named_and_refused_if_strict(tmp_path, choo
 
 
 @pytest.mark.usefixtures("scripts_count")
+def test_a_program_that_prints_no_version_is_refused(tmp_path, choose):
+    with pytest.raises(BuildError, match=r"consul\.zip: `consul version` prints nothing, and exits with 0\n  \w"):
+        choose(file=zipped(tmp_path / "consul.zip", "#!/bin/sh\n"))
+
+
+@pytest.mark.usefixtures("scripts_count")
 def test_an_unsupported_consul_is_refused(tmp_path, choose):
     with pytest.raises(BuildError, match=r"is Consul 1\.13\.9, which is not supported\n  give one of 1\.14 to"):
         choose(file=zipped(tmp_path / "consul.zip", program("1.13.9")))
@@ -197,7 +203,6 @@ def test_an_unsupported_consul_is_refused(tmp_path, choose):
         ("empty", "has no program for Linux"),
         ("script", "has no program for Linux"),
         ("s390x", "is built for another architecture"),
-        ("true", "`consul version` prints nothing, and exits with 0"),
         ("nomad.zip", "is not a complete zip with the program consul"),
         ("cut.zip", "is not a complete zip with the program consul"),
     ],
@@ -206,7 +211,6 @@ def test_a_wrong_file_is_refused_by_its_name(tmp_path, choose, name, message):
     (tmp_path / "empty").touch()
     (tmp_path / "script").write_text(program("2.1.0"))
     (tmp_path / "s390x").write_bytes(b"\x7fELF" + bytes(14) + b"\x16\x00")
-    shutil.copy("/bin/true", tmp_path / "true")
     (tmp_path / "cut.zip").write_bytes(zipped(tmp_path / "nomad.zip", "x", "nomad").read_bytes()[:40])
     with pytest.raises(BuildError) as raised:
         choose(file=tmp_path / name)

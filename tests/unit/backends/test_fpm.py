@@ -122,8 +122,8 @@ def test_fpm_sees_nothing_of_the_caller_s_environment(
     monkeypatch.setenv("HOME", "/home/somebody")
     backend.build(plan, package_format, tmp_path / "x")
     pairs = dict(pair.split("=", 1) for pair in (tmp_path / "x.env").read_text().split("\0") if pair)
-    # A shell sets these three by itself.
-    assert set(pairs) - {"PWD", "OLDPWD", "_", "XDG_CACHE_HOME"} == {
+    # A shell sets the first three by itself, and every program gets the others.
+    assert set(pairs) - {"PWD", "OLDPWD", "_", "XDG_CACHE_HOME", "SUDO_UID"} == {
         *("PATH", "LANG", "LC_ALL", "TZ", "HOME", "TMPDIR", "SOURCE_DATE_EPOCH", "MAGIC", "GEM_HOME", "GEM_PATH"),
     }
     assert pairs["SOURCE_DATE_EPOCH"] == str(plan.epoch)

@@ -15,9 +15,11 @@ import pytest
 import rpmfile
 
 from consul_docker_host.consul_release.release import build_packages, package_of
+from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.image.emulation import smallest_program
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository.signing import signer
 from consul_docker_host.settings.load import project_settings
@@ -253,7 +255,7 @@ def machine_code(number: int) -> bytes:
         (machine_code(8), "is built for another architecture\n  use one for amd64 or arm64"),
         (b"\x7fELF", "is built for another architecture\n"),
         (
-            Path("/bin/true").read_bytes(),
+            smallest_program(own_architecture()),
             "does not report which version of Consul it is: nothing\n  `consul version` must print a line such as",
         ),
     ],

@@ -19,6 +19,7 @@ def test_a_program_s_environment_is_built_from_nothing(monkeypatch: pytest.Monke
         monkeypatch.setenv(name, "x")
     monkeypatch.setenv("TZ", "Asia/Tokyo")
     monkeypatch.setenv("LANG", "de_DE")
+    monkeypatch.delenv("SUDO_UID", raising=False)
     lines = run(["env"], env={"SOURCE_DATE_EPOCH": "1"}).stdout.splitlines()
     names = {line.partition("=")[0] for line in lines}
     assert names - {"TMPDIR"} == {"PATH", "LANG", "LC_ALL", "TZ", "HOME", "XDG_CACHE_HOME", "SOURCE_DATE_EPOCH"}
