@@ -32,6 +32,8 @@ def installer(distribution):
 
 
 def assert_works(host):
+    # A unit of its own adds this line once dnsmasq has started.
+    host.wait_until(f"grep -qF {ADDRESS} /etc/resolv.conf", 20)
     assert host.output("getent hosts consul.service.consul").split()[0] == host.address()
     assert host.output(f"getent hosts {upstream.NAME}").split()[0] == upstream.ADDRESS
     assert host.output(f"curl -fsS http://{ADDRESS}:8500/v1/status/leader") == f'"{host.address()}:8300"'
