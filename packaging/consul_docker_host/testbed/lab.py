@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import socket
 import time
 import uuid
 from collections.abc import Callable, Iterator, Mapping
@@ -36,6 +37,7 @@ BOOTED = script("booted.sh")
 # How long one question for the boot's end may take, before it is seen whether the container still runs.
 ROUND_SECONDS = 5.0
 NETWORK_PREFIX = "consul-docker-host-test"
+_BRIDGE = "cdh-test"
 # A host's root is an overlay, on which Docker cannot mount overlays of its own: it would copy each layer in full, and
 # since version 29 start no container. So these are anonymous volumes, which an image that is made of the host omits.
 DOCKER_DATA = ("/var/lib/docker", "/var/lib/containerd")
@@ -225,6 +227,8 @@ def test_network(client: docker.DockerClient) -> Iterator[Network]:
     """
     with Lock(cache_folder("bed") / "network.lock"):
         taken = {network.name for network in client.networks.list()}
+        # Another engine on this machine may have bridges too.
+        taken |= {name.replace(_BRIDGE, f"{NETWORK_PREFIX}-") for _, name in socket.if_nameindex()}
         number = next(number for number in range(1, 255) if f"{NETWORK_PREFIX}-{number}" not in taken)
         pool = IPAMPool(subnet=f"10.213.{number}.0/24", gateway=f"10.213.{number}.1")
         network = client.networks.create(
@@ -232,7 +236,7 @@ def test_network(client: docker.DockerClient) -> Iterator[Network]:
             driver="bridge",
             # No address translation: nothing leads out, whatever the machine forwards.
             options={
-                "com.docker.network.bridge.name": f"cdh-test{number}",
+                "com.docker.network.bridge.name": f"{_BRIDGE}{number}",
                 "com.docker.network.bridge.enable_ip_masquerade": "false",
             },
             ipam=IPAMConfig(pool_configs=[pool]),
