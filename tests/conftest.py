@@ -36,6 +36,7 @@ pytest_plugins = ("tests.support.needs", "tests.support.sequence", "tests.suppor
 MARKS = (
     "slow: a unit or package test that plain ./inv test and plain pytest leave out",
     "long: takes minutes or needs more than the lab; runs with --long",
+    "on_request: an install scenario that runs only if --story names it, so that no release waits for it",
     "family(name): is about distributions that install this format, deb or rpm",
     "runs_on(*names): these distributions are enough; --distro runs it on another one",
     "long_also_on(*names): with --long it also runs on these, because they can change the result",

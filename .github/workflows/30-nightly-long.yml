@@ -1,5 +1,5 @@
 # Each night runs two shards of `./inv test --long` in turn, with the newest Consul, and the figures of a booted host.
-# A release runs all shards.
+# It also tries Debian unstable. A release runs all shards, and nothing else.
 name: nightly
 
 on:
@@ -41,6 +41,19 @@ jobs:
       - run: sudo --preserve-env=XDG_CACHE_HOME ./inv bench.host
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
         if: always()
+
+  unstable:
+    if: github.ref_type != 'tag'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          # The upgrade tests build earlier releases from their commits.
+          fetch-depth: 0
+      # Root: the system is made by mmdebstrap.
+      - run: sudo ./inv test.install --strict --long --story unstable
 
   long:
     name: long ${{ matrix.turn }}

@@ -66,6 +66,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     """Leave out the scenarios that --story does not name, and the distributions that their marks exclude."""
     word = str(config.getoption("story", default=""))
     leave_out(config, items, lambda item: HERE in item.path.parents and word not in item.path.stem)
+    leave_out(config, items, lambda item: not word and item.get_closest_marker("on_request") is not None)
     leave_out_by_marks(config, items)
 
 

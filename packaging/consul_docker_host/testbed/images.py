@@ -35,7 +35,7 @@ REPOSITORY = "consul-docker-host-test"
 MMDEBSTRAP_SECONDS = 900.0
 # A mirror may stand still for weeks, and a release that is not out yet then counts as expired. So does the last
 # index of a release that has ended.
-APT_OPTIONS = dict.fromkeys(("bullseye", "forky"), ("--aptopt=Acquire::Check-Valid-Until false",))
+APT_OPTIONS = dict.fromkeys(("bullseye", "forky", "sid"), ("--aptopt=Acquire::Check-Valid-Until false",))
 EXIT_SECONDS = 60.0
 KEPT = 3
 KEY = re.compile(r"-[0-9a-f]{12}(?=-|$)")

@@ -108,6 +108,8 @@ def new_runner(services, image, name, *, user=USER):
         # The capabilities of a test host, because many machines refuse a privileged container.
         "cap_add": ["SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE"],
         "cgroupns": "private",
+        # The tests of the guard create tap interfaces.
+        "devices": ["/dev/net/tun"],
         "network_mode": f"container:{services.host.container.id}",
         "mounts": [
             # Docker cannot keep its layers on the overlay of a container's root.

@@ -1,6 +1,8 @@
 """The systems on which jobs are rehearsed. Each one is Debian with no more than the real machine has."""
 
 import re
+import time
+from dataclasses import replace
 
 from consul_docker_host.core.run import network_environment
 from consul_docker_host.core.workspace import ROOT
@@ -27,6 +29,22 @@ ADD_USER = f"""useradd --uid 1001 --groups docker {USER}
 install -d -o {USER} -g {USER} -m 750 /home/{USER}
 echo '{USER} ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/{USER}
 """
+UNSTABLE = ("ca-certificates", "git", "python3-venv", "rpm", "rust-coreutils", "sudo-rs")
+# Ubuntu has these under the usual names. A diversion keeps them there when apt installs or upgrades the originals.
+PREFER_RUST = """for program in /usr/lib/cargo/bin/coreutils/* /usr/lib/cargo/bin/sudo; do
+    name=${program##*/}
+    usual=$(PATH=/usr/sbin:/usr/bin which "$name" || echo "/usr/bin/$name")
+    dpkg-divert --quiet --no-rename --add "$usual"
+    ln -sf "$program" "$usual"
+done
+"""
+
+
+def unstable_image(engine):
+    """Return this week's Debian unstable, with sudo-rs and Rust's coreutils."""
+    recipe = replace(SLIM, name="unstable", suite="sid", hooks=(*SLIM.hooks, time.strftime(": %G-%V")))
+    script = f"groupadd --system docker\n{ADD_USER}{PREFER_RUST}"
+    return _with_packages(engine, base_image(engine, recipe), "rust", UNSTABLE, then=script)
 
 
 def gitlab_image(engine, name):

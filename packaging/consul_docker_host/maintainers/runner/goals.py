@@ -90,6 +90,8 @@ def command_seconds(suite: str, options: str, short: Times, long: Times) -> floa
     suites: Sequence[str] = EVERYTHING if re.search("--all|--long|--shard", options) else DEFAULT
     if suite or listed:
         suites = listed[1].split(",") if listed else [suite]
+    if story := re.search(r"--story[ =](\w+)", options):
+        times = {name: {key: each for key, each in groups.items() if story[1] in key} for name, groups in times.items()}
     if "--distro" in options:
         times = {name: on_one_distribution(groups) for name, groups in times.items()}
     # test.consul is no suite, and has no recorded time.

@@ -58,6 +58,7 @@ def test_a_recorded_time_beyond_its_goal_is_named(tmp_path, short, long, expecte
         ("test --all --shard $K/2", 10),
         ("test --long --suite install", 40),
         ("test.install --distro rocky-9 --long", 40),
+        ("test.install --long --story test_15", 10),
     ],
 )
 def test_a_job_needs_twice_the_time_of_its_tests(tmp_path, command, needed):
