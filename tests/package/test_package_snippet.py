@@ -19,6 +19,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.snippets.cloudinit import NO_URL, URL_FILE, Download, package_snippet
+from tests.support.needs import need
 from tests.support.programs import bucket
 from tests.support.programs.cloud_init import CloudInit, read_yaml, unpacked
 from tests.unit.kit import copy_checkout, fake_program, plan_of
@@ -107,6 +108,7 @@ class Fake:
 
     def watch(self, name: str, program: str) -> None:
         """Give the host a real program, whose command lines are recorded."""
+        need("curl")
         path = shutil.which(program)
         assert path, program
         fake_program(self.folder / "bin", name, f'echo "$*" >>"{self.folder}/commands"; exec {path} "$@"')

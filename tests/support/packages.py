@@ -7,11 +7,10 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-import createrepo_c
-
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.maintainers.runner.suites import FLAVOUR_VARIABLE
+from consul_docker_host.repository.rpms import load_library
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
@@ -79,7 +78,7 @@ class Installer:
     def requirements(self) -> list[str]:
         """Return the package's dependencies without versions, with their alternatives."""
         if self.family is Family.RPM:
-            names = {name for name, *_ in createrepo_c.package_from_rpm(str(self.package)).requires}
+            names = {name for name, *_ in load_library().package_from_rpm(str(self.package)).requires}
             return sorted(name.strip("()") for name in names if not name.startswith("/"))
         text = run(["dpkg-deb", "--field", str(self.package), "Depends"]).stdout
         return [re.sub(r"\s*\([^)]*\)", "", part).strip() for part in text.split(",") if part.strip()]

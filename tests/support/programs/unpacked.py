@@ -20,9 +20,11 @@ def unpack(folder: Path, *packages: str) -> None:
         try:
             run(download, cwd=Path(beside))
         except BuildError:
-            # A machine that has never asked for the list of packages does not know any.
-            run(["apt-get", "update", "-qq"])
-            run(download, cwd=Path(beside))
+            # The machine's lists are missing or old, and only root could replace them.
+            Path(beside, "lists/partial").mkdir(parents=True)
+            own = ["-o", f"Dir::State::Lists={beside}/lists", "-o", f"Dir::Cache={beside}"]
+            run(["apt-get", "update", "-qq", *own])
+            run([*download, *own], cwd=Path(beside))
         for deb in Path(beside).glob("*.deb"):
             run(["dpkg-deb", "--extract", str(deb), f"{beside}/unpacked"])
         with contextlib.suppress(OSError):  # another worker was quicker

@@ -19,6 +19,7 @@ UNIT = ROOT / "packaging/images/every/etc/systemd/system/image-first-boot.servic
         pytest.param(["a/on-disk", "b/sem"], "b", True, id="cut in the first boot of a copy"),
     ],
 )
+@pytest.mark.needs("systemd")
 def test_only_an_unfinished_first_boot_is_repeated(tmp_path, files, link, is_repeated):
     for name in files:
         path = tmp_path / "instances" / name

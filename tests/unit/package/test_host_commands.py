@@ -13,6 +13,7 @@ from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.settings.host_keys import read_host_keys
 from host_program.cli.commands import COMMANDS
+from tests.support.needs import need
 from tests.unit.kit import copy_checkout, plan_of
 
 KEY = re.compile(r"SERVICE_[A-Z_]*[A-Z]\b")
@@ -26,6 +27,7 @@ def plan(tmp_path_factory: pytest.TempPathFactory) -> Plan:
 def shown(plan: Plan, page: str) -> str:
     """Return a manual page as man shows it, in lines that are long enough for each paragraph."""
     path = plan.tree / f"usr/share/man/man{page[-1]}/{page}.gz"
+    need("man-db")
     done = run(["man", "--warnings", "--encoding=UTF-8", "--local-file", str(path)], env={"MANWIDTH": "1000"})
     assert done.stderr == "", "groff has nothing to complain about"
     return done.stdout

@@ -16,6 +16,7 @@ from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import signer
 
 
+@pytest.mark.needs("libglib2.0-0t64")
 def test_an_rpm_is_described_for_all_three_lists(keyring_rpms: tuple[Path, ...]) -> None:
     item = read_rpm(keyring_rpms[0], "packages/a.rpm")
     assert (item.name, item.version, item.architecture) == ("consul-docker-host-archive-keyring", "1.0-1", "noarch")
@@ -34,6 +35,7 @@ def test_a_machine_without_glib_is_told_what_to_install(tmp_path: Path, monkeypa
         read_rpm(tmp_path / "a.rpm", "a.rpm")
 
 
+@pytest.mark.needs("libglib2.0-0t64")
 def test_a_signature_changes_the_file_and_not_its_content(
     keyring_rpms: tuple[Path, ...], archive_key: Path, tmp_path: Path
 ) -> None:
@@ -50,12 +52,14 @@ def test_a_signature_changes_the_file_and_not_its_content(
 
 
 @pytest.mark.parametrize("data", [b"", b"no rpm", b"\xed\xab\xee\xdb" + bytes(200)])
+@pytest.mark.needs("libglib2.0-0t64")
 def test_what_is_no_rpm_is_reported_with_its_name(tmp_path: Path, data: bytes) -> None:
     (tmp_path / "a.rpm").write_bytes(data)
     with pytest.raises(BuildError, match=r"/a\.rpm: is not an rpm"):
         read_rpm(tmp_path / "a.rpm", "a.rpm")
 
 
+@pytest.mark.needs("libglib2.0-0t64")
 def test_a_damaged_rpm_is_reported_with_its_name(tmp_path: Path, keyring_rpms: tuple[Path, ...]) -> None:
     (tmp_path / "a.rpm").write_bytes(keyring_rpms[0].read_bytes()[:300])
     with pytest.raises(BuildError, match=r"/a\.rpm: is not an rpm"):

@@ -14,6 +14,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.snippets import cloudinit, installer
 from consul_docker_host.snippets.installer import Download, package_installer, package_urls
 from consul_docker_host.snippets.standalone import NAMES, standalone_snippet
+from tests.support.needs import need
 from tests.unit.kit import ARCHIVE_KEY, fake_program, plan_of
 from tests.unit.snippets.test_cloudinit import REPOSITORY
 
@@ -26,6 +27,7 @@ DONE = ["update", "the deb", "apply"]
 @pytest.fixture
 def install(tmp_path, plan):
     """Give a function that runs install.sh on a host with Docker and Consul, and returns its output and its steps."""
+    need("curl")
     programs, log = tmp_path / "bin", tmp_path / "log"
     told = f'for last; do :; done; if [ -f "$last" ]; then cat "$last"; else echo "$last"; fi >>{log}'
     for name in ("apt-get", "docker", "consul", "consul-docker-host"):

@@ -13,6 +13,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.snippets.installer import repository_installer
 from consul_docker_host.snippets.programs import assignments, consul_values, parts, programs_script, unused_parts
 from tests.repository.site import fingerprints, gpg
+from tests.support.needs import need
 from tests.unit.kit import fake_program
 
 SCRIPTS = ROOT / "packaging" / "cloud-init"
@@ -52,6 +53,7 @@ echo ' consul | 9.8.7+dfsg1-3 | http://ubuntu.example jammy/universe amd64 Packa
 @pytest.fixture(scope="module")
 def keys(tmp_path_factory) -> dict[str, tuple[str, list[str]]]:
     """Give the armour and the fingerprints of two keys; each has a subkey."""
+    need("gpg", "gpg-agent", "gpgconf", "curl")
     made = {}
     for name in ("right", "foreign"):
         home = tmp_path_factory.mktemp("key")

@@ -82,7 +82,7 @@ def test_where_the_site_does_not_answer_it_is_built_from_source(monkeypatch: pyt
 def test_a_version_that_is_not_pinned_is_not_built(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(consul_binary, "fetch", unreachable)
     monkeypatch.setattr(consul_binary, "build_program", lambda *_, **__: pytest.fail("it is not open source"))
-    with pytest.raises(BuildError, match=r"cannot download Consul 1\.22\.7: https://.*SHA256SUMS: no route to host"):
+    with pytest.raises(BuildError, match=r"cannot download Consul 1\.22\.7: https?://.*SHA256SUMS: no route to host"):
         consul_binary.consul_binary("1.22.7")
 
 

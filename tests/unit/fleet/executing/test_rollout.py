@@ -10,8 +10,10 @@ from typing import Any
 import pytest
 
 from consul_docker_host.fleet.executing import rollout
-from consul_docker_host.fleet.executing.rollout import Rollout, View, quorum_of, view_of
+from consul_docker_host.fleet.executing.rollout import Rollout
+from consul_docker_host.fleet.observing.server_watch import view_of
 from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.planning.quorum import View, quorum_of
 
 
 def view(

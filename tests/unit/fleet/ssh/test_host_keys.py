@@ -18,6 +18,7 @@ from pyinfra.connectors.sshuserclient import client
 
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.ssh.paramiko_login import SETTING, fingerprint, refuse_unknown_keys
+from tests.support.needs import need
 
 
 class Everybody(paramiko.ServerInterface):
@@ -34,6 +35,7 @@ class Everybody(paramiko.ServerInterface):
 
 @pytest.fixture
 def key(tmp_path: Path) -> paramiko.PKey:
+    need("openssh-client")
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "key")], check=True)
     return paramiko.Ed25519Key.from_private_key_file(str(tmp_path / "key"))
 

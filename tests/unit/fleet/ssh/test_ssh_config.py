@@ -12,6 +12,8 @@ from consul_docker_host.fleet.ssh import paramiko_login
 from consul_docker_host.fleet.ssh.paramiko_login import is_needed, resolve, why_unreachable
 from consul_docker_host.fleet.ssh.ssh_config import decision_of, file_mistakes
 
+pytestmark = pytest.mark.needs("openssh-client")
+
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMQMmqvgkrEcbZbcWxlkpYcAZaJxzmLWDNvq6hLNHOZk"
 
 
