@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.run import run
-from consul_docker_host.fleet.executing.rollout import REPAIRS
 from consul_docker_host.fleet.outcome import State, as_json
+from consul_docker_host.fleet.planning.schedule import REPAIRS
 from consul_docker_host.fleet.ssh.session import run_steps, silent
 from pyinfra_deploy import application_secrets, script, secret_data
 from pyinfra_deploy.application_secrets import LOG_IN, WRITE
