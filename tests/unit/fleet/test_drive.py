@@ -11,6 +11,7 @@ import pytest
 
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT, Workspace
+from tests.unit.fleet.ssh.test_session import small_deb
 
 pytestmark = pytest.mark.slow
 
@@ -25,7 +26,7 @@ clients = ([("@fake/c1", {"cdh_datacenter": "eu-1"}), "@fake/c2"], data)
 def drive(folder: Path, *, text: str = INVENTORY, limit: str = "", action: str = "deploy", waves: str = "1") -> Result:
     path = folder / "fleet.py"
     path.write_text(text.replace("PACKAGES", repr(str(folder))))
-    (folder / "consul-docker-host_0.1.0_all.deb").touch()
+    (folder / "consul-docker-host_0.1.0_all.deb").write_bytes(small_deb())
     asked = {"action": action, "inventory": str(path), "limit": limit, "waves": waves, "dry": True, "json": True}
     environment = {"PYTHONPATH": f"{ROOT / 'packaging'}:{ROOT}", "PATH": os.environ["PATH"], **Workspace().bytecode}
     argv = [sys.executable, "-m", "consul_docker_host.fleet", json.dumps(asked)]

@@ -12,6 +12,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
+from tests.unit.fleet.ssh.test_session import small_deb
 
 pytestmark = pytest.mark.slow
 
@@ -40,7 +41,7 @@ def site(tmp_path_factory):
 def project(tmp_path):
     directory = tmp_path / "my project"
     (directory / "dist").mkdir(parents=True)
-    (directory / "dist/acme_1.0_all.deb").touch()
+    (directory / "dist/acme_1.0_all.deb").write_bytes(small_deb())
     (directory / "cdh.toml").write_bytes(b'\xef\xbb\xbf[package]\r\nname = "acme"\r\n')
     (directory / "fleet.py").write_text(INVENTORY)
     (directory / "deploy.py").write_text(re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)[0])

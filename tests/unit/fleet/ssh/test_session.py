@@ -25,14 +25,19 @@ BLOCK = '# BEGIN deploy: set from the inventory, changed at the next deploy\nDAT
 SUMS = b"d41d8cd98f00b204e9800998ecf8427e  etc/empty\n"
 
 
+def tar_with(path: str, content: bytes) -> bytes:
+    packed, member = io.BytesIO(), tarfile.TarInfo(path)
+    member.size = len(content)
+    with tarfile.open(fileobj=packed, mode="w") as archive:
+        archive.addfile(member, io.BytesIO(content))
+    return packed.getvalue()
+
+
 def small_deb() -> bytes:
-    """Return a deb without files, whose control archive has only SUMS."""
-    control, member = io.BytesIO(), tarfile.TarInfo("./md5sums")
-    member.size = len(SUMS)
-    with tarfile.open(fileobj=control, mode="w") as archive:
-        archive.addfile(member, io.BytesIO(SUMS))
-    members = {"debian-binary": b"2.0\n", "control.tar": control.getvalue(), "data.tar": bytes(1024)}
-    return b"!<arch>\n" + b"".join(f"{name:48}{len(data):<10}`\n".encode() + data for name, data in members.items())
+    """Return a deb with the one file of SUMS. That file belongs to no application, so a new version goes in waves."""
+    control, data = tar_with("./md5sums", SUMS), tar_with("./etc/empty", b"")
+    members = {"debian-binary": b"2.0\n", "control.tar": control, "data.tar": data}
+    return b"!<arch>\n" + b"".join(f"{name:48}{len(each):<10}`\n".encode() + each for name, each in members.items())
 
 
 def fake(tmp_path: Path, responses: dict[str, Any], **data: Any) -> dict[str, Any]:
