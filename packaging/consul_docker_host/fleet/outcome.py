@@ -63,6 +63,7 @@ CONNECTING = (
 _NO_SPACE = "free some space on the host (consul-docker-host check names a large log), then rerun the deploy"
 # And these for a step that failed.
 REMEDIES = (
+    (" build makes ", "build the package, then rerun the deploy"),
     ("would remove the container engine", "rerun the deploy with --dry, whose plan names the packages and the remedy"),
     ("download.docker.com", "let the host reach that site, or install Docker and Compose 2 there yourself"),
     ("cannot download", "let the host reach that site, or set cloud_init.consul_mirror in cdh.toml"),

@@ -23,6 +23,7 @@ from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 FINE = json.dumps({"version": 1, "ok": True, "state": "ok", "links": [{"name": "joined", "state": "ok"}]})
 BLOCK = '# BEGIN deploy: set from the inventory, changed at the next deploy\nDATACENTER="dc1"\n# END deploy\n'
 SUMS = b"d41d8cd98f00b204e9800998ecf8427e  etc/empty\n"
+BUILD_AGAIN = "build the package, then rerun the deploy"
 
 
 def tar_with(path: str, content: bytes) -> bytes:
@@ -89,7 +90,15 @@ def test_a_damaged_package_is_named(tmp_path):
     host = fake(tmp_path, as_it_should_be())
     (package,) = tmp_path.glob("*.deb")
     package.write_bytes(small_deb()[:200])
-    assert f"{package} is not a valid deb; ./inv build" in plan({"@fake/a": host})["@fake/a"].reason
+    done = plan({"@fake/a": host})["@fake/a"]
+    assert f"{package} is not a valid deb; ./inv build" in done.reason
+    assert done.remedy == BUILD_AGAIN
+
+
+def test_a_missing_package_is_not_the_fault_of_the_host(tmp_path):
+    done = plan({"@fake/a": fake(tmp_path, {"installed.sh": "rpm"})})["@fake/a"]
+    assert "contains no consul-docker-host-" in done.reason
+    assert done.remedy == BUILD_AGAIN
 
 
 def test_an_older_host_is_installed_and_a_setting_is_only_applied(tmp_path: Path) -> None:
