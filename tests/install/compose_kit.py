@@ -55,6 +55,13 @@ def use_compose(host, which):
     assert ("2.26" in host.output("docker compose version")) == (which == "debian")
 
 
+def stop_retries(host):
+    """Keep systemd from repeating a failed start, which could read a changed file before `apply` does."""
+    folder = f"/run/systemd/system/{NAME}-application@.service.d"
+    host.run(f"mkdir -p {folder} && printf '[Service]\\nRestartSec=1h\\n' >{folder}/retries.conf")
+    host.run("systemctl daemon-reload")
+
+
 def write_files(top, files):
     """Write files below a directory; None removes one."""
     for name, text in files.items():

@@ -143,6 +143,7 @@ def test_a_job_that_has_succeeded_may_be_pruned(site):
 
 
 def test_a_failed_job_shows_its_error(site):
+    compose_kit.stop_retries(site.host)
     output = apply(site, FAILING_JOB, check=False)
     assert "shop-migrate-1 has stopped: it exited with 3; its log: ERROR: no column x | LINE 1" in output
     assert "docker logs shop-migrate-1" in site.wait_for("broken", "ERROR: no column x")["remedy"]
@@ -243,5 +244,7 @@ def test_applications_start_in_the_order_of_the_package(site):
       job: {image: "web:preloaded", command: [sh, -c, "%s"], volumes: [/run/order:/order]}
       web: {image: "web:preloaded", depends_on: {job: {condition: service_completed_successfully}}}"""
     files = {"zebra/compose.yaml": job % "sleep 4; : >/order/zebra", "ant/compose.yaml": job % "test -e /order/zebra"}
-    output = site.install("5.0.0", files, ["zebra", "ant"])
-    assert ("ant serves" in output, "has not come up" in output) == (True, False), output
+    assert "has not come up" not in site.install("5.0.0", files, ["zebra", "ant"])
+    # On a busy machine, a removal and two starts outlast the minute for which apt waits.
+    site.wait_for("ok", name="ant")
+    assert site.host.output(f"systemctl show --property=NRestarts --value {NAME}-application@ant") == "0"

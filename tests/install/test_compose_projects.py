@@ -126,6 +126,7 @@ def test_a_changed_file_replaces_only_the_service_that_mounts_it(site):
 
 
 def test_an_image_that_cannot_be_pulled_leaves_the_former_version_serving(site):
+    compose_kit.stop_retries(site.host)
     before = site.runs("web")
     site.secrets("IMAGE=localhost:1/app:2\n")
     assert site.items("application")["shop"]["state"] == "warn"
