@@ -291,16 +291,6 @@ def test_no_secret_is_in_a_built_package(site, tmp_path):
         assert [secret for secret in site.secrets if secret.encode() in content] == [], package.name
 
 
-@pytest.mark.long
-def test_an_earlier_dump_does_lose_the_later_writes(site):
-    shutil.copy(site.project / "early.dump", site.project / "shop.dump")
-    site.follow("db pg_restore")
-    lost = site.lost()
-    print(f"earlier dump: {len(lost)} acknowledged writes are lost")
-    assert lost
-    assert site.sql("SELECT item FROM orders WHERE id = 1") == ["teapot"]
-
-
 def test_a_further_host_keeps_its_docker_ce_and_its_running_container(site, lab):
     host = site.blank_host("existing", bare.docker_ce_image(lab.client))
     load_application(host)
@@ -319,3 +309,14 @@ def test_a_further_host_keeps_its_docker_ce_and_its_running_container(site, lab)
     assert default_log_options(host) == {}
     packages = re.findall(r"(?m)^ii +(\S+)", host.output("dpkg --list 'docker*'"))
     assert packages == ["docker-ce", "docker-ce-cli", "docker-compose-plugin"]
+
+
+# This test is the last one, because each one with requests fails for any write that has been lost so far.
+@pytest.mark.long
+def test_an_earlier_dump_does_lose_the_later_writes(site):
+    shutil.copy(site.project / "early.dump", site.project / "shop.dump")
+    site.follow("db pg_restore")
+    lost = site.lost()
+    print(f"earlier dump: {len(lost)} acknowledged writes are lost")
+    assert lost
+    assert site.sql("SELECT item FROM orders WHERE id = 1") == ["teapot"]
