@@ -22,6 +22,8 @@ from tests.support.packages import ADDRESS, DIG, NAME
 pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 API = f"http://{ADDRESS}:8500/v1"
+# A server that has just become the leader answers other reads from its last snapshot, until it has applied its log.
+READ = f"curl -s '{API}/kv/article?raw&consistent'"
 UPKEEP = f"{NAME}-upkeep.service"
 DAY = 24 * 3600
 
@@ -99,7 +101,7 @@ def test_a_lone_server_is_back_after_a_reboot(site):
     host.run(f"curl -sf -X PUT -d kept {API}/kv/article")
     reboot(host)
     wait_until_green(host)
-    assert host.output(f"curl -s {API}/kv/article?raw") == "kept"
+    assert host.output(READ) == "kept"
     assert host.output(f"systemctl is-active {kit.TIMER}") == "active"
     site.tokens["foreign"] = token(host)
 
@@ -264,7 +266,7 @@ def test_a_client_starts_without_the_server_that_it_joined_by(site):
     as_root(first, "consul leave")
     client.run("systemctl restart consul")
     client.wait_until(f'[ "$({DIG} consul.service.consul)" = {second.address()} ]', 60)
-    assert client.output(f"curl -s {API}/kv/article?raw") == "1"
+    assert client.output(READ) == "1"
 
 
 def test_a_server_is_a_member_again_after_a_purge_and_an_installation(site, installer):
@@ -275,4 +277,4 @@ def test_a_server_is_a_member_again_after_a_purge_and_an_installation(site, inst
     assert second.output(digests) == before
     installer.install(second)
     second.wait_until(lambda: voters(second) == {"second"}, 90, what="it leads again")
-    assert as_root(second, "consul kv get article").stdout.strip() == "1"
+    assert second.output(READ) == "1"
