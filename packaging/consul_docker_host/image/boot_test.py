@@ -35,6 +35,8 @@ LINE = re.compile(r"proof: (ok|broken|skipped) (.*?)\r?$", re.MULTILINE)
 # A check of the script that runs in the machine.
 CHECK = re.compile(r"^\s*check ['\"]", re.MULTILINE)
 TAIL = 25
+# Linux prints this when it halts for good. QEMU does not end then.
+_HALTED = "---[ end Kernel panic"
 SCRIPTS = ("boot-test.sh", "boot_test_answers.py", "first-boot.sh")
 # These are needed at later boots too.
 LASTING, LASTING_SCRIPTS = "/var/lib/proof", ("boot-test-end.sh", "boot_test_applications.py")
@@ -143,7 +145,10 @@ def run_boot_test(work: Workspace, request: Request, image: Path, *, scratch: Pa
     if "proof: end" not in report:
         console = text_of(folder / "console.log") or text_of(folder / "qemu.log")
         tail = "\n".join("    " + line for line in console.splitlines()[-TAIL:])
-        raise BuildError(f"{image.name}: did not finish its boot test\n{tail}", hint="see its console above")
+        hint = "see its console above"
+        if is_emulated and _HALTED in console:
+            hint = "its kernel panicked; emulation can cause that, so try again, or add --accel kvm"
+        raise BuildError(f"{image.name}: did not finish its boot test\n{tail}", hint=hint)
     if broken := [check for state, check in checks if state == "broken"]:
         causes = "".join(f"\n    {check}" for check in broken)
         invented = " ".join(trial.invented)
@@ -166,7 +171,7 @@ def first_boot(work: Workspace, request: Request) -> dict[str, Any]:
 
 
 def boot_to_end(argv: Sequence[str], folder: Path, *, total: int, seconds: float = 0.0) -> None:
-    """Run a machine until it powers itself off or times out; print each of its ``total`` checks as it is done."""
+    """Run a machine until it powers itself off, panics or times out; print each of its ``total`` checks when done."""
     process = start(list(argv), log=folder / "qemu.log")
     deadline = time.monotonic() + (seconds or BOOT_SECONDS)
     shown = 0
@@ -174,6 +179,8 @@ def boot_to_end(argv: Sequence[str], folder: Path, *, total: int, seconds: float
         while process.poll() is None and time.monotonic() < deadline:
             time.sleep(0.2)
             shown = show_checks(folder / "report", shown, total)
+            if _HALTED in text_of(folder / "console.log"):
+                break
         show_checks(folder / "report", shown, total)
     finally:
         if process.poll() is None:

@@ -16,6 +16,8 @@ from consul_docker_host.image.boot_test import LINE, Machine, boot_to_end, cloud
 from tests.unit.image.test_disk import REQUEST
 
 DISK, SEED = Path("/x/disk.qcow2"), Path("/x/seed.img")
+# The last line of Linux 6.12 in QEMU 7.2, which goes on running.
+PANIC = "[   14.118447] ---[ end Kernel panic - not syncing: Fatal exception in interrupt ]---"
 
 
 def test_a_machine_boots_without_a_way_out_and_reads_the_seed_alone() -> None:
@@ -69,7 +71,7 @@ def test_a_seed_is_a_disk_that_nocloud_reads(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [seed]
 
 
-def boot_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def boot_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, console="the console's last line") -> None:
     """Judge an image whose guest writes this text to its port."""
     image = tmp_path / "x.raw"
     image.write_bytes(bytes(1 << 20))
@@ -79,7 +81,7 @@ def boot_with(text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
         assert total >= 10, "as many as the script has"
         (folder / "report").write_text(text)
         boot_test.show_checks(folder / "report", 0, 2)
-        (folder / "console.log").write_text("the console's last line\n")
+        (folder / "console.log").write_text(f"{console}\n")
 
     monkeypatch.setattr(boot_test, "boot_to_end", booted)
     monkeypatch.setattr("shutil.copyfile", lambda *_: None)
@@ -110,6 +112,23 @@ def test_a_broken_promise_is_an_error(tmp_path: Path, monkeypatch: pytest.Monkey
 def test_a_boot_that_never_ends_shows_its_console(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(BuildError, match="the console's last line"):
         boot_with("proof: ok one\n", tmp_path, monkeypatch)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
+def test_a_panic_is_named_with_what_to_do(tmp_path, monkeypatch):
+    with pytest.raises(BuildError, match="Fatal exception in interrupt") as raised:
+        boot_with("", tmp_path, monkeypatch, console=PANIC)
+    assert raised.value.hint == "its kernel panicked; emulation can cause that, so try again, or add --accel kvm"
+
+
+@pytest.mark.parametrize(
+    ("console", "pause", "goes_on"), [(PANIC, 20, False), ("[ 0.0] Command line: ro panic=30", 1, True)]
+)
+def test_a_machine_is_not_waited_for_once_its_kernel_has_halted(tmp_path, console, pause, goes_on):
+    guest = f"cd {tmp_path}; echo '{console}' >console.log; for _ in $(seq {pause}); do sleep 1; done; touch went-on"
+    boot_to_end(["sh", "-c", guest], tmp_path, total=1)
+    assert (tmp_path / "went-on").exists() == goes_on
 
 
 def test_a_line_of_the_boot_test_is_a_state_and_what_was_shown() -> None:
