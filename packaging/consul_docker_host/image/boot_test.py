@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import find_program, run, start
@@ -147,7 +148,9 @@ def run_boot_test(work: Workspace, request: Request, image: Path, *, scratch: Pa
         tail = "\n".join("    " + line for line in console.splitlines()[-TAIL:])
         hint = "see its console above"
         if is_emulated and _HALTED in console:
-            hint = "its kernel panicked; emulation can cause that, so try again, or add --accel kvm"
+            hint = "its kernel panicked; emulation can cause that, so try again"
+            if request.architecture == own_architecture():
+                hint += ", or add --accel kvm"
         raise BuildError(f"{image.name}: did not finish its boot test\n{tail}", hint=hint)
     if broken := [check for state, check in checks if state == "broken"]:
         causes = "".join(f"\n    {check}" for check in broken)

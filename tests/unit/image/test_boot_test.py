@@ -116,10 +116,13 @@ def test_a_boot_that_never_ends_shows_its_console(tmp_path: Path, monkeypatch: p
 
 @pytest.mark.slow
 @pytest.mark.needs("dosfstools", "mtools", "qemu-utils", "ovmf")
-def test_a_panic_is_named_with_what_to_do(tmp_path, monkeypatch):
+@pytest.mark.parametrize(("builder", "remedy"), [("amd64", "try again, or add --accel kvm"), ("arm64", "try again")])
+def test_a_panic_is_named_with_what_to_do(tmp_path, monkeypatch, builder, remedy):
+    """KVM boots only images of the builder's own architecture, and this image is for amd64."""
+    monkeypatch.setattr(boot_test, "own_architecture", lambda: builder)
     with pytest.raises(BuildError, match="Fatal exception in interrupt") as raised:
         boot_with("", tmp_path, monkeypatch, console=PANIC)
-    assert raised.value.hint == "its kernel panicked; emulation can cause that, so try again, or add --accel kvm"
+    assert raised.value.hint == f"its kernel panicked; emulation can cause that, so {remedy}"
 
 
 @pytest.mark.parametrize(
