@@ -33,21 +33,21 @@ def test_the_list_names_each_package_once_with_its_purpose() -> None:
 
 
 @pytest.mark.parametrize(
-    "packages",
+    ("suite", "packages"),
     [
-        pytest.param(
-            {"busybox-static", "musl-tools", "openssl", "gpg", "gpg-agent", "gpgconf", "rpm"}, id="first_boot"
-        ),
-        pytest.param({"openssh-client"}, id="deployed"),
-        pytest.param({"squashfs-tools"}, id="readonly"),
+        pytest.param("vm", "busybox-static musl-tools openssl gpg gpg-agent gpgconf rpm", id="vm-first_boot"),
+        pytest.param("vm", "openssh-client", id="vm-deployed"),
+        pytest.param("vm", "squashfs-tools", id="vm-readonly"),
+        pytest.param("install", "dnsmasq-base nftables", id="install-engines"),
+        pytest.param("install", "openssh-client", id="install-application"),
+        pytest.param("deploy", "busybox-static", id="deploy-removals"),
+        pytest.param("deploy", "openssl", id="deploy-bare"),
+        pytest.param("image", "busybox-static", id="image-applications"),
+        pytest.param("image", "iproute2 openssl", id="image-terraform_boot"),
     ],
 )
-def test_the_vm_suite_installs_what_its_long_tests_run(packages):
-    assert packages - set(needs_of("vm")) == set()
-
-
-def test_the_install_suite_installs_what_runs_beside_its_engines():
-    assert {"dnsmasq-base", "nftables"} - set(needs_of("install")) == set()
+def test_a_suite_installs_what_the_helpers_of_its_tests_run(suite, packages):
+    assert set(packages.split()) - set(needs_of(suite)) == set()
 
 
 @pytest.mark.parametrize("suite", SUITES.values(), ids=SUITES)
