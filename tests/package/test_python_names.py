@@ -12,7 +12,7 @@ from consul_docker_host.core.workspace import ROOT
 from tests.support.python_names import PACKAGES, accepts
 
 # The newest first: what an older name loads must not be what makes a newer one work.
-RELEASES = ("0.6.0", "0.5.0", "0.4.0", "5f246b5f", "a5ff597", "b12270f", "7ecead3")
+RELEASES = ("0.7.0", "0.6.0", "0.5.0", "0.4.0", "5f246b5f", "a5ff597", "b12270f", "7ecead3")
 CHECKOUT = f"{ROOT}:{ROOT / 'packaging'}:{ROOT / 'files/usr/lib/consul-docker-host'}"
 
 

@@ -11,7 +11,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
 # No release before 0.4.0 had a name that 0.4.0 lacks.
-RECORDS = ("surface-0.4.0.toml", "surface-0.5.0.toml", "surface-0.6.0.toml")
+RECORDS = ("surface-0.4.0.toml", "surface-0.5.0.toml", "surface-0.6.0.toml", "surface-0.7.0.toml")
 
 
 def names_in(text):
