@@ -41,9 +41,10 @@ class Manifest:
         lines = [f"{path} {line}" for path, line in self.files.items()]
         return content_key([*(f"{name} {version}" for name, version in self.packages.items()), *lines])
 
-    def text(self) -> str:
-        """Return the manifest as JSON."""
-        body = {"version": VERSION, "digest": self.digest, "inputs": dict(self.inputs)}
+    def text(self, *, packages_date: str = "") -> str:
+        """Return the manifest as JSON; ``packages_date`` is the day of the packages, and no part of the content."""
+        dated = {"packages_date": packages_date} if packages_date else {}
+        body = {"version": VERSION, "digest": self.digest, **dated, "inputs": dict(self.inputs)}
         return json.dumps({**body, "packages": dict(self.packages), "files": dict(self.files)}, indent=1) + "\n"
 
 

@@ -84,6 +84,14 @@ def test_a_manifest_is_read_as_it_was_written_and_nothing_else_is_one(tmp_path: 
         read_manifest(path)
 
 
+def test_the_date_of_the_packages_is_written_and_makes_no_difference(tmp_path: Path) -> None:
+    path = tmp_path / "a.manifest.json"
+    path.write_text(ONE.text(packages_date="2027-01-04"))
+    assert json.loads(path.read_text()) == {**json.loads(ONE.text()), "packages_date": "2027-01-04"}
+    assert "packages_date" not in ONE.text()
+    assert differences(ONE, read_manifest(path)) == ()
+
+
 def test_spdx_names_each_package_once_with_its_address() -> None:
     document = json.loads(spdx(ONE, "image", epoch=0))
     assert (document["spdxVersion"], document["creationInfo"]["created"]) == ("SPDX-2.3", "1970-01-01T00:00:00Z")
