@@ -6,6 +6,8 @@ a release, run this in the root of its source. It leaves out what the records in
     PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python PATH/python_names.py >python-VERSION.txt
 
 With the arguments ``PACKAGE,PACKAGE RECORD...`` it prints the names of those top-level packages that are broken.
+Run that in the release's source too, and delete the lines that it names from the new record. A class has those members
+only after a former name was imported, which the older records test.
 """
 
 from __future__ import annotations
