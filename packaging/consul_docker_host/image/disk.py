@@ -198,13 +198,18 @@ def write_bios(root: Root, layout: Layout, raw: Path) -> None:
         disk.write(image)
 
 
-def convert(raw: Path, target: Path, image_format: ImageFormat) -> None:
-    """Write the disk in the requested format."""
+def convert(raw: Path, target: Path, image_format: ImageFormat, *, is_compressed: bool = False) -> None:
+    """Write the disk in the requested format; ``is_compressed`` applies only to qcow2."""
     if image_format.disk == "raw":
         raw.replace(target)
         return
-    with stage(f"writing {image_format}"):
+    action, options = "writing", []
+    if image_format is ImageFormat.VHD:
         # Azure takes only disks of a fixed size: https://learn.microsoft.com/azure/virtual-machines/linux/create-upload-generic
-        options = ["-o", "subformat=fixed,force_size=on"] if image_format is ImageFormat.VHD else []
+        options = ["-o", "subformat=fixed,force_size=on"]
+    elif is_compressed:
+        # The default method, zlib, is the one that every hypervisor reads.
+        action, options = "compressing", ["-c"]
+    with stage(f"{action} {image_format}"):
         argv = ["qemu-img", "convert", "-O", image_format.disk, *options, str(raw), str(target)]
         run([*WITH_US, *argv], timeout=DISK_SECONDS)
