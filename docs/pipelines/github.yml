@@ -87,7 +87,7 @@ jobs:
           sudo apt-get update -qq
           sudo apt-get install -y -qq debian-archive-keyring dosfstools e2fsprogs fdisk mmdebstrap mtools ovmf qemu-system-x86 qemu-utils
       - run: pipx install "consul-docker-host-builder[image] @ $CDH_SOURCE"
-      - run: sudo "$(command -v cdh)" image --version "$VERSION"
+      - run: sudo "$(command -v cdh)" image --fresh --version "$VERSION"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: image

@@ -56,7 +56,7 @@ disk-image:
     - pipx install "consul-docker-host-builder[image] @ $CDH_SOURCE"
     - if [ -n "$DOCKER_AUTH_CONFIG" ]; then mkdir -p ~/.docker && printenv DOCKER_AUTH_CONFIG >~/.docker/config.json; fi
   script:
-    - cdh image --version "$CI_COMMIT_TAG"
+    - cdh image --fresh --version "$CI_COMMIT_TAG"
   artifacts:
     # The image is larger than GitLab's default limit for artifacts; raise that, or upload the image to your cloud here.
     expire_in: 14 days

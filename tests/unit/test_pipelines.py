@@ -79,6 +79,7 @@ def test_the_version_that_is_built_is_the_one_that_is_tested(name, tag):
     versions = [(task.name.partition(".")[0], task.args["version"].value) for (task,) in parsed]
     assert versions == [("build", tag), ("test", tag), ("image", tag)]
     assert parsed[1][0].args["strict"].value
+    assert parsed[2][0].args["fresh"].value
     assert parsed[1][0].args["junit"].value == "reports"
     assert "reports/TEST-*.xml" in text_of(name)
 

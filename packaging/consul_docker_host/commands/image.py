@@ -3,6 +3,7 @@
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
 from __future__ import annotations
 
+import json as _json
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -44,6 +45,8 @@ def make_image(  # noqa: PLR0913 - one for each option
     json: bool = False,
     files: Repeated = None,
     script: Repeated = None,
+    cached: bool = False,
+    compress: bool = True,
 ) -> None:
     """Build a disk image into dist/images/, and boot-test it.
 
@@ -67,14 +70,27 @@ def make_image(  # noqa: PLR0913 - one for each option
                 hint = "use tcg, which works everywhere, or kvm"
                 raise BuildError(f"--accel {accel}: unknown accelerator", hint=hint)
         with mistakes.collected():
+            if cached:
+                _refuse_with_cached(fresh=fresh, base=options.base)
+        with mistakes.collected():
             request, directories = _read_options(work, options)
         mistakes.errors += of_settings.errors
         mistakes.refuse()
-        order = _Order(request, directories, options.consul, fresh, has_boot_test=proof, is_emulated=accel == "tcg")
+        order = _Order(
+            request,
+            directories,
+            options.consul,
+            fresh,
+            has_boot_test=proof,
+            is_emulated=accel == "tcg",
+            cached=cached,
+            is_compressed=compress,
+        )
 
         def make() -> dict[str, object]:
             made = _make(work, out, order, settings, chosen)
-            return {"version": 1, "settings": settings.summary, "files": [str(path) for path in made]}
+            report = {"version": 1, "settings": settings.summary, "files": [str(path) for path in made]}
+            return {**report, "packages_date": _packages_date(made)}
 
         reporting(make, as_json=json)
 
@@ -88,6 +104,25 @@ class _Order(NamedTuple):
     fresh: bool
     has_boot_test: bool
     is_emulated: bool
+    cached: bool
+    is_compressed: bool
+
+
+def _refuse_with_cached(*, fresh: bool, base: str) -> None:
+    """Raise BuildError for the options that always take packages from the archive."""
+    if fresh:
+        raise BuildError(
+            "--cached: cannot be combined with --fresh, which replaces the cached base", hint="leave one out"
+        )
+    if base:
+        hint = "leave --cached out; without --fresh, the image keeps the versions of its base"
+        raise BuildError("--cached: cannot be combined with --base, for which nothing is cached", hint=hint)
+
+
+def _packages_date(files: Sequence[Path]) -> str | None:
+    """Return the date in the manifest among an image's files."""
+    manifests = (_json.loads(path.read_bytes()) for path in files if path.name.endswith(".manifest.json"))
+    return next((manifest.get("packages_date") for manifest in manifests), None)
 
 
 def _read_options(work: Workspace, options: Image) -> tuple[Request, tuple[Path, ...]]:
@@ -162,7 +197,8 @@ def _make(work: Workspace, out: str, order: _Order, settings: Given, chosen: Set
         # An existing image may also get Consul from its own apt sources, or in a container.
         has_other = chosen.consul.run == "container" or any(each.deb.split()[:1] == ["consul"] for each in further)
         for_base = release if lacks_consul and not has_other else None
-        return image.make_image(work.into(out), filled, place, fresh=order.fresh, consul=for_base, **wanted)
+        wanted |= {"fresh": order.fresh, "cached": order.cached, "is_compressed": order.is_compressed}
+        return image.make_image(work.into(out), filled, place, consul=for_base, **wanted)
 
 
 def _consul_release(work: Workspace, chosen: Settings, architecture: str, folder: Path) -> Path:

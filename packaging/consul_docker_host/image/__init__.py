@@ -16,6 +16,8 @@ from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import say, stage, table
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.image._freshness import recorded_date
+from consul_docker_host.image._updates import Updates
 from consul_docker_host.image.bake import WITH_US, Root, clamp_times, fill_root
 from consul_docker_host.image.boot_test import run_boot_test
 from consul_docker_host.image.bootstrap import base_key, base_of, lay_over
@@ -50,7 +52,7 @@ def open_place(work: Workspace, request: Request, *, has_boot_test: bool, is_emu
             yield Place(scratch=scratch, emulated=emulated)
 
 
-def make_image(
+def make_image(  # noqa: PLR0913 - one for each option
     work: Workspace,
     request: Request,
     place: Place,
@@ -59,12 +61,15 @@ def make_image(
     has_boot_test: bool,
     is_emulated: bool,
     consul: Callable[[], Path] | None = None,
+    cached: bool = False,
+    is_compressed: bool = False,
 ) -> tuple[Path, ...]:
     """Build the image in dist/images/ with the files that describe it, and return the paths, the image first.
 
     Its files appear in dist/images/ only when all are complete and the boot test has passed. ``has_boot_test``:
     it has one; ``is_emulated``: without hardware virtualisation. ``consul`` returns Consul's deb, for an existing image
-    that has no Consul.
+    that has no Consul. ``fresh`` makes the base again, or installs the security updates of an existing image;
+    ``cached`` keeps a base that has updates. ``is_compressed`` counts only for a qcow2.
     """
     scratch, emulated = place.scratch, place.emulated
     begin = time.monotonic()
@@ -72,17 +77,31 @@ def make_image(
     image = scratch / f"{request.stem}.{'raw' if request.format is ImageFormat.GCE else request.format.suffix}"
     if request.base is None:
         with (
-            base_of(request, epoch=epoch, fresh=fresh, emulated=emulated) as base,
+            base_of(request, epoch=epoch, fresh=fresh, emulated=emulated, cached=cached) as base,
             lay_over(base, scratch / "opened") as opened,
         ):
             from_base = time.monotonic()
+            date = recorded_date(base)
             root = replace(opened, emulated=emulated)
             fill_root(work, request, root, epoch=epoch)
-            made = write_image(work, request, root, image, inputs=inputs_of(request), epoch=epoch)
+            inputs = inputs_of(request)
+            made = write_image(work, request, root, image, inputs=inputs, epoch=epoch, is_compressed=is_compressed)
     else:
         disk = copy_disk(request.base, image.with_suffix(".disk"), size=request.size)
         from_base = time.monotonic()
-        made = fill_image(work, request, disk, image, epoch=epoch, emulated=emulated, consul=consul)
+        updates = Updates(request=request, epoch=epoch, is_wanted=fresh)
+        made = fill_image(
+            work,
+            request,
+            disk,
+            image,
+            epoch=epoch,
+            emulated=emulated,
+            consul=consul,
+            updates=updates,
+            is_compressed=is_compressed,
+        )
+        date = updates.date
     written = time.monotonic()
     if has_boot_test and request.format is not ImageFormat.TAR:
         try:
@@ -92,15 +111,24 @@ def make_image(
             raise
     if request.format is ImageFormat.GCE:
         image = pack_disk(image, scratch / f"{request.stem}.{request.format.suffix}", epoch=epoch)
-    targets = place_image(work.dist / "images", image, made, epoch=epoch)
+    targets = place_image(work.dist / "images", image, made, epoch=epoch, packages_date=date)
     for line in table(("made", "size", ""), [(work.shown(path), size_of(path), "") for path in targets]):
         say(line.rstrip())
+    if date:
+        say(f"packages as of {date}")
     say(f"base {from_base - begin:.1f} s, image {written - from_base:.1f} s, content {made.digest[:16]}")
     return targets
 
 
 def write_image(
-    work: Workspace, request: Request, root: Root, image: Path, *, inputs: dict[str, str], epoch: int
+    work: Workspace,
+    request: Request,
+    root: Root,
+    image: Path,
+    *,
+    inputs: dict[str, str],
+    epoch: int,
+    is_compressed: bool = False,
 ) -> Manifest:
     """Write the root in the requested format and return its manifest."""
     if request.format is ImageFormat.TAR:
@@ -115,12 +143,12 @@ def write_image(
     made = hash_tree(root.tree, inputs)
     raw = image.with_suffix(".disk")
     write_disk(request, root, layout, raw, epoch=epoch)
-    convert(raw, image, request.format)
+    convert(raw, image, request.format, is_compressed=is_compressed)
     raw.unlink(missing_ok=True)
     return made
 
 
-def fill_image(
+def fill_image(  # noqa: PLR0913 - one for each option
     work: Workspace,
     request: Request,
     disk: Disk,
@@ -129,12 +157,17 @@ def fill_image(
     epoch: int,
     emulated: tuple[str, ...] = (),
     consul: Callable[[], Path] | None = None,
+    updates: Updates | None = None,
+    is_compressed: bool = False,
 ) -> Manifest:
     """Put the packages into a copy of an existing image's disk and return the manifest of its root."""
-    with open_root(request, disk, image.parent) as root:
+    with open_root(request, disk, image.parent) as opened:
+        root = replace(opened, emulated=emulated)
         if consul and not has_consul(root.tree):
             request = replace(request, debs=(consul(), *request.debs))
-        fill_root(work, request, replace(root, emulated=emulated), epoch=epoch)
+        if updates:
+            updates.install(root)
+        fill_root(work, request, root, epoch=epoch, inspect=updates.count if updates else lambda _: None)
         clamp_times(root.tree, epoch)
         made = hash_tree(root.tree, inputs_of(request))
         if request.format is ImageFormat.TAR:
@@ -142,7 +175,7 @@ def fill_image(
     if request.format is not ImageFormat.TAR:
         with stage("writing the root back"):
             put_back(disk)
-        convert(disk.raw, image, request.format)
+        convert(disk.raw, image, request.format, is_compressed=is_compressed)
     disk.raw.unlink(missing_ok=True)
     return made
 
@@ -196,10 +229,10 @@ def inputs_of(request: Request) -> dict[str, str]:
     }
 
 
-def place_image(folder: Path, image: Path, made: Manifest, *, epoch: int) -> tuple[Path, ...]:
+def place_image(folder: Path, image: Path, made: Manifest, *, epoch: int, packages_date: str = "") -> tuple[Path, ...]:
     """Move the image and the files that describe it into dist/images/, the image last."""
     beside = image.parent
-    (beside / f"{image.name}.manifest.json").write_text(made.text(), encoding="utf-8")
+    (beside / f"{image.name}.manifest.json").write_text(made.text(packages_date=packages_date), encoding="utf-8")
     (beside / f"{image.name}.spdx.json").write_text(spdx(made, image.name, epoch=epoch), encoding="utf-8")
     (beside / f"{image.name}.sha256").write_text(f"{digest_of(image)}  {image.name}\n", encoding="ascii")
     names = names_of(image.name)

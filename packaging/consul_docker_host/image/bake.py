@@ -2,12 +2,13 @@
 
 No step changes this machine: commands run in namespaces of their own, and they end together with this process,
 however it ends, and their mounts with them. No service is started. Only an existing image gets the network, to fetch
-what our packages depend on, and the user's scripts get it.
+its updates and what our packages depend on, and the user's scripts get it.
 """
 
 from __future__ import annotations
 
 import shutil
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -84,10 +85,12 @@ def timeout_factor(request: Request) -> int:
     return 1 if request.architecture == own_architecture() else 4
 
 
-def fill_root(work: Workspace, request: Request, root: Root, *, epoch: int) -> None:
+def fill_root(
+    work: Workspace, request: Request, root: Root, *, epoch: int, inspect: Callable[[Root], None] = lambda _: None
+) -> None:
     """Copy the image's files, our packages and the preloaded images into the root, install them and seal it.
 
-    The user's files and scripts come after the packages.
+    The user's files and scripts come after the packages. ``inspect`` gets the complete root before it is sealed.
     """
     scripts = work.packaging / "images"
     copy_over(scripts / "every", root.tree)
@@ -118,6 +121,7 @@ def fill_root(work: Workspace, request: Request, root: Root, *, epoch: int) -> N
         require_consul(request, version, source=f"--base {request.base}" if request.base else "the image")
     if request.preload:
         order_after_loading(root.tree, (file.path for file in request.files))
+    inspect(root)
     root.step(scripts / "seal.sh", epoch=epoch)
     _warn_of_missing(work, request, root, epoch=epoch)
 

@@ -1,6 +1,7 @@
-"""Create the plain system that images are based on: once, by mmdebstrap, in the user's cache, where it never changes.
+"""Create the plain system that images are based on: by mmdebstrap, in the user's cache.
 
-An image is an overlay on it, so that no file of the base is copied.
+An image is an overlay on it, so that no file of the base is copied. A base never changes: if the archive has updates
+for it, a new one replaces it.
 """
 
 from __future__ import annotations
@@ -14,9 +15,11 @@ from pathlib import Path
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
-from consul_docker_host.core.report import say, stage
+from consul_docker_host.core.report import say, stage, warn
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import cache_folder, content_key
+from consul_docker_host.image import _freshness
+from consul_docker_host.image._apt import counted
 from consul_docker_host.image.bake import ISOLATED, SCRIPTS, Root, clamp_times, timeout_factor
 from consul_docker_host.image.namespace import hold_root
 from consul_docker_host.image.request import Request
@@ -58,30 +61,53 @@ def base_key(request: Request) -> str:
     """Return one key for everything that the plain system depends on."""
     # The hooks count by their content, because their paths depend on the checkout.
     command = [word for word in mmdebstrap_command(request, Path("target")) if str(ANSWERS) not in word]
-    return content_key([*command, ANSWERS.read_bytes(), INITRAMFS.read_bytes()])[:16]
+    sources = [Path(mirror).read_bytes() for mirror in request.mirrors if os.path.isfile(mirror)]  # noqa: PTH113 - a line may be too long for a path
+    return content_key([*command, ANSWERS.read_bytes(), INITRAMFS.read_bytes(), *sources])[:16]
 
 
 @contextlib.contextmanager
-def base_of(request: Request, *, epoch: int, fresh: bool, emulated: tuple[str, ...] = ()) -> Iterator[Path]:
-    """Yield the plain system's directory, created again if ``fresh``; nobody removes it while the block runs.
+def base_of(
+    request: Request, *, epoch: int, fresh: bool, emulated: tuple[str, ...] = (), cached: bool = False
+) -> Iterator[Path]:
+    """Yield the plain system's directory; nobody removes it while the block runs.
 
+    It is created again if ``fresh``, and if the archive has updates for it; with ``cached`` the archive is not asked.
     ``emulated`` are the words that run a command among programs of the system's architecture.
     """
     folder = cache_folder(CACHE)
     tree = folder / f"{request.suite}-{base_key(request)}-{epoch}"
     lock = lock_base(tree, BOOTSTRAP_SECONDS * timeout_factor(request))
     try:
+        lock.acquire(shared=True)
         if fresh or not tree.exists():
             lock.acquire()
+            if cached and not tree.exists():
+                warn("--cached: the cache has no base for this image, so it gets today's packages")
             if fresh or not tree.exists():
                 bootstrap(request, tree, epoch, emulated)
+        elif not cached and _freshness.find_updates(request, tree):
+            lock.acquire()
+            _renew(request, tree, epoch, emulated)
         lock.acquire(shared=True)
         if not tree.exists():
             raise BuildError(f"{tree}: was removed a moment ago", hint="run the command again")
         os.utime(lock.path)
+        _freshness.warn_without_security(request, tree)
         yield tree
     finally:
         lock.release()
+
+
+def _renew(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...]) -> None:
+    """Replace a base that had updates, unless another build has done so while this one waited for the lock."""
+    if updates := _freshness.find_updates(request, tree):
+        say(f"the archive has {counted(updates, 'update')} for the cached base")
+        try:
+            bootstrap(request, tree, epoch, emulated)
+        except BuildError as error:
+            date = _freshness.recorded_date(tree) or "an unknown date"
+            hint = f"try again, or add --cached to build with the packages of {date}, without these updates"
+            raise BuildError(error.message, hint=hint) from error
 
 
 def lock_of(tree: Path) -> Path:
@@ -103,19 +129,23 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
     hint = "mmdebstrap needs the distribution's package archive; --mirror names another one"
     environment = {**network_environment(), **QUICKLY, "SOURCE_DATE_EPOCH": str(epoch)}
     program, *options = mmdebstrap_command(request, beside)
-    argv = [*emulated, *BOOTSTRAP, program, *foreign_options(request), f"--customize-hook={INITRAMFS}", *options]
+    own = (*foreign_options(request), f"--customize-hook={INITRAMFS}", "--skip=cleanup/apt/lists")
+    argv = [*emulated, *BOOTSTRAP, program, *own, *options]
     try:
         clear(beside, former)
-        say(f"making the plain system, once: some minutes, and about {BASE_GIB} GiB in {tree.parent}")
+        say(f"making the plain system: some minutes, and about {BASE_GIB} GiB in {tree.parent}")
         with stage(f"mmdebstrap {request.suite}"):
             run(argv, timeout=BOOTSTRAP_SECONDS * timeout_factor(request), env=environment, hint=hint)
         if emulated:
             run(["sh", str(DEVICES), str(beside)])
+        _freshness.keep_lists(beside, tree)
         clamp_times(beside, epoch)
         run(["sync", "--file-system", str(beside)], timeout=BOOTSTRAP_SECONDS)
+        _freshness.forget_date(tree)
         if tree.exists():
             tree.rename(former)
         beside.rename(tree)
+        _freshness.record_date(tree)
     finally:
         clear(beside, former)
 
@@ -141,6 +171,8 @@ def forget_old(tree: Path) -> None:
         lock = Lock(path)
         if lock.try_acquire():
             clear(*unfinished(old), *([old] if path in complete[: -KEPT + 1] else []))
+            if not old.exists():
+                clear(_freshness.state_of(old))
         lock.release()
 
 

@@ -78,7 +78,8 @@ def extract_root(base: Path, raw: Path, place: Place) -> Path:
 
 def put_back(disk: Disk) -> None:
     """Write the root's file system back into its partition."""
-    run(["e2fsck", "-f", "-p", str(disk.root)], timeout=DISK_SECONDS)
+    # Free blocks still have the packages that apt has downloaded, and those do not compress.
+    run(["e2fsck", "-f", "-p", "-E", "discard", str(disk.root)], timeout=DISK_SECONDS)
     argv = ["qemu-img", "convert", "-n", "-f", "raw", str(disk.root), "--target-image-opts"]
     run([*argv, within(disk.raw, disk.place)], timeout=DISK_SECONDS)
     disk.root.unlink()

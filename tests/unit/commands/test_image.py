@@ -13,7 +13,7 @@ import pytest
 from consul_docker_host.commands import build, image
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.image import Place
+from consul_docker_host.image import Place, hash_tree, place_image
 from consul_docker_host.settings.sources import Given
 from tests.support.release_site import publish, serving
 from tests.unit.kit import copy_checkout
@@ -36,6 +36,8 @@ def _in_a_copy(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
         ({"script": "none.sh"}, "^--script none.sh: no such file"),
         ({"files": "none"}, "^--files none: no such directory"),
         ({"accel": "xen", "proof": False}, "^--accel xen: unknown"),
+        ({"cached": True, "fresh": True}, "^--cached: cannot be combined with --fresh"),
+        ({"cached": True, "base": "none.raw"}, "^--cached: cannot be combined with --base"),
     ],
 )
 def test_a_mistake_comes_before_the_work(options: dict[str, str | bool], fault: str) -> None:
@@ -104,6 +106,26 @@ def test_consul_is_downloaded_for_the_boot_test_or_on_request(
     (((_, request, _), more),) = made
     assert ([deb.name for deb in request.debs], more["consul"] is not None) == (debs, is_for_base)
     assert ("--with consul downloads it" in capsys.readouterr().err) == (len(debs) == 1)
+
+
+@pytest.mark.parametrize(
+    ("options", "date"),
+    [({}, "2024-02-02"), ({"cached": True, "compress": False}, "2024-02-02"), ({"fresh": True}, "")],
+)
+def test_the_flags_reach_the_build_and_its_date_the_report(options, date, tmp_path, monkeypatch, capsys):
+    def make(*_, **given):
+        assert (given["fresh"], given["cached"]) == ("fresh" in options, "cached" in options)
+        assert given["is_compressed"] == ("compress" not in options)
+        (tmp_path / "new").mkdir()
+        (tmp_path / "new/x.raw").touch()
+        return place_image(tmp_path, tmp_path / "new/x.raw", hash_tree(tmp_path, {}), epoch=1, packages_date=date)
+
+    monkeypatch.setattr(image, "build_into", lambda *_, **__: None)
+    monkeypatch.setattr("consul_docker_host.image.request.own_deb", lambda *_: Path("own.deb"))
+    monkeypatch.setattr("consul_docker_host.image.open_place", lambda *_, **__: contextlib.nullcontext())
+    monkeypatch.setattr("consul_docker_host.image.make_image", make)
+    image.make_image(proof=False, json=True, **options)
+    assert json.loads(capsys.readouterr().out)["packages_date"] == (date or None)
 
 
 @pytest.mark.slow

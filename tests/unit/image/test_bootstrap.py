@@ -62,7 +62,7 @@ def test_images_of_one_base_go_side_by_side_and_a_new_base_waits_for_them(
 
 
 def test_a_base_is_made_once_and_again_where_it_is_asked_for_fresh(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     made: list[Path] = []
 
@@ -73,9 +73,10 @@ def test_a_base_is_made_once_and_again_where_it_is_asked_for_fresh(
     monkeypatch.setattr(bootstrap, "bootstrap", make_base)
     monkeypatch.setattr(bootstrap, "cache_folder", lambda _: tmp_path)
     for fresh in (False, False, True):
-        with base_of(REQUEST, epoch=1, fresh=fresh) as tree:
+        with base_of(REQUEST, epoch=1, fresh=fresh, cached=not fresh) as tree:
             assert tree.name.startswith("bookworm-")
     assert len(made) == 2
+    assert capsys.readouterr().err.count("warning: --cached: the cache has no base") == 1
 
 
 def test_a_bootstrap_that_fails_leaves_the_base_before_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -89,6 +89,16 @@ def test_a_copy_grows_with_its_root_and_the_base_does_not(tmp_path: Path) -> Non
 
 
 @pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
+def test_a_file_that_the_build_has_removed_takes_no_space_in_the_disk(tmp_path: Path) -> None:
+    made = copy_disk(disk(tmp_path), tmp_path / "copy", size=64 * MIB)
+    (tmp_path / "download").write_bytes(b"a package" * 10_000)
+    run(["debugfs", "-w", "-f", "-", str(made.root)], stdin=f"write {tmp_path}/download deb\nrm deb\n")
+    assert made.root.read_bytes().count(b"a package") > 9000
+    put_back(made)
+    assert made.raw.read_bytes().count(b"a package") == 0
+
+
+@pytest.mark.needs("fdisk", "e2fsprogs", "qemu-utils")
 def test_a_damaged_root_is_reported(tmp_path: Path) -> None:
     base = disk(tmp_path)
     with base.open("r+b") as file:

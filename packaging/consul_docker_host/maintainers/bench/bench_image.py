@@ -1,4 +1,7 @@
-"""Benchmark an image from a fresh base and one from the cached base, compared with bare mmdebstrap in one run."""
+"""Benchmark an image from a fresh base and one from the cached base, compared with bare mmdebstrap in one run.
+
+Both are raw disks. The compression of a qcow2 is timed apart, because mmdebstrap has no such step.
+"""
 
 from __future__ import annotations
 
@@ -15,16 +18,18 @@ from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image.bootstrap import BOOTSTRAP_SECONDS, mmdebstrap_command
+from consul_docker_host.image.disk import convert
 from consul_docker_host.image.machine import check_machine
-from consul_docker_host.image.request import read_request, with_packages
+from consul_docker_host.image.request import ImageFormat, read_request, with_packages
 from consul_docker_host.maintainers.bench.bench_build import Ratio, bars, copy_project, measure
 from consul_docker_host.maintainers.docs.figures import Measured
 
 GOAL = 1.0
+_COMPRESSION = "compression of a qcow2"
 
 
 def image(work: Workspace, *, suite: str, given: str, rounds: int) -> tuple[Measured, ...]:
-    """Time the three commands ``rounds`` times in turn, without the boot test, and return medians and ratios."""
+    """Time the jobs ``rounds`` times in turn, without the boot test, and return medians and ratios."""
     options: dict[str, Any] = {"suite": suite, "format_name": "raw", "size": "", "given": given, "mirror": ""}
     # `inv image` makes a package of a program; the comparison leaves this step out.
     request = with_packages(work, read_request(work, **options, preload=[], is_bios=False), lambda program: program)
@@ -38,13 +43,14 @@ def image(work: Workspace, *, suite: str, given: str, rounds: int) -> tuple[Meas
         jobs: dict[str, Callable[[], float]] = {
             "image, fresh base": lambda: bake_image(copy, [*wanted, "--fresh"]),
             "image, cached base": lambda: bake_image(copy, wanted),
+            _COMPRESSION: lambda: _compress(copy / "dist" / "images"),
             "bare mmdebstrap": lambda: bare(mmdebstrap_command(request, target), target),
         }
         # Whoever came first would otherwise wait for a mirror or proxy that the others find warm.
         with stage("warming up"):
             bare(mmdebstrap_command(request, target), target)
         medians = measure(jobs, rounds, is_warm=True)
-    *own, (peer, alone) = medians.items()
+    *own, (peer, alone) = (job for job in medians.items() if job[0] != _COMPRESSION)
     ratios = (Ratio(label=f"{label} / {peer}", value=seconds / alone, goal=GOAL) for label, seconds in own)
     return *bars("Seconds for a Debian system", medians), *(ratio.figure() for ratio in ratios)
 
@@ -55,6 +61,15 @@ def bare(command: Sequence[str], target: Path) -> float:
     os.sync()
     begin = time.perf_counter()
     run(command, timeout=BOOTSTRAP_SECONDS, env=network_environment())
+    return time.perf_counter() - begin
+
+
+def _compress(images: Path) -> float:
+    """Write the raw disk of the job before as a compressed qcow2, and return the seconds."""
+    (raw,) = images.glob("*.raw")
+    os.sync()
+    begin = time.perf_counter()
+    convert(raw, raw.with_suffix(".qcow2"), ImageFormat.QCOW2, is_compressed=True)
     return time.perf_counter() - begin
 
 
