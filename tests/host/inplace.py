@@ -27,7 +27,10 @@ mkdir -p /run/systemd/system
 : >/run/systemd/system/systemd-resolved.service
 ip link set lo up
 shift
-exec "$@"
+# With another first process this would be a chroot.
+printf systemd >/proc/self/comm
+"$@"
+exit
 """
 
 

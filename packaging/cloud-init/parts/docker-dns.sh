@@ -1,7 +1,8 @@
 # shellcheck shell=sh disable=SC2154
 # Gives the containers of a Docker that programs.sh has installed our DNS, if the settings agree.
 if [ -e "$new" ]; then
-    if consul-docker-host docker-dns new; then
+    # In a chroot, Docker's socket is that of the build machine.
+    if consul-docker-host docker-dns new && ! export -p | grep -q ' SYSTEMD_OFFLINE='; then
         if [ "$(docker ps -q)" ]; then
             echo "containers get Consul's names after: systemctl restart docker"
         else

@@ -4,6 +4,7 @@
 keys=$CONSUL_KEYS
 # A file, so that a run which is repeated after a failure still knows it.
 new=/run/consul-docker-host.new-docker
+! export -p | grep -q ' SYSTEMD_OFFLINE=' || new=/var/lib/consul-docker-host.new-docker
 has docker || : >$new
 if [ "$format" = deb ]; then
     url=$CONSUL_DEB_URL

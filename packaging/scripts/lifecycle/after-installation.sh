@@ -31,6 +31,8 @@ extend_policy() {
     former="$root/var/lib/consul-docker-host/policy.cil"
     [ -e "$root/etc/selinux/config" ] && command -v semodule >/dev/null || return 0
     set -- ${root:+-n -p "$root"}
+    # Without -n the kernel of the build machine would get the policy of the image.
+    ! is_chroot || set -- -n
     if cmp -s "$module" "$former" &&
         semodule "$@" -l 2>/dev/null | grep -q '^consul-docker-host'; then
         return 0
@@ -38,8 +40,9 @@ extend_policy() {
     if reason=$(semodule "$@" -i "$module" 2>&1); then
         mkdir -p "${former%/*}"
         cp "$module" "$former"
-        [ -n "$root" ] || restorecon -R /usr/lib/consul-docker-host /run/consul-docker-host \
-            /usr/lib/systemd/system-generators/consul-docker-host 2>/dev/null || true
+        set -- /usr/lib/consul-docker-host /usr/lib/systemd/system-generators/consul-docker-host
+        is_chroot || set -- "$@" /run/consul-docker-host
+        [ -n "$root" ] || restorecon -R "$@" 2>/dev/null || true
     else
         echo "consul-docker-host: SELinux blocks this package while it enforces its policy, which" \
             "could not be extended: $(printf '%s\n' "$reason" | tail -n 1); to try again:" \

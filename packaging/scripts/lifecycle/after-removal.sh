@@ -24,6 +24,7 @@ loopback_server=$(cat "$root/var/lib/consul-docker-host/loopback-server" 2>/dev/
 # forget_run: remove our directory in /run, repeatedly, because a running start of Consul or dnsmasq
 # still uses our scripts and may write there
 forget_run() {
+    ! is_chroot || return 0
     for pause in 0.1 0.2 0.4 0.8 0; do
         ! rm -rf "$root/run/consul-docker-host" 2>/dev/null || break
         sleep "$pause"
@@ -34,7 +35,9 @@ forget_run() {
 forget_policy() {
     former="$root/var/lib/consul-docker-host/policy.cil"
     [ -e "$former" ] || return 0
-    semodule ${root:+-n -p "$root"} -r consul-docker-host >/dev/null 2>&1 || true
+    set -- ${root:+-n -p "$root"}
+    ! is_chroot || set -- -n
+    semodule "$@" -r consul-docker-host >/dev/null 2>&1 || true
     rm -f "$former"
 }
 

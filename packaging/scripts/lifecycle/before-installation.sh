@@ -6,7 +6,7 @@
 # refuse_used_address: end the installation if something else on this host uses the address. Nothing
 # of this package works without it, and with it on two places the host may lose its network.
 refuse_used_address() {
-    [ -z "$root" ] && [ -d /run/systemd/system ] || return 0
+    is_running_system || return 0
     user=$(user_of_address)
     [ -n "$user" ] || return 0
     echo "consul-docker-host: is not installed, because this host already uses $ADDRESS: $user." \
@@ -48,7 +48,7 @@ is_standalone() { [ -d "$root/etc/consul-standalone" ]; }
 # has_other_agent: another unit than consul.service, a supervisor or root runs an agent. One in a
 # container that has its own network is not of this host, unless the port of its API is published.
 has_other_agent() {
-    [ -z "$root" ] && [ -d /run/systemd/system ] || return 1
+    is_running_system || return 1
     # grep also fails if one of the processes has ended meanwhile.
     files=$(grep -lsx consul /proc/[0-9]*/comm) || [ -n "$files" ] || return 1
     for file in $files; do
@@ -117,7 +117,7 @@ note_existing_consul() {
 # site's name servers answer them. They continue to do so until the new agent has joined: see
 # consul/rendering/upstream_fallback.py.
 note_site_names() {
-    [ -z "$root" ] && [ -d /run/systemd/system ] || return 0
+    is_running_system || return 0
     # The last dot keeps a search domain that answers every name from answering this one.
     timeout 3 getent ahostsv4 consul.service.consul. >/dev/null 2>&1 || return 0
     mkdir -p /var/lib/consul-docker-host
@@ -127,7 +127,7 @@ note_site_names() {
 # note_closed_api: leave a mark if Consul's API answers at the loopback address alone. No container
 # reaches it, and without the administrator's decision none does by our address (access.py).
 note_closed_api() {
-    [ -z "$root" ] || return 0
+    [ -z "$root" ] && ! is_chroot || return 0
     listening=$(api_listeners)
     others=$(printf '%s\n' "$listening" | grep -vxE \
         '[0-9A-F]{6}7F:213[45]|0{24}01000000:213[45]') || :
@@ -138,7 +138,7 @@ note_closed_api() {
 # note_other_registrar: leave a mark if another program registers this host's containers, which
 # keeps our Registrator off: see registrars.sh
 note_other_registrar() {
-    [ -z "$root" ] && [ -d /run/systemd/system ] || return 0
+    is_running_system || return 0
     set -- registrator nomad
     [ ! -e /etc/systemd/system/consul-standalone-registrator.service ] || shift
     other=$(other_registrar "$@")
@@ -156,6 +156,7 @@ follow_former_registrar() {
     unit=consul-docker-host-registrator.service
     echo "consul-docker-host: registrator.service is now $unit; use that name in scripts and units"
     for directory in "$root/etc/systemd/system" "$root/run/systemd/system"; do
+        [ "$directory" != /run/systemd/system ] || ! is_chroot || continue
         former=$directory/registrator.service
         if [ "$(readlink "$former")" = /dev/null ]; then
             [ -L "$directory/$unit" ] || [ -e "$directory/$unit" ] ||
@@ -172,7 +173,7 @@ follow_former_registrar() {
 
 is_existing_consul() {
     command -v systemctl >/dev/null || return 1
-    if [ -z "$root" ] && [ -d /run/systemd/system ]; then
+    if is_running_system; then
         case $(systemctl is-active consul.service 2>/dev/null) in
             # One that is stopping may be that of a removal of this package a moment ago.
             active | activating | reloading) return 0 ;;
@@ -203,7 +204,7 @@ data_directories() {
 # is_dnsmasq_serving: dnsmasq runs, or will after the next boot. One that has never started, because
 # another program has the port, has served nobody.
 is_dnsmasq_serving() {
-    if [ -z "$root" ] && [ -d /run/systemd/system ]; then
+    if is_running_system; then
         state=$(systemctl show -p ActiveState -p ActiveEnterTimestampMonotonic dnsmasq.service \
             2>/dev/null) || state=
         case $state in

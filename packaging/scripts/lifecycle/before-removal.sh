@@ -4,8 +4,6 @@
 # host itself.
 # shellcheck disable=SC2154 # each script sets it
 
-is_running_system() { [ -z "$root" ] && [ -d /run/systemd/system ]; }
-
 # give_consul_back: let a Consul that ran before the package run without our directories
 give_consul_back() {
     [ -e /var/lib/consul-docker-host/living-consul ] || return 0

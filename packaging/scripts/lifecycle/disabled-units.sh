@@ -5,7 +5,7 @@
 
 # stop_disabled_units: the builder sets the symlinks in the directories NAME.target.wants
 stop_disabled_units() {
-    [ -z "$root" ] && [ -d /run/systemd/system ] || return 0
+    is_running_system || return 0
     needed_by=WantedBy,RequiredBy,BoundBy,UpheldBy,TriggeredBy
     for link in $ENABLING; do
         [ ! -L "$link" ] || continue

@@ -49,7 +49,7 @@ keep_edited_file() {
 # note_former_version: leave what the last script compares with the new version
 note_former_version() {
     note=/run/consul-docker-host/defaults.former
-    [ -z "$root" ] && [ -d "${note%/*}" ] || return 0
+    is_running_system && [ -d "${note%/*}" ] || return 0
     [ -e $note ] || cp /usr/lib/consul-docker-host/defaults $note 2>/dev/null || :
     note_former_overlay
 }

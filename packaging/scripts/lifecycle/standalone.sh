@@ -9,7 +9,7 @@ replace_standalone() {
     former="$root/etc/consul-standalone"
     [ -d "$former" ] || return 0
     adopt_host_keys "$former/host-keys" "$root/etc/default/consul-docker-host"
-    if [ -z "$root" ] && [ -d /run/systemd/system ]; then
+    if is_running_system; then
         for unit in consul-standalone-resolver.path consul-standalone-registrator.service \
             consul.service dnsmasq.service consul-standalone.service; do
             systemctl stop $unit 2>/dev/null || :
@@ -24,7 +24,8 @@ replace_standalone() {
         find "$root/etc/$directory" ! -type d -name '*consul-standalone*' -delete 2>/dev/null || :
     done
     rm -f "$root/etc/systemd/system/multi-user.target.wants/consul.service"
-    rm -rf "$root/run/consul-standalone" "$former.old"
+    is_chroot || rm -rf "$root/run/consul-standalone"
+    rm -rf "$former.old"
     [ ! -f "$former/sums" ] || prefer_packaged <"$former/sums"
     mv "$former" "$former.old"
     echo 'consul-docker-host: replaces the standalone setup; /etc/consul-standalone.old is not read'

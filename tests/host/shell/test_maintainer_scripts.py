@@ -18,6 +18,7 @@ from tests.unit.kit import fake_program, path_with
 pytestmark = pytest.mark.needs("root")
 
 SCRIPTS = ROOT / "packaging/scripts"
+CHROOT = ROOT / "files/usr/lib/consul-docker-host/shell/chroot.sh"
 FILE = "etc/consul.d/service.json"
 BEFORE = "var/lib/consul-docker-host/before"
 CONSUL = 4242
@@ -46,7 +47,7 @@ def root(tmp_path: Path) -> Path:
 
 def call(root: Path, script: str, name: str, *more: str) -> Result:
     """Call a function of a script for the root, with the attacker's programs first on PATH."""
-    functions = function("lifecycle/overlay-has.sh", "overlay_has")
+    functions = f". {CHROOT}\n" + function("lifecycle/overlay-has.sh", "overlay_has")
     functions += function(script, *more, name.split(maxsplit=1)[0])
     lines = f"{functions}\nstate=$root/var/lib/consul-docker-host\n{name}"
     environment = {"PATH": path_with(root.parent / "bin"), "root": str(root)}
@@ -225,7 +226,7 @@ def test_a_repeated_removal_still_disables_a_dnsmasq_in_another_name_servers_way
     fake_program(root.parent / "bin", "systemctl", f'echo "$*" >>{root}/calls')
     environment = {"PATH": path_with(root.parent / "bin"), "root": str(root)}
     for steps in ("remove_leftovers", "remove_leftovers; stop_dnsmasq remedy"):
-        run(["sh", "-euc", f". {SCRIPTS}/lifecycle/after-removal.sh; {steps}"], env=environment)
+        run(["sh", "-euc", f". {CHROOT}; . {SCRIPTS}/lifecycle/after-removal.sh; {steps}"], env=environment)
     assert (root / "calls").read_text().splitlines()[-1] == "disable --now dnsmasq.service"
 
 

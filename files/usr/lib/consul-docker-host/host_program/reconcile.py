@@ -69,6 +69,7 @@ class Reconciliation:
         self._is_updating = bool(updating)
         self._yielded: list[Change] = []
         self._is_booted = not host.root and systemd.is_booted(host)
+        self._is_image = not host.root and not self._is_booted and mode is not Mode.RENDER
 
     @property
     def problems(self) -> list[str]:
@@ -84,14 +85,19 @@ class Reconciliation:
     def changes(self) -> Iterator[Change]:
         """Yield the changes in their order."""
         queries.forget()
-        for change in queries.if_answered(self._configure()):
+        for change in queries.if_answered(self._configure_image() if self._is_image else self._configure()):
             # No unit depends on the guard's rules.
             if change.subject != firewall_plan.SUBJECT:
                 self._yielded.append(change)
             yield _quietly(change) if self.mode is Mode.PACKAGE and change.subject != "consul" else change
 
+    def _configure_image(self) -> Iterator[Change]:
+        """Write only what lasts. The files of Consul and dnsmasq would have the build machine's name and servers."""
+        yield from shell.save(self.host)
+        yield from self._change_system_files()
+
     def _configure(self) -> Iterator[Change]:
-        """Write the files; this also works in a chroot."""
+        """Write the files, and activate them on a running host."""
         with self._locked(state.CONSUL_LOCK):
             consul = self._consul = consul_render.plan(self.host, mode="render" if self.mode is Mode.RENDER else "now")
             yield from consul.changes
@@ -112,11 +118,14 @@ class Reconciliation:
             and not process_table.other_registrars(self.host)
         ):
             yield from changes.remove(self.host, "registrator", state.OTHER_REGISTRAR)
+        yield from self._change_system_files()
+        if self._is_booted:
+            yield from self._activate(dnsmasq)
+
+    def _change_system_files(self) -> Iterator[Change]:
         if self.host.built_in.environment and not scripts.ask(self.host, "environment", "check", seconds=30).is_ok:
             yield self._script("environment", "update /etc/environment", "environment", "apply")
         yield from docker_dns.changes(self.host)
-        if self._is_booted:
-            yield from self._activate(dnsmasq)
 
     def _activate(self, dnsmasq: dns_plan.DnsmasqPlan) -> Iterator[Change]:
         """Bring the running system in line with the files."""

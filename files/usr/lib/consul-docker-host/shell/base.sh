@@ -18,6 +18,7 @@ umask 022
 
 # shellcheck source=/dev/null
 . "$LIB/defaults"
+. "$LIB/shell/chroot.sh"
 . "$LIB/shell/python.sh"
 
 # The administrator has an interface of the usual name ("link place").
@@ -31,7 +32,7 @@ LINK=$INTERFACE
 say() { printf '%s\n' "$*"; }
 warn() { printf '%s\n' "$*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
-is_systemd() { [ -z "$ROOT" ] && [ -d /run/systemd/system ] && have systemctl; }
+is_systemd() { [ -z "$ROOT" ] && is_running_system && have systemctl; }
 is_active() { is_systemd && systemctl --quiet is-active "$1" 2>/dev/null; }
 
 # run_on_regular_files COMMAND FILE...: skip pipes, devices and files above 16 MB, which others may

@@ -10,6 +10,7 @@ from host_program.consul.restarting.restart import wait_until_ready
 from host_program.reconcile import Mode, Reconciliation
 from host_program.settings import Host
 from host_program.system import changes
+from host_program.system._chroot import is_chroot
 from host_program.system.output import PROGRAM, report, warn
 from host_program.system.process import timeout_factor
 
@@ -22,6 +23,9 @@ _ONLY_APPLICATIONS = "CONSUL_DOCKER_HOST_ONLY_APPLICATIONS"
 
 def main(host: Host, arguments: list[str]) -> int:
     """Apply the settings; return 0, or REPORTED if a setting is wrong or a change has failed."""
+    if arguments == [Mode.RENDER.value] and is_chroot(host.root):
+        warn("apply --render writes below /run, which is no part of an image; in a chroot, leave out --render")
+        return changes.REPORTED
     is_upgrade = arguments == ["--upgrade"]
     reconciliation = Reconciliation(
         host,

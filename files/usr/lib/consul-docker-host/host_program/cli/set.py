@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import difflib
 import os
 import re
@@ -15,6 +16,7 @@ from host_program.settings import FILE, LIBRARY, Host
 from host_program.settings.edit import edit
 from host_program.settings.parser import decode, format_line, parse_line, split_lines
 from host_program.settings.values import shown
+from host_program.system._chroot import is_chroot
 from host_program.system.files import locked, read_bytes, replace_file
 from host_program.system.output import PROGRAM, Failure, warn
 
@@ -51,7 +53,7 @@ def _run(host: Host, arguments: list[str], command: str, parse: Callable[[Host, 
     _refuse(mistakes)
     if not host.root and os.geteuid():
         raise Failure(f"{command} needs root")
-    with locked(host.path(state.SETTINGS_LOCK)):
+    with contextlib.nullcontext() if is_chroot(host.root) else locked(host.path(state.SETTINGS_LOCK)):
         try:
             _write(host, changes, checks_files=NO_APPLY not in arguments)
         except ValueError as error:

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from host_program import state
 from host_program.settings import Host, load_host, membership
 from host_program.settings.membership import DIRECTORY
+from host_program.system._chroot import is_chroot
 from host_program.system.files import read_bytes, write_private
 from host_program.system.output import Failure, warn
 
@@ -31,6 +32,10 @@ def require_root(host: Host, command: str) -> None:
 def exclusive(host: Host, command: str) -> Iterator[Host]:
     """Wait until no other command changes the membership, and give the host as it is then; this needs root."""
     require_root(host, command)
+    # In a chroot the lock may be that of the build machine.
+    if is_chroot(host.root):
+        yield host
+        return
     os.makedirs(host.path(state.RUN), exist_ok=True)
     with open(os.open(host.path(state.CLUSTER_LOCK), os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600), "wb") as lock:
         notice = threading.Timer(_QUIET_SECONDS, warn, [f"{command} {_WAITS}"])

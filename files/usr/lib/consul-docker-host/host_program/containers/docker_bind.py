@@ -13,6 +13,7 @@ from host_program.consul import advertise, api, missing
 from host_program.containers import docker_dns
 from host_program.settings import SET, Host, is_ipv4
 from host_program.system import docker, json_files
+from host_program.system._chroot import is_chroot
 from host_program.system.files import replace_file
 from host_program.system.output import PROGRAM, Failure, say, shorten, warn
 from host_program.system.process import run
@@ -66,6 +67,8 @@ def _effect(host: Host) -> str:
 
 
 def _turn_on(host: Host) -> str:
+    if is_chroot(host.root):
+        raise Failure(f"an image would get the address of its build machine; run this at its first boot: {ON}")
     file, settings = docker_dns.find_file(host), _read(host)
     wanted = advertise.required(host) or api.ask(host, "agent/self").text("Member", "Addr")
     if not is_ipv4(wanted):

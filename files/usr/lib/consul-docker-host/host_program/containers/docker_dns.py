@@ -19,6 +19,7 @@ from host_program.consul import missing
 from host_program.firewall.trace.result import Blocked
 from host_program.settings import Host
 from host_program.system import docker, json_files, systemd
+from host_program.system._chroot import is_chroot
 from host_program.system.changes import Change
 from host_program.system.files import read_bytes, read_text, replace_file
 from host_program.system.output import PROGRAM, Failure, clean, say, warn
@@ -143,7 +144,7 @@ def status(host: Host) -> bool:
 def require_port(host: Host) -> None:
     """Raise Failure unless dnsmasq answers containers at the port that they ask."""
     port = re.search("^port (.+)", state.DNSMASQ_BLOCKERS.read(host), re.MULTILINE)
-    if port:
+    if port and not is_chroot(host.root):
         raise Failure(f"dnsmasq does not answer containers at port 53: {port[1]}; remove that line first")
 
 
@@ -166,8 +167,7 @@ def turn_on(host: Host) -> str:
         raise Failure(
             "dockerd gets --dns on its command line and would not start with the key as well; remove the option first"
         )
-    stopped = _blocked(host)
-    if stopped.reason:
+    if not is_chroot(host.root) and (stopped := _blocked(host)).reason:
         warn(f"containers would get no answer: {stopped.reason}; before Docker restarts: {stopped.remedy}")
     os.makedirs(host.path(state.STATE), exist_ok=True)
     try:

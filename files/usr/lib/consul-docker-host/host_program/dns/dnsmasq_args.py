@@ -17,6 +17,7 @@ from host_program.dns.dnsmasq_conf import ARGUMENTS, OUR_FILE, VARIABLE, Config,
 from host_program.dns.options import OPTIONS
 from host_program.dns.port53 import LOOPBACK, STUBS, Port53
 from host_program.settings import LIBRARY, Host
+from host_program.system._chroot import is_chroot
 from host_program.system.files import read_text
 from host_program.system.process import run
 
@@ -86,7 +87,7 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
         own_files=[resolv_conf.servers(read_text(host.path(file))) for file in own_files],
         unread_lines="" if OUR_FILE in config.files else read_text(host.path(ours)),
         was_everywhere=state.DNSMASQ_EVERYWHERE.exists(host),
-        is_confined="dnsmasq (enforce)" in profiles,
+        is_confined="dnsmasq (enforce)" in profiles and not is_chroot(host.root),
         accepts_mapped=accepts_retry or (may_test and run(*test, seconds=30).is_ok),
         has_ipv6=f"{1:032} " in read_text("/proc/net/if_inet6"),
         uses_site_servers=state.UPSTREAM_FALLBACK.exists(host),

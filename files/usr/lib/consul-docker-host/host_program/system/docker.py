@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from host_program.system import http
+from host_program.system._chroot import is_chroot
 from host_program.system.files import Prefixed
 from host_program.system.output import clean
 from host_program.system.process import TIMED_OUT, have, run
@@ -25,7 +26,7 @@ NO_CONTAINER = "no such container"
 
 def may_ask() -> bool:
     """Return whether Docker can be asked without starting it against its administrator's will."""
-    if not have("docker"):
+    if not have("docker") or is_chroot():
         return False
     states = show(DOCKER, SNAP_DOCKER)
     unit = choose_unit(states)

@@ -7,6 +7,7 @@ import os
 import time
 from typing import NamedTuple
 
+from host_program.system._chroot import is_chroot
 from host_program.system.files import Prefixed
 from host_program.system.process import TIMED_OUT, Done, have, run
 from host_program.system.queries import ask
@@ -117,7 +118,7 @@ class Unit(NamedTuple):
 
 def is_booted(host: Prefixed) -> bool:
     """Return whether systemd runs this host, which is not so in a chroot or an image under construction."""
-    return os.path.isdir(host.path("/run/systemd/system")) and have("systemctl")
+    return os.path.isdir(host.path("/run/systemd/system")) and have("systemctl") and not is_chroot(host.root)
 
 
 def is_up(name: str) -> bool:

@@ -12,6 +12,7 @@ import re
 import stat
 from typing import NamedTuple
 
+from host_program.system._chroot import is_chroot
 from host_program.system.files import Prefixed, matching, read_text
 
 # In the order of precedence: https://www.freedesktop.org/software/systemd/man/latest/systemd.unit.html
@@ -79,7 +80,7 @@ class UnitFile(NamedTuple):
 
 def load(host: Prefixed, name: str, *, with_ours: bool = False) -> UnitFile | None:
     """Read a unit and its drop-ins, without those of this package unless ``with_ours``; None if there is no unit."""
-    places = (f"{directory}/{each}" for each in _with_template(name) for directory in DIRECTORIES)
+    places = (f"{directory}/{each}" for each in _with_template(name) for directory in _directories(host))
     path = next((place for place in places if os.path.lexists(host.path(place))), "")
     if not path:
         return None
@@ -94,7 +95,7 @@ def load(host: Prefixed, name: str, *, with_ours: bool = False) -> UnitFile | No
 
 def names(host: Prefixed) -> list[str]:
     """Return the names of all service units that have a file, without duplicates."""
-    paths = matching(host, *(f"{directory}/*.service" for directory in DIRECTORIES))
+    paths = matching(host, *(f"{directory}/*.service" for directory in _directories(host)))
     return sorted({os.path.basename(path) for path in paths})
 
 
@@ -225,7 +226,7 @@ def _drop_ins(host: Prefixed, name: str) -> list[str]:
     """Return the drop-ins in the order in which they apply; of the same name the one of the first directory counts."""
     chosen: dict[str, str] = {}
     for each in (*_with_template(name), "service"):
-        for path in matching(host, *(f"{directory}/{glob.escape(each)}.d/*.conf" for directory in DIRECTORIES)):
+        for path in matching(host, *(f"{directory}/{glob.escape(each)}.d/*.conf" for directory in _directories(host))):
             chosen.setdefault(os.path.basename(path), path)
     return [chosen[base] for base in sorted(chosen) if not _is_mask(host.path(chosen[base]))]
 
@@ -250,3 +251,8 @@ def _parse(host: Prefixed, path: str) -> list[Entry]:
             if has_value:
                 entries.append(Entry(section, key.strip(), value.strip(), path, start))
     return entries
+
+
+def _directories(host: Prefixed) -> tuple[str, ...]:
+    """Return the directories of units; in a chroot, those in /run are the build machine's."""
+    return tuple(each for each in DIRECTORIES if not (each.startswith("/run/") and is_chroot(host.root)))
