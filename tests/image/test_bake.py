@@ -57,7 +57,7 @@ def test_the_image_has_all_four_and_its_own_documents(made: Made, suite: str) ->
     packages = {name.partition(":")[0] for name in made.manifest.packages}
     assert {"consul-docker-host", "consul", "docker.io", "dnsmasq", "cloud-init"} <= packages
     listed = json.loads(made.image.with_name(f"{made.image.name}.spdx.json").read_text())["packages"]
-    assert {each["name"] for each in listed} == packages
+    assert {each["name"] for each in listed if "sourceInfo" in each} == packages
     digest, name = made.image.with_name(made.image.name + ".sha256").read_text().split()
     assert run(["sha256sum", str(made.image)]).stdout.split()[0] == digest
     assert (name, suite in name) == (made.image.name, True)

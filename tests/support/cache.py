@@ -86,6 +86,7 @@ def sections() -> dict[str, dict[str, Any]]:
         **{program.name: {"current": [program.cached_name()], "is_all": True} for program in conda.PROGRAMS},
         oldest_python.NAME: {"current": [oldest_python.cached_name()], "is_all": True},
         promtool.NAME: {"current": [promtool.cached_name()], "is_all": True},
+        "bolt-writer": {"current": [source_key("bolt-writer")], "is_all": True},
         "cloud-init": {"current": ["library"], "is_all": True},
         "docker": {"current": [docker_release.folder_name()], "is_all": True},
         "ignition-source": {"current": [source_key("ignition-source")], "is_all": True},

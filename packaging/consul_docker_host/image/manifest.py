@@ -11,7 +11,7 @@ import json
 import os
 import stat
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -19,8 +19,10 @@ from packageurl import PackageURL
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
-from consul_docker_host.core.spdx import DOCUMENT, document, package_reference
+from consul_docker_host.core.spdx import document
 from consul_docker_host.core.workspace import content_key
+from consul_docker_host.image._inventory import Inventory, Package, read_inventory
+from consul_docker_host.image._sbom import describe
 
 VERSION = 1
 ZEROS = memoryview(bytes(1 << 20))
@@ -34,6 +36,8 @@ class Manifest:
     inputs: Mapping[str, str]
     packages: Mapping[str, str]
     files: Mapping[str, str]
+    # What only the SPDX document needs. A manifest has it if it was read from a root.
+    _inventory: Inventory | None = field(default=None, compare=False, repr=False)
 
     @property
     def digest(self) -> str:
@@ -50,7 +54,8 @@ class Manifest:
 
 def read_tree(tree: Path, inputs: Mapping[str, str]) -> Manifest:
     """Return the manifest of a root."""
-    return Manifest(inputs=inputs, packages=read_packages(tree), files=dict(sorted(lines_of(tree))))
+    packages, files = read_packages(tree), dict(sorted(lines_of(tree)))
+    return Manifest(inputs=inputs, packages=packages, files=files, _inventory=read_inventory(tree, inputs))
 
 
 def read_packages(tree: Path) -> dict[str, str]:
@@ -143,26 +148,27 @@ def differences(old: Manifest, new: Manifest) -> tuple[str, ...]:
 
 
 def spdx(manifest: Manifest, name: str, *, epoch: int) -> str:
-    """Return the packages as an SPDX 2.3 document (https://spdx.github.io/spdx-spec/v2.3/)."""
-    packages: list[dict[str, Any]] = [
-        {
-            "SPDXID": f"SPDXRef-Package-{number}",
-            "name": key.partition(":")[0],
-            "versionInfo": line.split()[0],
-            "downloadLocation": "NOASSERTION",
-            "filesAnalyzed": False,
-            "externalRefs": [package_reference(purl(key.partition(":")[0], *line.split()))],
-        }
-        for number, (key, line) in enumerate(manifest.packages.items(), 1)
-    ]
+    """Return the content as an SPDX 2.3 document (https://spdx.github.io/spdx-spec/v2.3/).
+
+    Scanners need the manifest of `read_tree`: any other one knows only the names and versions of the packages.
+    """
+    elements = describe(manifest._inventory or _listed_in(manifest))
     made = document(
         name,
         namespace=f"https://consul-docker-host.example/images/{name}-{manifest.digest}",
         epoch=epoch,
-        packages=packages,
-        relations=((DOCUMENT, "DESCRIBES", item["SPDXID"]) for item in packages),
+        packages=elements.packages,
+        relations=elements.relations,
     )
     return json.dumps(made, indent=1) + "\n"
+
+
+def _listed_in(manifest: Manifest) -> Inventory:
+    packages = []
+    for key, line in manifest.packages.items():
+        version, architecture = line.split()
+        packages.append(Package(name=key.partition(":")[0], version=version, architecture=architecture))
+    return Inventory(packages=tuple(packages))
 
 
 def purl(name: str, version: str, architecture: str) -> str:

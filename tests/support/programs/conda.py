@@ -85,6 +85,11 @@ COREDNS = Program(
     sha256="c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e",
     version_argument="-version",
 )
+GRYPE = Program(
+    name="grype",
+    version="0.110.0",
+    sha256="6901a174c51b9d07c17612e4c6ceea8e58dc56edbe429b895bc8be25d89f3af8",
+)
 # The last series with an open-source licence, and of the age of the tested Consul.
 NOMAD = Program(
     name="nomad",
@@ -115,10 +120,16 @@ TRAEFIK = Program(
     version="3.7.1",
     sha256="3b807f754028a8c3df7e3f3abc88c441b33dc6d85601ec14faaca91b106a448a",
 )
+TRIVY = Program(
+    name="trivy",
+    version="0.70.0",
+    sha256="acf961f1989a99cb4e07d57210b49812160836ba43fb3f89be629f6723ffdb1e",
+    version_argument="--help",
+)
 VAULT = Program(
     name="vault",
     version="2.0.1",
     sha256="c76ca68dffd0ef1a685e5261e1e4ab9b40afc7e45ddc599b39cd65eddaef3f95",
     is_hashicorps=True,
 )
-PROGRAMS = (COMPOSE, COREDNS, NOMAD, PACKER, PROMETHEUS, TERRAFORM, TRAEFIK, VAULT)
+PROGRAMS = (COMPOSE, COREDNS, GRYPE, NOMAD, PACKER, PROMETHEUS, TERRAFORM, TRAEFIK, TRIVY, VAULT)

@@ -10,13 +10,34 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.image.manifest import Manifest, differences, digest_of, lines_of, read_manifest, spdx
+from consul_docker_host.image.manifest import Manifest, differences, digest_of, lines_of, read_manifest, read_tree, spdx
+from tests.unit.image.roots import package, write_file
 
 ONE = Manifest(
     inputs={"suite": "bookworm"},
     packages={"jq:amd64": "1.6-2.1 amd64", "libc++1:amd64": "1:14~rc1+b1 amd64"},
     files={"etc": "d 0755 0:0", "etc/hosts": "f 0644 0:0 aa"},
 )
+# As release 0.7.0 wrote it.
+OF_0_7_0 = """\
+{
+ "version": 1,
+ "digest": "7fc43cd72d4eb056887808cc9ea025d8d2ab6901695482b407c8af08a02f76bb",
+ "inputs": {
+  "suite": "trixie"
+ },
+ "packages": {
+  "libc6:amd64": "2.41-12 amd64",
+  "nano:amd64": "8.4-1 amd64"
+ },
+ "files": {
+  "var": "d 0755 0:0",
+  "var/lib": "d 0755 0:0",
+  "var/lib/dpkg": "d 0755 0:0",
+  "var/lib/dpkg/status": "f 0644 0:0 d237044955044860182bd5497bbe0e5800b1ab9c271fb934d14bb90a444cf1a7"
+ }
+}
+"""
 
 
 def changed(**parts: dict[str, str]) -> Manifest:
@@ -90,6 +111,19 @@ def test_the_date_of_the_packages_is_written_and_makes_no_difference(tmp_path: P
     assert json.loads(path.read_text()) == {**json.loads(ONE.text()), "packages_date": "2027-01-04"}
     assert "packages_date" not in ONE.text()
     assert differences(ONE, read_manifest(path)) == ()
+
+
+def test_a_manifest_of_0_7_0_opens_and_equals_today_s_of_the_same_root(tmp_path: Path) -> None:
+    removed = package("nano", "8.4-1", status="deinstall ok config-files")
+    write_file(tmp_path, "root/var/lib/dpkg/status", "\n".join([package("libc6", "2.41-12", source="glibc"), removed]))
+    for path in (tmp_path / "root").rglob("*"):
+        path.chmod(0o755 if path.is_dir() else 0o644)
+    stored = OF_0_7_0.replace(" 0:0", f" {os.getuid()}:{os.getgid()}")
+    old = read_manifest(write_file(tmp_path, "old.json", stored))
+    today = read_tree(tmp_path / "root", {"suite": "trixie"})
+    new = read_manifest(write_file(tmp_path, "new.json", today.text(packages_date="2027-01-04")))
+    assert differences(old, new) == ()
+    assert read_manifest(write_file(tmp_path, "root.json", OF_0_7_0)).text() == OF_0_7_0
 
 
 def test_spdx_names_each_package_once_with_its_address() -> None:
