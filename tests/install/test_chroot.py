@@ -120,7 +120,7 @@ def test_install_sh_leaves_the_docker_of_the_build_machine_alone(lab, bases, dis
         put_file(machine.container, "/var/tmp/install.sh", DIST / "install.sh")
         machine.run(COPY, seconds=300)
         machine.run("sh /var/tmp/install.sh", seconds=400)
-        installer.become_server(machine)
+        machine.run([NAME, "set", "ROLE=server", "BOOTSTRAP_EXPECT=1"], seconds=120)
         # A question to its socket would start it again.
         machine.run("systemctl stop docker.service && systemctl start docker.socket")
         before = quiet_state_of(machine)

@@ -303,7 +303,9 @@ def test_networkmanager_learns_of_the_removal_where_it_runs(
     record = host.fake("systemctl", f'case "$*" in *is-active*) exit {answer} ;; esac')
     host.fake("deb-systemd-helper")
     name, argument = step.split()
-    complete = with_shared({"script": SOURCES / name}, tmp_path, sources=[SOURCES], values={})["script"]
+    complete = with_shared({"script": SOURCES / name}, tmp_path, sources=[SOURCES, host.root / SCRIPTS], values={})[
+        "script"
+    ]
     run_in_place(host, f"sh {complete} {argument}")
     reloads = calls_of(record, "reload")
     assert reloads == ["--no-block reload NetworkManager.service"] * is_running

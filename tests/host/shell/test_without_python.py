@@ -316,7 +316,9 @@ def test_a_removal_takes_the_copy_along(host: FakeHost, tmp_path: Path, step: st
     data = f"mkdir -p {state}/consul;" if has_data else ""
     sources = REPOSITORY / "packaging" / "scripts"
     name, argument = step.split()
-    complete = with_shared({"script": sources / name}, tmp_path, sources=[sources], values={})["script"]
+    complete = with_shared({"script": sources / name}, tmp_path, sources=[sources, host.root / SCRIPTS], values={})[
+        "script"
+    ]
     script = (
         f"mount -t tmpfs var /var/lib; {data} /{SCRIPTS}/render consul --now >/dev/null; "
         f"ls {state}/rendered/base.d/host.json; "
