@@ -19,6 +19,8 @@ from tests.unit.kit import copy_checkout
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("root", "micromamba")]
 
+OTHER_VENDORS = {"consul", "consul-docker-host"}
+
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory, suite):
@@ -40,12 +42,12 @@ def built(tmp_path_factory, suite):
 
 
 @pytest.mark.parametrize("scanner", [Trivy, Grype])
-def test_every_package_has_the_same_findings_in_both(built, tmp_path, scanner):
+def test_every_package_of_the_system_has_the_same_findings_in_both(built, tmp_path, scanner):
     root, document = built
     system = "debian " + (root / "etc/debian_version").read_text().partition(".")[0]
     line_format = "--showformat=${Package} ${Version} ${source:Package} ${source:Version}\n"
     listed = run(["dpkg-query", f"--admindir={root}/var/lib/dpkg", "--show", line_format]).stdout
-    installed = [line.split() for line in listed.splitlines()]
+    installed = [line.split() for line in listed.splitlines() if line.split()[0] not in OTHER_VENDORS]
     # Each source has an open advisory, and one that its installed version has fixed.
     advisories = {Advisory(f"open-{source}", system, source, "99:1") for _, _, source, _ in installed}
     advisories |= {
@@ -65,7 +67,7 @@ def test_the_document_is_valid_and_names_vendors_and_container_images(built):
     urls = {
         name: each["externalRefs"][0]["referenceLocator"] for name, each in packages.items() if "sourceInfo" in each
     }
-    assert {name for name in urls if not urls[name].startswith("pkg:deb/debian/")} == {"consul", "consul-docker-host"}
+    assert {name for name in urls if not urls[name].startswith("pkg:deb/debian/")} == OTHER_VENDORS
     with tarfile.open(root / packages["shop:1"]["packageFileName"]) as archive:
         digest = hashlib.sha256(archive.extractfile("config.json").read()).hexdigest()
     assert packages["shop:1"]["versionInfo"] == f"sha256:{digest}"
