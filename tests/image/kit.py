@@ -44,7 +44,8 @@ SHOP_PROJECT = {
 # What the content of an image comes from, apart from the builder's code.
 IMAGE_SOURCES = (
     *("files/**/*", "packaging/host-keys.toml", "packaging/packages/**/*", "packaging/scripts/**/*"),
-    *("packaging/images/every/**/*", "packaging/images/tree/**/*", "packaging/images/image.toml"),
+    *(f"packaging/images/{name}/**/*" for name in ("every", "tree", "grub")),
+    "packaging/images/image.toml",
     *(f"packaging/images/{name}.sh" for name in ("bake", "base", "seal")),
 )
 TOLD = re.compile(r"boot ([0-9a-f-]+) (\w+): (.*)")
@@ -260,7 +261,8 @@ def assert_clean(image: Path, folder: Path) -> None:
     raw = folder / "disk.raw"
     run(["qemu-img", "convert", "-O", "raw", str(image), str(raw)], timeout=300)
     table = json.loads(run(["sfdisk", "--json", str(raw)]).stdout)["partitiontable"]["partitions"]
-    for part, check in zip(table, (["fsck.vfat", "-n"], ["e2fsck", "-f", "-n"]), strict=True):
+    # The third partition has the loader for a BIOS.
+    for part, check in zip(table[:2], (["fsck.vfat", "-n"], ["e2fsck", "-f", "-n"]), strict=True):
         file = folder / "part"
         copy = ["dd", f"if={raw}", f"of={file}", "bs=1M", "conv=sparse", f"skip={part['start'] // 2048}"]
         run([*copy, f"count={part['size'] // 2048}"], timeout=300)

@@ -91,7 +91,7 @@ HELP = {
     "preload": "container images from `docker save`, loaded at the first boot; separated by commas",
     "size": "size of the disk, such as 4G; the root file system grows to the real disk at the first boot",
     "mirror": "URLs, lines or files of sources.list to use instead of Debian's archive; separated by commas",
-    "bios": "boot by BIOS as well as by UEFI",
+    "bios": "run the boot test by BIOS, not by UEFI; a disk for amd64 boots by both",
     "fresh": "rebuild the cached base even if it has no updates; with --base, install its security updates",
     "cached": "keep the package versions of the cached base, and do not ask the archive for updates",
     "compress": "compress a qcow2 disk",

@@ -17,6 +17,7 @@ from consul_docker_host.core.report import say, stage, table
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image._freshness import recorded_date
+from consul_docker_host.image._grub import has_bios_loader
 from consul_docker_host.image._updates import Updates
 from consul_docker_host.image.bake import WITH_US, Root, clamp_times, fill_root
 from consul_docker_host.image.boot_test import run_boot_test
@@ -222,7 +223,7 @@ def inputs_of(request: Request) -> dict[str, str]:
         "suite": request.suite,
         "architecture": request.architecture,
         "base": base_key(request) if request.base is None else digest_of(request.base),
-        "boots": "as its base" if request.base else "BIOS and UEFI" if request.is_bios else "UEFI",
+        "boots": "as its base" if request.base else "BIOS and UEFI" if has_bios_loader(request) else "UEFI",
         "size": str(request.size),
         **({"consul.version": request.consul_version} if request.consul_version else {}),
         **digests,

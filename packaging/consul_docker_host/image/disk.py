@@ -17,6 +17,7 @@ from consul_docker_host.core.architectures import ROOT_TYPES
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.image._grub import has_bios_loader, prepare_upgrades
 from consul_docker_host.image.bake import WITH_US, Root
 from consul_docker_host.image.request import ImageFormat, Request
 
@@ -59,12 +60,12 @@ class Layout:
 
 def plan_layout(request: Request, digest: str) -> Layout:
     """Return the layout of a disk whose content has this digest."""
-    esp = 2 * ALIGNED if request.is_bios else ALIGNED
+    esp = 2 * ALIGNED if has_bios_loader(request) else ALIGNED
     names = (str(uuid.uuid5(NAMES, f"{part} {digest}")) for part in ("disk", "esp", "root"))
     disk_id, esp_id, root_id = names
     return Layout(
         size=request.size,
-        bios=ALIGNED if request.is_bios else 0,
+        bios=ALIGNED if has_bios_loader(request) else 0,
         esp=esp,
         esp_size=request.esp,
         root=esp + request.esp,
@@ -94,6 +95,7 @@ def place_boot_files(work: Workspace, request: Request, tree: Path, layout: Layo
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_text(text, encoding="utf-8")
     (tree / "boot/efi").mkdir(mode=0o700, exist_ok=True)
+    prepare_upgrades(work, request, tree)
 
 
 def write_disk(request: Request, root: Root, layout: Layout, raw: Path, *, epoch: int) -> None:
@@ -102,7 +104,7 @@ def write_disk(request: Request, root: Root, layout: Layout, raw: Path, *, epoch
         file.truncate(layout.size)
     write_table(request, layout, raw)
     write_esp(request, root.tree, layout, raw, epoch=epoch)
-    if request.is_bios:
+    if layout.bios:
         write_bios(root, layout, raw)
     place = f"offset={layout.root}"
     argv = [*WITH_US, "mkfs.ext4", "-q", "-F", "-U", layout.root_id, "-L", "root", "-d", str(root.tree), "-E"]

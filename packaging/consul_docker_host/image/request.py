@@ -69,6 +69,7 @@ class Request:
     installed into; without one the system is built from ``packages``. ``files`` and ``scripts`` are the
     user's own, for after the packages. ``consul_version`` is the series or release that the image has and keeps.
     ``token_command`` is the setting consul.join_token_command, and ``trial`` the boot test's plan for applications.
+    With ``is_bios``, the boot test uses a BIOS in place of UEFI.
     """
 
     suite: str
@@ -139,7 +140,7 @@ def read_request(  # noqa: PLR0913 - one for each option
     with mistakes.collected():
         refuse_other_architectures(machine, debs, files)
     mistakes.refuse()
-    packages = [*defaults["packages"], *more, *(["grub-pc-bin"] if is_bios else [])]
+    packages = [*defaults["packages"], *more, *defaults["loaders"][machine]]
     return Request(
         suite=suite,
         architecture=machine,
@@ -355,7 +356,7 @@ def find_deb(part: str) -> Path:
     """Return the package or program of a single ``consul=FILE``."""
     name, _, path = part.partition("=")
     if name != "consul" or not path:
-        raise BuildError(f"--with {part}: is not consul=FILE", hint="--with consul=consul_1.22.7-1_amd64.deb")
+        raise BuildError(f"--with {part}: is not consul=FILE", hint="--with consul=consul_2.1.0-1_amd64.deb")
     file = find_file(path, "--with")
     if not (is_program(file) or is_package(file)):
         hint = f"{command()} consul --version V --hashicorp-key FILE makes dist/consul/*.deb of the official archive"

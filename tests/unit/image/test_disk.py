@@ -11,7 +11,7 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image.bake import Root
-from consul_docker_host.image.disk import ALIGNED, SECTOR, Layout, place_boot_files, plan_layout, write_disk
+from consul_docker_host.image.disk import ALIGNED, SECTOR, Layout, convert, place_boot_files, plan_layout, write_disk
 from consul_docker_host.image.request import ImageFormat, Request
 
 pytestmark = pytest.mark.slow
@@ -32,7 +32,11 @@ REQUEST = Request(
 
 
 def with_bios() -> Request:
-    return dataclasses.replace(REQUEST, is_bios=True)
+    return dataclasses.replace(REQUEST, packages=("grub-pc-bin",))
+
+
+def test_a_disk_with_the_loader_for_a_bios_has_a_partition_for_it() -> None:
+    assert (plan_layout(with_bios(), "a").bios, plan_layout(REQUEST, "a").bios) == (ALIGNED, 0)
 
 
 @pytest.mark.parametrize("request_", [REQUEST, with_bios()], ids=["UEFI", "BIOS too"])
@@ -74,8 +78,38 @@ def test_the_serial_port_is_named_where_every_machine_has_the_same(
     request = dataclasses.replace(REQUEST, architecture=architecture)
     place_boot_files(Workspace(root=ROOT), request, tmp_path, plan_layout(request, "a"))
     text = (tmp_path / "boot/grub/grub.cfg").read_text()
-    assert ("console=ttyS0" in text, "terminal_output" in text) == (is_named, is_named)
+    assert ("console=ttyS0" in text, "custom.cfg" in text) == (is_named, is_named)
     assert text.count(" ro\n") == (not is_named)
+
+
+@pytest.mark.parametrize(
+    ("architecture", "platform", "marker"),
+    [("amd64", "i386-pc", "etc/grub.d/enable_cloud"), ("arm64", "arm64-efi", "boot/grub/arm64-efi/core.efi")],
+)
+def test_grub_has_its_modules_and_the_file_by_which_its_package_upgrades_it(tmp_path, architecture, platform, marker):
+    request = dataclasses.replace(REQUEST, architecture=architecture)
+    (tmp_path / "usr/lib/grub" / platform).mkdir(parents=True)
+    (tmp_path / "usr/lib/grub" / platform / "gzio.mod").write_text("module")
+    place_boot_files(Workspace(root=ROOT), request, tmp_path, plan_layout(request, "a"))
+    assert (tmp_path / "boot/grub" / platform / "gzio.mod").read_text() == "module"
+    assert (tmp_path / marker).stat().st_mode & 0o777 == 0o644
+
+
+def test_the_user_s_own_additions_to_the_menu_stay(tmp_path):
+    (tmp_path / "boot/grub").mkdir(parents=True)
+    (tmp_path / "boot/grub/custom.cfg").write_text("mine")
+    place_boot_files(Workspace(root=ROOT), REQUEST, tmp_path, plan_layout(REQUEST, "a"))
+    assert (tmp_path / "boot/grub/custom.cfg").read_text() == "mine"
+
+
+@pytest.mark.needs("qemu-utils")
+def test_a_compressed_qcow2_is_smaller_and_has_the_same_content(tmp_path):
+    raw, plain, small = tmp_path / "raw", tmp_path / "plain", tmp_path / "small"
+    raw.write_bytes(b"text" * ALIGNED)
+    convert(raw, plain, ImageFormat.QCOW2)
+    convert(raw, small, ImageFormat.QCOW2, is_compressed=True)
+    assert small.stat().st_size < plain.stat().st_size / 4
+    run(["qemu-img", "compare", str(raw), str(small)])
 
 
 @pytest.mark.needs("fdisk", "e2fsprogs", "dosfstools", "mtools", "qemu-utils")

@@ -75,8 +75,8 @@ def test_an_image_has_what_the_suite_needs_and_our_package_last(
 ) -> None:
     monkeypatch.setattr(platform, "machine", lambda: "x86_64")
     make_deb(work.root / "consul_1_amd64.deb", "amd64")
-    one = asked(work, suite="trixie", size="8G", is_bios=True)
-    assert {"docker-cli", "grub-efi-amd64-signed", "grub-pc-bin", "cloud-init"} <= set(one.packages)
+    one = asked(work, suite="trixie", size="8G")
+    assert {"docker-cli", "grub-cloud-amd64", "grub-pc-bin", "cloud-init"} <= set(one.packages)
     assert [path.name for path in one.debs] == ["consul_1_amd64.deb", "consul-docker-host_0.2.0_all.deb"]
     assert (one.size, one.format, one.stem) == (8 << 30, ImageFormat.QCOW2, "consul-docker-host-0.2.0-trixie-amd64")
 
