@@ -39,8 +39,7 @@ upgrade() {
     printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
     chmod 0755 /usr/sbin/policy-rc.d
     apt-mark showauto >/run/automatic
-    # The initramfs gets the root's fsck by FSTYPE, because there is no device to look at.
-    FSTYPE=ext4 xargs apt-get --quiet=2 --yes --no-install-recommends --no-remove --only-upgrade \
+    xargs apt-get --quiet=2 --yes --no-install-recommends --no-remove --only-upgrade \
         -o Dpkg::Options::=--force-confold install </run/installable
     # apt takes each package that it was given for one that the user wants to keep.
     xargs --no-run-if-empty apt-mark auto </run/automatic >/dev/null

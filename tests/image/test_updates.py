@@ -29,7 +29,8 @@ WORK = Workspace(root=ROOT)
 EPOCH = source_date_epoch(read_changelog(ROOT / "CHANGELOG.md"))
 KERNEL = f"linux-image-cloud-{own_architecture()}"
 # As update-grub writes it, a menu names each kernel by its version.
-MENU = """menuentry "Linux {version}" {{
+MENU = """set timeout=0
+menuentry "Linux {version}" {{
     search --no-floppy --fs-uuid --set=root {root}
     linux /boot/vmlinuz-{version} root=UUID={root} ro console=ttyS0,115200
     initrd /boot/initrd.img-{version}
@@ -148,6 +149,31 @@ def test_the_security_updates_of_an_existing_image_are_counted_and_installed(usu
 
 
 @pytest.fixture
+def project(tmp_path):
+    (tmp_path / "project").mkdir()
+    (tmp_path / "project/cdh.toml").touch()
+    return tmp_path / "project"
+
+
+def dated_image(project, *options):
+    """Return a new image and its manifest; fail unless that, the report and the output give the same date."""
+    done = cdh_image(project, "--no-proof", "--json", *options)
+    assert done.returncode == 0, done.output
+    report = json.loads(done.stdout)
+    image = Path(report["files"][0])
+    manifest = json.loads(manifest_of(image).read_text())
+    assert f"packages as of {manifest['packages_date']}\n" in done.stderr
+    assert report["packages_date"] == manifest["packages_date"]
+    return image, manifest
+
+
+def test_an_image_has_the_date_of_its_base(usual, project):
+    _, manifest = dated_image(project, f"--suite={usual.suite}", "--format=tar")
+    with base_of(usual, epoch=EPOCH, fresh=False, cached=True) as base:
+        assert manifest["packages_date"] == recorded_date(base)
+
+
+@pytest.fixture
 def outdated(usual, tmp_path):
     """Give a disk with the oldest kernel of Debian's archive, that kernel's version, and the newest one."""
     disk, layout = tmp_path / "cloud.raw", plan_layout(usual, "cloud")
@@ -168,18 +194,9 @@ def outdated(usual, tmp_path):
 
 
 @pytest.mark.needs("fdisk", "e2fsprogs", "dosfstools", "mtools", "qemu-utils", "qemu-system-x86", "ovmf")
-def test_an_existing_image_boots_the_kernel_of_its_update(outdated, tmp_path):
+def test_an_existing_image_boots_the_kernel_of_its_update(outdated, project, tmp_path):
     disk, old, current = outdated
-    project = tmp_path / "project"
-    project.mkdir()
-    (project / "cdh.toml").touch()
-    done = cdh_image(project, f"--base={disk}", "--fresh", "--no-compress", "--no-proof", "--json")
-    assert done.returncode == 0, done.output
-    report = json.loads(done.stdout)
-    image = Path(report["files"][0])
-    manifest = json.loads(manifest_of(image).read_text())
-    assert f"packages as of {manifest['packages_date']}\n" in done.stderr
-    assert report["packages_date"] == manifest["packages_date"]
+    image, manifest = dated_image(project, f"--base={disk}", "--fresh", "--no-compress")
     assert [name for name in (*manifest["files"], *manifest["packages"]) if old in name] == []
     machine = new_machine(image, tmp_path / "machine", name="updated", settings={}, network=alone())
     machine.switch_on()
