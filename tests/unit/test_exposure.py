@@ -17,8 +17,8 @@ UNITS = "usr/lib/systemd/system"
 CONSUL = ROOT / "packaging/testbed/consul/package" / UNITS / "consul.service"
 # Debian's own unit, as far as it matters here: it has no sandbox. The install tests judge the real one.
 DNSMASQ = "[Service]\nType=forking\nExecStart=/usr/share/dnsmasq/systemd-helper exec\n"
-# Docker's unit is Docker's business: our drop-in only lets Registrator start with it.
-NOT_OURS = {"docker.service"}
+# Our drop-ins only let units of ours start with these.
+NOT_OURS = {"docker.service", "cloud-final.service"}
 LIMITS = {limit.name: limit for limit in read_limits()}
 
 

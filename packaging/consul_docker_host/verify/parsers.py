@@ -52,6 +52,7 @@ SAMPLES = {
 }
 # Units of other packages that ours refer to; the parser needs them to validate our units and drop-ins.
 NEIGHBOURS = {
+    "cloud-final.service": "[Service]\nType=oneshot\nExecStart=/bin/true\n",
     "consul.service": "[Service]\nType=notify\nExecStart=/bin/true\n",
     "dnsmasq.service": "[Service]\nExecStart=/bin/true\n",
     "docker.service": "[Service]\nExecStart=/bin/true\n",

@@ -199,7 +199,7 @@ class Reconciliation:
             yield RELOAD
 
     def _show_units(self) -> dict[str, systemd.Unit]:
-        return systemd.show(*self._lasting_units, seconds=30)
+        return systemd.show(*self._lasting_units, *_generated_units(self.host), seconds=30)
 
     @cached_property
     def _lasting_units(self) -> list[str]:
@@ -214,7 +214,7 @@ class Reconciliation:
         host, consul = self.host, self.host.built_in.consul_unit
         has_engine = have("docker") or have("podman")
         wanted = {
-            **dict.fromkeys(self._lasting_units, True),
+            **dict.fromkeys((*self._lasting_units, *_generated_units(host)), True),
             consul: not state.OTHER_AGENT.exists(host) and (consul == "consul.service" or has_engine),
             systemd.DNSMASQ: not state.DNSMASQ_OFF.exists(host),
             systemd.REGISTRATOR: has_engine and not state.OTHER_REGISTRAR.exists(host),
@@ -256,6 +256,17 @@ class Reconciliation:
 
     def _script(self, subject: str, text: str, *argv: str) -> Change:
         return Change(subject, text, lambda: scripts.execute(self.host, *argv))
+
+
+def _generated_units(host: Host) -> list[str]:
+    """Return the units that the generator adds to the target for these settings; it may have seen earlier ones."""
+    is_wanted = {
+        "join.service": host.awaits_join,
+        "upkeep.timer": host.member is not None,
+        "backup.timer": bool(host.values["BACKUP_DIR"]),
+        "metrics.timer": bool(host.values["METRICS_FILE"]),
+    }
+    return [f"{PROGRAM}-{name}" for name in is_wanted if is_wanted[name]]
 
 
 def _is_lasting(host: Host, name: str) -> bool:

@@ -12,7 +12,7 @@ from host_program.settings import Host
 from host_program.system import changes
 from host_program.system._chroot import is_chroot
 from host_program.system.output import PROGRAM, report, warn
-from host_program.system.process import timeout_factor
+from host_program.system.process import run, timeout_factor
 
 WAIT_SECONDS = 60
 # The deploy sets this variable, because it judges the applications by `check`, with a timeout of its own.
@@ -42,6 +42,8 @@ def main(host: Host, arguments: list[str]) -> int:
         is_ok = changes.execute(reconciliation.changes())
     for problem in reconciliation.problems:
         report(problem)
+    if (reconciliation.is_consul_started or reconciliation.applications) and _is_early_in_boot():
+        return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
     # A package manager never waits for Consul.
     is_awaited = reconciliation.is_consul_started and reconciliation.mode is Mode.ADMINISTRATOR
     if is_awaited and not wait_until_ready(reconciliation.host, WAIT_SECONDS * timeout_factor()):
@@ -51,6 +53,11 @@ def main(host: Host, arguments: list[str]) -> int:
         is_serving = applications.wait(reconciliation.applications, WAIT_SECONDS * timeout_factor())
         is_ok = is_ok and (is_serving or CHECK_FOLLOWS in os.environ)
     return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
+
+
+def _is_early_in_boot() -> bool:
+    """Return whether no service can start yet. They wait for cloud-init's bootcmd, which may have called this."""
+    return run("systemctl", "is-system-running").out.strip() == "initializing"
 
 
 def _update_first(host: Host) -> list[Application]:

@@ -9,7 +9,7 @@ from host_program.consul.rendering import render
 from host_program.consul.restarting import restart
 from host_program.consul.stored import data
 from host_program.settings import Host, load_host
-from host_program.system import changes, scripts, systemd
+from host_program.system import changes, scripts
 from host_program.system.files import locked
 from host_program.system.output import PROGRAM, Failure, report, shorten
 from host_program.system.process import run
@@ -45,10 +45,6 @@ def apply_quietly(host: Host, outcome: str) -> None:
 def apply(host: Host) -> None:
     """Apply the settings of a member, and start its timers."""
     apply_quietly(host, "is a member")
-    # The generator adds a member's timers, but `apply` runs it only after a change, and Consul's start has left none.
-    if not systemd.is_active(f"{PROGRAM}-upkeep.timer"):
-        run("systemctl", "daemon-reload", seconds=120)
-        run("systemctl", "--no-block", "start", f"{PROGRAM}.target", seconds=30)
 
 
 def reload_consul(host: Host, *, has_key: bool = False) -> bool:
