@@ -33,6 +33,7 @@ jobs:
               -var gcp_project=validate -var azure_resource_group=validate packaging/images/packer
       - run: packer fmt -check packaging/images/packer
 
+  # A newer mkosi, and HashiCorp's package of Consul. The long tests use Debian 13's mkosi, and boot its disk.
   mkosi:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
@@ -44,7 +45,7 @@ jobs:
       - name: Collect the packages
         run: |
           curl -fsSL https://apt.releases.hashicorp.com/gpg | sudo tee /usr/share/keyrings/hashicorp.asc >/dev/null
-          echo "deb [signed-by=/usr/share/keyrings/hashicorp.asc] https://apt.releases.hashicorp.com bookworm main" |
+          echo "deb [signed-by=/usr/share/keyrings/hashicorp.asc] https://apt.releases.hashicorp.com trixie main" |
               sudo tee /etc/apt/sources.list.d/hashicorp.list
           sudo apt-get update
           sudo apt-get install --yes --no-install-recommends debian-archive-keyring

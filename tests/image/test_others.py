@@ -108,7 +108,7 @@ def test_mkosi_takes_the_packages_and_the_image_s_own_files() -> None:
     config = configparser.ConfigParser(strict=True, allow_no_value=True)
     config.read_string((IMAGES / "mkosi" / "mkosi.conf").read_text())
     packages = config["Content"]["Packages"].split()
-    assert {"consul-docker-host", "consul", "docker.io", "dnsmasq", "cloud-init"} <= set(packages)
+    assert {"consul-docker-host", "consul", "docker.io", "docker-cli", "cloud-init"} <= set(packages)
     assert (IMAGES / "mkosi" / config["Content"]["ExtraTrees"]).resolve() == IMAGES / "tree"
 
 
