@@ -21,7 +21,7 @@ source "amazon-ebs" "debian" {
 
   source_ami_filter {
     filters = {
-      name                = "debian-12-${var.aws_architecture}-*"
+      name                = "debian-13-${var.aws_architecture}-*"
       root-device-type    = "ebs"
       virtualization-type = "hvm"
     }

@@ -16,6 +16,6 @@ source "azure-arm" "debian" {
   vm_size                           = "Standard_B1ms"
   os_type                           = "Linux"
   image_publisher                   = "Debian"
-  image_offer                       = "debian-12"
-  image_sku                         = "12-gen2"
+  image_offer                       = "debian-13"
+  image_sku                         = "13-gen2"
 }

@@ -1,4 +1,4 @@
-# Experimental: this template passes `packer validate`, but no image has been built with it.
+# Experimental: these provisioners are tested against a guest, but none of the four builders has been run.
 # One build for all clouds; `packer build -only=qemu.debian ...` selects one of them.
 build {
   sources = [

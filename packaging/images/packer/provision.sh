@@ -2,7 +2,8 @@
 # Runs in the build machine: installs Docker, Consul and the package, runs the check, and stops what
 # would write files after seal.sh.
 set -eu
-export DEBIAN_FRONTEND=noninteractive
+# Without KVM, the build machine of the source qemu is too slow for the usual timeouts.
+export DEBIAN_FRONTEND=noninteractive CONSUL_DOCKER_HOST_PATIENCE=10
 settings=/etc/default/consul-docker-host
 
 # Google's Debian image has its own guest agent instead.
@@ -34,7 +35,7 @@ sh /tmp/bake/install.sh
 cp "$settings" /tmp/settings
 consul-docker-host set ROLE=server BOOTSTRAP_EXPECT=1 RETRY_JOIN= JOIN_TOKEN_FILE= \
     JOIN_TOKEN_COMMAND= BACKUP_DIR=
-end=$(($(date +%s) + 180))
+end=$(($(date +%s) + 600))
 until is_healthy; do
     if [ "$(date +%s)" -ge "$end" ]; then
         consul-docker-host check || :
@@ -43,9 +44,14 @@ until is_healthy; do
     fi
     sleep 3
 done
-systemctl stop consul-docker-host-registrator.service consul.service docker.service docker.socket
+# At a shutdown, the target's units would save this machine's state for its next boot.
+systemctl stop consul-docker-host.target
+systemctl stop consul.service docker.service docker.socket
 # It would save a seed at the shutdown, and all machines would start with that one.
 systemctl stop systemd-random-seed.service
+# The journal's directory has the machine's ID, and would get the messages of the shutdown.
+journalctl --relinquish-var
+rm -rf /var/log/journal/*
 cat /tmp/settings >"$settings"
 
 # Packer may have logged in as root. cloud-init writes this file again on each new machine.
@@ -59,4 +65,6 @@ if command -v waagent >/dev/null 2>&1; then
 fi
 if has_cloud_init; then
     cloud-init clean --logs
+    # They match the build machine's interface by its hardware address.
+    rm -f /etc/netplan/50-cloud-init.yaml /etc/systemd/network/10-cloud-init-*.network
 fi

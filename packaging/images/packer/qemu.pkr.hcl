@@ -1,12 +1,12 @@
 variable "qemu_image" {
   type        = string
   description = "A cloud image, file or address"
-  default     = "https://cloud.debian.org/images/cloud/bookworm/latest/debian-12-generic-amd64.qcow2"
+  default     = "https://cloud.debian.org/images/cloud/trixie/latest/debian-13-generic-amd64.qcow2"
 }
 
 variable "qemu_checksum" {
   type    = string
-  default = "file:https://cloud.debian.org/images/cloud/bookworm/latest/SHA512SUMS"
+  default = "file:https://cloud.debian.org/images/cloud/trixie/latest/SHA512SUMS"
 }
 
 source "qemu" "debian" {
