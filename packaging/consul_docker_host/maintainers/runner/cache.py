@@ -180,7 +180,7 @@ def is_lock(path: Path) -> bool:
 
 def is_temporary(path: Path) -> bool:
     """Return whether a path is made for a moment: by tempfile, or hidden until it is complete."""
-    return path.name.startswith((".", "tmp")) and path.name != ".gitignore"
+    return path.name.startswith((".", "tmp")) and path.name not in (".gitignore", "tmp")
 
 
 def locks_of(path: Path) -> list[Path]:

@@ -244,3 +244,9 @@ def test_what_may_not_be_removed_is_one_error(filled: Path, monkeypatch: pytest.
     monkeypatch.setattr("consul_docker_host.maintainers.runner.cache.shutil.rmtree", refuse)
     with pytest.raises(BuildError, match=r"Permission denied\n  run it as the owner of the cache"):
         cache.show(Workspace(), prune=True)
+
+
+def test_the_tmp_of_a_cached_system_is_not_a_leftover(tmp_path):
+    for name in ("tmp", "tmpabc123"):
+        (tmp_path / name).mkdir()
+    assert cache.outdated_within(tmp_path, now=time.time() + OLD) == [tmp_path / "tmpabc123"]
