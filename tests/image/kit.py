@@ -133,6 +133,7 @@ def inv_image(
     ``consul`` is the program's own file; without it the package is given.
     """
     argv = [sys.executable, "-m", "invoke", "image", f"--with=consul={consul or consul_package()}", *options]
+    argv.append("--no-compress")
     if has_kvm() and not any(option.startswith(("--no-proof", "--architecture")) for option in options):
         argv.append("--accel=kvm")
     if before:
@@ -172,7 +173,7 @@ def assert_provisioned(manifest: Manifest) -> None:
 def start_image(work: Workspace, log: Path, *options: str, consul: Path | None = None) -> Handle:
     """Start `inv image` and return at once; ``consul`` as for `inv_image`."""
     argv = ["env", f"--chdir={work.root}", *passed(), sys.executable, "-m", "invoke", "image", "--no-proof"]
-    return start([*argv, f"--with=consul={consul or consul_package()}", *options], log=log)
+    return start([*argv, "--no-compress", f"--with=consul={consul or consul_package()}", *options], log=log)
 
 
 def passed() -> list[str]:
@@ -431,7 +432,7 @@ def shop_image() -> Path:
         if not image.exists():
             with tempfile.TemporaryDirectory(dir=image.parent) as folder:
                 write_shop(Path(folder))
-                done = cdh_image(Path(folder), "--no-proof")
+                done = cdh_image(Path(folder), "--no-proof", "--no-compress")
                 assert done.returncode == 0, done.output
                 image_of(Workspace(own=Path(folder))).replace(image)
         image.touch()

@@ -80,7 +80,7 @@ def test_applications_with_a_large_image_serve_and_resolve_at_two_boots(tmp_path
 def test_a_broken_application_fails_the_build_with_its_cause_and_leaves_no_image(tmp_path: Path) -> None:
     write_shop(tmp_path)
     write(tmp_path, {"shop/compose.yaml": "    command: [/bin/sh, -c, 'echo the database is missing; exit 3']\n"})
-    assert cdh_image(tmp_path, "--no-proof").returncode == 0
+    assert cdh_image(tmp_path, "--no-proof", "--no-compress").returncode == 0
     (earlier,) = tmp_path.glob("dist/images/*.qcow2")
     done = cdh_image(tmp_path, seconds=3600)
     assert done.returncode == 1, done.output
