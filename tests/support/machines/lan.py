@@ -47,7 +47,7 @@ def address_of(number: int) -> str:
 class Lan:
     """The running network; ``names`` is what the site's DNS knows, and may be changed.
 
-    Of its two DNS servers only ``resolver``, which the leases name, is in service.
+    Of its two DNS servers only ``resolver``, which the leases name, is in service. They also name ``domain``.
     """
 
     folder: Path
@@ -56,6 +56,7 @@ class Lan:
     )
     lease: int = LEASE_SECONDS
     resolver: str = ROUTER
+    domain: str = ""
     leases_given: int = 0
     outsider_addresses: set[str] = field(default_factory=set)
     _ports: dict[int, socket.socket] = field(default_factory=dict)
@@ -116,7 +117,12 @@ class Lan:
             self.leases_given += 1
             target = (address_of(frame[11]), 68)
             reply = frames.dhcp_answer(
-                packet.payload, address=target[0], server=ROUTER, resolver=self.resolver, lease=self.lease
+                packet.payload,
+                address=target[0],
+                server=ROUTER,
+                resolver=self.resolver,
+                lease=self.lease,
+                domain=self.domain,
             )
         if reply:
             datagram = frames.udp((source, packet.target_port), target, reply)
