@@ -10,7 +10,6 @@ import contextlib
 import itertools
 import json
 import sys
-from dataclasses import replace
 
 import pytest
 
@@ -18,7 +17,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.image.ordering import PRELOAD_UNIT
 from consul_docker_host.testbed.consul import consul_image
-from consul_docker_host.testbed.images import base_image, prepare, put_bytes, put_file, system_recipe, temporary_image
+from consul_docker_host.testbed.images import prepare, put_bytes, put_file, temporary_image
 from consul_docker_host.testbed.lab import reboot
 from consul_docker_host.testbed.with_docker import with_engine
 from tests.host.consul.test_outage_servers import make_certificates
@@ -35,7 +34,7 @@ from tests.support.user_data import SETTINGS
 pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.timeout(1200)]
 
 UNIT = f"{NAME}-user-data.service"
-RECIPE = replace(system_recipe(DEBIAN, "cloud-init", "docker.io", "docker-cli", "docker-compose"), name="cloud-docker")
+PROGRAMS = ("cloud-init", "docker.io", "docker-cli", "docker-compose")
 BAKE = f"""
 DEBIAN_FRONTEND=noninteractive apt-get install --yes /var/tmp/own.deb
 systemctl enable {PRELOAD_UNIT}
@@ -79,7 +78,7 @@ WAYS = {
 
 
 @contextlib.contextmanager
-def baked(lab, project, settings):
+def baked(lab, bases, project, settings):
     """Give an image that was never booted, with a package whose application no host runs by default."""
     write_shop(project)
     for name, text in {"cdh.toml": settings, "shop/compose.yaml": '      proxy.port: "80"\n'}.items():
@@ -94,14 +93,14 @@ def baked(lab, project, settings):
         put_file(container, f"/var/lib/{NAME}/preload/shop.tar", project / "shop.tar")
         prepare(container, script("cloud_image.sh") + BAKE, seconds=600)
 
-    base = consul_image(lab.client, with_engine(lab.client, base_image(lab.client, RECIPE)), DEBIAN)
+    base = consul_image(lab.client, with_engine(lab.client, bases.host(*PROGRAMS)), DEBIAN)
     with temporary_image(lab.client, base, "user-data", bake) as tag:
         yield tag
 
 
 @pytest.fixture(scope="module")
-def image(lab, tmp_path_factory):
-    with baked(lab, tmp_path_factory.mktemp("project"), '[docker]\napplications = ["none"]\n') as tag:
+def image(lab, bases, tmp_path_factory):
+    with baked(lab, bases, tmp_path_factory.mktemp("project"), '[docker]\napplications = ["none"]\n') as tag:
         yield tag
 
 
@@ -161,9 +160,9 @@ def test_the_settings_of_a_client_take_effect_and_a_later_boot_applies_nothing(b
         assert host.output(f"systemctl show --value --property=ExecMainPID,Job {UNIT}") == "0"
 
 
-def test_the_image_of_an_agent_in_a_container_takes_effect(lab, boot, tmp_path):
+def test_the_image_of_an_agent_in_a_container_takes_effect(lab, bases, boot, tmp_path):
     settings = '[consul]\nrun = "container"\nimage = "localhost:2/consul:1.14.11"\n'
-    with baked(lab, tmp_path, settings) as image, boot(image, AGENT, WAYS["runcmd"], {}) as host:
+    with baked(lab, bases, tmp_path, settings) as image, boot(image, AGENT, WAYS["runcmd"], {}) as host:
         assert_effects(host, AGENT)
 
 

@@ -17,7 +17,7 @@ from consul_docker_host.testbed.speed import scaled
 from host_program.system import files
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, needs_root
 from tests.host.inplace import run_consul, run_in_place
-from tests.host.shell.test_maintainer_scripts import function
+from tests.host.shell.test_maintainer_scripts import CHROOT, function
 
 RUN = "run/consul-docker-host"
 PRIVATE = "Zm9yZ2VkLXNlY3JldA"
@@ -291,5 +291,5 @@ def test_the_program_of_a_person_is_not_an_agent_that_ran_before(
         names = ("has_other_agent", "is_persons", "is_api_open", "api_listeners")
         functions = function("lifecycle/before-installation.sh", *names)
         script = functions + AGENT.format(folder=folder, user=user, group=group)
-        done = run_in_place(host, f"root=\n{script}")
+        done = run_in_place(host, f"root=\n. {CHROOT}\n{script}")
     assert done.stdout == ("counts\n" if counts else "does not count\n")
