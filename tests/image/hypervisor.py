@@ -99,6 +99,22 @@ class Guest:
             self.wait_until(f"blkid --probe /dev/sr0 | grep -q {label}", 60)
         self.run("mount -o ro /dev/sr0 /mnt")
 
+    def read_boot_of_copy(self, folder):
+        """Start a copy of its disk as it is now, and return what the console shows before the kernel."""
+        self.ask("guest-fsfreeze-freeze")
+        shutil.copytree(self.folder, folder, ignore=shutil.ignore_patterns("agent", "monitor", "*.log"))
+        self.ask("guest-fsfreeze-thaw")
+        copy = Guest(folder, self.lan, self.number + 10, self.hardware)
+        copy.switch_on(SERIAL_PORT)
+        deadline = time.monotonic() + scaled(300)
+        try:
+            while "Linux version" not in copy.console():
+                assert time.monotonic() < deadline, copy.console()
+                time.sleep(0.5)
+        finally:
+            copy.cut_power()
+        return copy.console().partition("Linux version")[0]
+
     def console(self):
         """Return what its serial port has shown since it was switched on."""
         return text_of(self.folder / "console.log")

@@ -141,6 +141,15 @@ def test_no_unit_has_failed_or_restarts_again_and_again(site, name):
     assert guest.run("systemctl is-active serial-getty@ttyS0 || :") == {"wizard": "inactive", "secure": "active"}[name]
 
 
+@BOTH
+def test_the_image_s_own_grub_reads_the_menu_of_a_kernel_upgrade_without_an_error(site, name):
+    guest = getattr(site, name)
+    guest.run("update-grub")
+    loader = guest.read_boot_of_copy(site.folder / f"{name}-copy")
+    assert "Loading Linux" in loader
+    assert "error" not in loader.lower(), loader
+
+
 def download_upgrades(guest, folder):
     """Return a CD-ROM with the next release's packages, and with those that they need on this guest."""
     for name in ("lists/partial", "debs/partial"):

@@ -22,6 +22,8 @@ def prepare_upgrades(work: Workspace, request: Request, tree: Path) -> None:
     """Write what the menu of update-grub needs, and the files by which the packages recognise an installed GRUB."""
     for platform in PLATFORMS[request.architecture]:
         copy_modules(tree, platform)
+    # It loads a module that Debian 13's signed GRUB lacks, which is an error under Secure Boot. Nothing here needs it.
+    disable_menu_part(tree / "etc/grub.d/25_bli")
     if request.architecture == "amd64":
         copy_missing(work.packaging / "images" / "grub", tree)
     else:
@@ -36,6 +38,12 @@ def copy_modules(tree: Path, platform: str) -> None:
     for pattern in MODULE_FILES:
         for module in source.glob(pattern):
             shutil.copy(module, target)
+
+
+def disable_menu_part(script: Path) -> None:
+    """Keep update-grub from running a script, if this GRUB has it."""
+    if script.is_file() and not script.is_symlink():
+        script.chmod(0o644)
 
 
 def copy_missing(directory: Path, tree: Path) -> None:

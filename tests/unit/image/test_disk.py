@@ -95,6 +95,13 @@ def test_grub_has_its_modules_and_the_file_by_which_its_package_upgrades_it(tmp_
     assert (tmp_path / marker).stat().st_mode & 0o777 == 0o644
 
 
+def test_the_menu_does_not_load_the_module_that_secure_boot_refuses(tmp_path):
+    (tmp_path / "etc/grub.d").mkdir(parents=True)
+    (tmp_path / "etc/grub.d/25_bli").touch(mode=0o755)
+    place_boot_files(Workspace(root=ROOT), REQUEST, tmp_path, plan_layout(REQUEST, "a"))
+    assert (tmp_path / "etc/grub.d/25_bli").stat().st_mode & 0o111 == 0
+
+
 def test_the_user_s_own_additions_to_the_menu_stay(tmp_path):
     (tmp_path / "boot/grub").mkdir(parents=True)
     (tmp_path / "boot/grub/custom.cfg").write_text("mine")
