@@ -34,6 +34,8 @@ from tests.support.user_data import SETTINGS
 pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13"), pytest.mark.timeout(1200)]
 
 UNIT = f"{NAME}-user-data.service"
+# Each baked image needs a tag of its own, because the tag is removed with it.
+NUMBERS = itertools.count()
 PROGRAMS = ("cloud-init", "docker.io", "docker-cli", "docker-compose")
 BAKE = f"""
 DEBIAN_FRONTEND=noninteractive apt-get install --yes /var/tmp/own.deb
@@ -94,7 +96,7 @@ def baked(lab, bases, project, settings):
         prepare(container, script("cloud_image.sh") + BAKE, seconds=600)
 
     base = consul_image(lab.client, with_engine(lab.client, bases.host(*PROGRAMS)), DEBIAN)
-    with temporary_image(lab.client, base, "user-data", bake) as tag:
+    with temporary_image(lab.client, base, f"user-data-{next(NUMBERS)}", bake) as tag:
         yield tag
 
 
