@@ -11,7 +11,7 @@ undo_engine_dns() {
             $engine-dns remove || break
     done
     podman="$root/etc/containers/containers.conf.d"
-    if [ -e "$podman/50-consul-docker-host.conf" ]; then
+    if grep -qs '^# Written by .consul-docker-host ' "$podman/50-consul-docker-host.conf"; then
         rm -f "$podman/50-consul-docker-host.conf" || true
         rmdir "$podman" 2>/dev/null || true
     fi

@@ -240,3 +240,15 @@ def test_an_upgrade_merges_the_saved_copies_of_earlier_releases(root: Path) -> N
         call(root, "lifecycle/after-installation.sh", "update_saved_copy")
         assert sorted(path.read_text() for path in (state / "rendered").iterdir()) == sorted(former[:3])
         assert sorted(path.name for path in state.iterdir()) == ["before", "rendered"]
+
+
+@needs_root
+def test_a_file_with_the_packaged_content_keeps_its_owner_mode_and_time(root: Path) -> None:
+    own = root / BEFORE / FILE
+    own.write_text("packaged\n")
+    own.chmod(0o640)
+    os.utime(own, (1, 1))
+    assert call(root, "deb/postinst", "keep_own_files before", "keep_own_file").output == ""
+    found = (root / FILE).stat()
+    assert (found.st_uid, found.st_mode & 0o777, found.st_mtime) == (CONSUL, 0o640, 1)
+    assert not (root / f"{FILE}.dpkg-dist").exists()

@@ -14,6 +14,7 @@ from host_program.consul import secret_files
 from host_program.consul.config.agent_config import without_secrets
 from host_program.settings import FILE, LIBRARY, Host
 from host_program.settings.edit import edit
+from host_program.settings.membership import NO_LINE
 from host_program.settings.parser import decode, format_line, parse_line, split_lines
 from host_program.settings.values import shown
 from host_program.system._chroot import is_chroot
@@ -99,7 +100,7 @@ def _known_key(host: Host, name: str) -> str:
 
 
 def _write(host: Host, changes: Changes, *, checks_files: bool) -> None:
-    """Write the changed file; raise ValueError if the present one cannot be read."""
+    """Write the changed file, unless it has that effect already; raise ValueError if it cannot be read."""
     path = host.path(FILE)
     if os.path.exists(path) and not os.path.isfile(path):
         raise ValueError("is not a regular file; remove it")
@@ -115,11 +116,18 @@ def _write(host: Host, changes: Changes, *, checks_files: bool) -> None:
     changed = settings.with_settings(host, decode(content))
     if checks_files:
         _refuse(_file_mistakes(changed, changes))
+    if os.path.exists(path) and _effect(changed) == _effect(settings.with_settings(host, decode(before))):
+        return
     servers = changes.get("RETRY_JOIN") or ""
     has_password = without_secrets("retry_join", servers) != servers
     os.makedirs(os.path.dirname(path), exist_ok=True)
     if replace_file(path, content, mode=0o600 if has_password else None, name=FILE) and has_password:
         warn(f"only root can read {FILE} now, because RETRY_JOIN has a password or key")
+
+
+def _effect(host: Host) -> tuple[object, ...]:
+    """Return what a settings file means, however it is spelt: the values, the keys that it sets, and its mistakes."""
+    return host.values, {key for key, line in host.lines.items() if line != NO_LINE}, host.problems
 
 
 def _file_mistakes(host: Host, changes: Changes) -> list[str]:

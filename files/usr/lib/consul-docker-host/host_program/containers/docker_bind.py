@@ -14,7 +14,7 @@ from host_program.containers import docker_dns
 from host_program.settings import SET, Host, is_ipv4
 from host_program.system import docker, json_files
 from host_program.system._chroot import is_chroot
-from host_program.system.files import replace_file
+from host_program.system.files import read_text, replace_file
 from host_program.system.output import PROGRAM, Failure, say, shorten, warn
 from host_program.system.process import run
 
@@ -26,6 +26,7 @@ SYSCTL = f"/etc/sysctl.d/60-{PROGRAM}-docker-bind.conf"
 NONLOCAL = f"""# By "{ON}": containers may start before the interface with their address is up.
 net.ipv4.ip_nonlocal_bind = 1
 """
+_IS_NONLOCAL = re.compile(r"^[ \t]*-?net[./]ipv4[./]ip_nonlocal_bind[ \t]*=[ \t]*1[ \t]*$", re.MULTILINE)
 
 
 def main(host: Host, arguments: list[str]) -> int:
@@ -88,13 +89,19 @@ def _turn_on(host: Host) -> str:
         changed[DEFAULTS] = {**settings.get(DEFAULTS, {}), "bridge": {**bridge, BINDING: wanted}}
     content = docker_dns.dump(changed)
     docker_dns.validate(host, content)
-    for place, text in ((SYSCTL, NONLOCAL.encode()), (file, content)):
-        os.makedirs(host.path(os.path.dirname(place)), exist_ok=True)
-        replace_file(host.path(place), text, name=place)
+    if not _IS_NONLOCAL.search(read_text(host.path(SYSCTL))):
+        _write(host, SYSCTL, NONLOCAL.encode())
+    if changed != settings:
+        _write(host, file, content)
     if not host.root:
         _allow_early_bind()
     _name_other_networks(host, wanted)
     return f"on, at {wanted}; {_effect(host)}"
+
+
+def _write(host: Host, place: str, content: bytes) -> None:
+    os.makedirs(host.path(os.path.dirname(place)), exist_ok=True)
+    replace_file(host.path(place), content, name=place)
 
 
 def _allow_early_bind() -> None:
@@ -109,16 +116,21 @@ def _turn_off(host: Host) -> str:
     if not os.path.exists(host.path(SYSCTL)):
         return "already off"
     file, settings = docker_dns.find_file(host), _read(host)
+    if BINDING in _bridge_options(file, settings) or "ip" in settings:
+        _remove_keys(host, file, settings)
+    os.unlink(host.path(SYSCTL))
+    _name_other_networks(host, "")
+    return f"off; {_effect(host)}"
+
+
+def _remove_keys(host: Host, file: str, settings: dict[str, Any]) -> None:
     bridge = {key: value for key, value in _bridge_options(file, settings).items() if key != BINDING}
     defaults = {key: value for key, value in {**settings.get(DEFAULTS, {}), "bridge": bridge}.items() if value}
     kept = {key: value for key, value in settings.items() if key not in {"ip", DEFAULTS}}
     if kept or defaults:
         replace_file(host.path(file), docker_dns.dump({**kept, DEFAULTS: defaults} if defaults else kept), name=file)
-    elif os.path.lexists(host.path(file)):
+    else:
         os.unlink(host.path(file))
-    os.unlink(host.path(SYSCTL))
-    _name_other_networks(host, "")
-    return f"off; {_effect(host)}"
 
 
 def _read(host: Host) -> dict[str, Any]:

@@ -61,6 +61,9 @@ def main(host: Host, arguments: list[str]) -> int:
             # A running Docker has read the file.
             lost = f"new containers may get {address}, where nothing answers, until Docker is restarted"
             say(f"docker-dns: off; {lost}: {RESTARTS[file]}")
+        elif not file and status(host):
+            own = find_file(host)
+            warn(f"{own}:dns: the administrator has set {address}, so it stays; remove it there, then: {RESTARTS[own]}")
         elif action == "off":
             say(f"docker-dns: off; {_note(host, file)}" if file else "docker-dns: already off")
         consequence = f"keep using {address} until they are recreated"

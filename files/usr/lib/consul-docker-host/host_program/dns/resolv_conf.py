@@ -32,14 +32,26 @@ def unmarked(text: str) -> str:
 
 
 def marked(text: str | None, address: str, *, position: int = 0, is_alone: bool = False) -> str:
-    """Return the text with our line after ``position`` others; with ``is_alone`` the other servers become comments."""
+    """Return the text with our line after ``position`` others; with ``is_alone`` the other servers become comments.
+
+    A text that already has this effect gets no line, so that configuration management can own the file.
+    """
     ours = f"nameserver {address} {MARK}"
     if text is None:
         return f"{ours}{NEW}\n"
-    is_placed = any(line.strip() in {ours, ours + NEW} for line in text.split("\n")[: position + 1])
-    if is_placed and (len(servers(text)) == 1 if is_alone else f"\n{KEPT}" not in text):
+    if _leads_to(text, address, is_alone=is_alone) and (is_alone or f"\n{KEPT}" not in text):
         return text
-    lines = unmarked(text).split("\n")
+    original = unmarked(text)
+    if _leads_to(original, address, is_alone=is_alone):
+        return original
+    lines = original.split("\n")
     if is_alone:
         lines = [KEPT + line if SERVER.match(line) else line for line in lines]
     return "\n".join([*lines[:position], ours, *lines[position:]])
+
+
+def _leads_to(text: str, address: str, *, is_alone: bool) -> bool:
+    """Return whether the address is the first server, or the only one, in a line that glibc accepts."""
+    lines = [line for line in text.split("\n") if SERVER.match(line)]
+    accepted = re.compile(rf"nameserver[ \t]+{re.escape(address)}([ \t]|$)")
+    return bool(lines) and all(accepted.match(line) for line in (lines if is_alone else lines[:1]))

@@ -90,7 +90,7 @@ def changes(host: Host, resolver: Resolver) -> Iterator[Change]:
         for change in files.put(host, FILE, text):
             change.execute()
 
-    if is_wanted:
+    if resolv_conf.OUR_LINE.search(text or ""):
         done = f"resolver: {mode.explain(seen._replace(text=text), resolver.decision)}"
         yield Change(files.SUBJECT, f"add our nameserver line to {FILE}", write, FILE, done)
     else:
