@@ -13,6 +13,9 @@ default:
 
 variables:
   CDH_SOURCE: "git+https://git.example.com/consul-docker-host.git@COMMIT"
+  # The runner fetches the content of Git LFS by default, but submodules only with these two.
+  GIT_SUBMODULE_STRATEGY: recursive
+  GIT_SUBMODULE_FORCE_HTTPS: "true"
   PIPX_BIN_DIR: /usr/local/bin
   XDG_CACHE_HOME: $CI_PROJECT_DIR/.cache
 

@@ -42,6 +42,8 @@ JENKINS_STEPS = {
     "sh",
     "timeout",
 }
+# https://plugins.jenkins.io/git/
+JENKINS_STEPS |= {"skipDefaultCheckout", "checkout", "branches", "userRemoteConfigs", "extensions"}
 
 
 def text_of(name):
@@ -91,6 +93,17 @@ def test_github_publishes_only_tags_and_only_that_job_may_write():
     assert (publish["if"], publish["needs"]) == ("github.ref_type == 'tag'", "package")
     assert (workflow["permissions"], package.get("permissions")) == ({"contents": "read"}, None)
     assert package["steps"][-1]["with"] == publish["steps"][0]["with"] == {"name": "dist", "path": "dist"}
+
+
+def test_every_checkout_fetches_submodules_and_the_content_of_git_lfs():
+    steps = [step for job in yaml.safe_load(text_of("github.yml"))["jobs"].values() for step in job["steps"]]
+    inputs = [step["with"] for step in steps if step.get("uses", "").startswith("actions/checkout@")]
+    assert [(each.get("lfs"), each.get("submodules")) for each in inputs] == [(True, "recursive")] * 3
+    variables = yaml.safe_load(text_of("gitlab-ci.yml"))["variables"]
+    assert variables["GIT_SUBMODULE_STRATEGY"] == "recursive"
+    assert "GIT_LFS_SKIP_SMUDGE" not in variables
+    before_build = text_of("Jenkinsfile").partition("stage('build')")[0]
+    assert "[lfs(), submodule(recursiveSubmodules: true, parentCredentials: true)]" in before_build
 
 
 def test_a_deploy_is_off_by_default_runs_alone_and_builds_nothing():

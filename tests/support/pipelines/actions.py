@@ -10,7 +10,8 @@ from tests.support.pipelines.services import CONSUL
 COPY = "cp --recursive --no-preserve=mode"
 
 
-def checkout(workflow, runner, *, persist_credentials, fetch_depth=1, path="."):
+def checkout(workflow, runner, *, persist_credentials, fetch_depth=1, path=".", lfs=False, submodules=False):
+    """Clone the repository; the rehearsed ones have neither submodules nor files in Git LFS."""
     runner.check_out(workflow.origin, workflow.ref, depth=fetch_depth, path=path)
 
 
