@@ -6,6 +6,7 @@ Heavy modules are imported where they are needed, because ``inv --list`` and a b
 # ruff: noqa: PLC0415 - see above
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -184,23 +185,38 @@ def setup_completion(*, shell: str = "") -> None:
 
 def clean() -> None:
     """Remove what builds have written, except the published repository."""
-    import shutil
-
     work = Workspace()
     former = last.last_build(work)
-    shutil.rmtree(work.build, ignore_errors=True)
-    if work.own:
+    _remove(work, work.build)
+    if work.own or work.dist.is_symlink():
         _remove_recorded(work, former.outputs if former else {})
         return
     # Only the repository contains every version that was ever published.
     kept = work.dist / "repository"
-    if not kept.is_dir():
-        shutil.rmtree(work.dist, ignore_errors=True)
-        return
-    for path in work.dist.iterdir():
+    for path in work.dist.glob("*"):
         if path != kept:
-            shutil.rmtree(path) if path.is_dir() else path.unlink()
-    say(f"kept {work.shown(kept)}/: remove it yourself if no host uses it")
+            _remove(work, path)
+    _remove_if_empty(work.dist)
+    if kept.is_dir():
+        say(f"kept {work.shown(kept)}/: remove it yourself if no host uses it")
+
+
+def _remove(work: Workspace, path: Path) -> None:
+    """Remove a file or a directory. A mount point is emptied; a symlink may lead to files that are not ours."""
+    import shutil
+
+    if not path.is_dir():
+        path.unlink(missing_ok=True)
+    elif path.is_symlink():
+        say(f"kept {work.shown(path)}/: it is a symlink, so empty {path.resolve()} yourself")
+    else:
+        shutil.rmtree(path, ignore_errors=True)
+
+
+def _remove_if_empty(directory: Path) -> None:
+    """Remove a directory, unless it has content, or is a mount point or a symlink."""
+    with contextlib.suppress(OSError):
+        directory.rmdir()
 
 
 def _remove_recorded(work: Workspace, outputs: Mapping[str, str]) -> None:
@@ -209,7 +225,6 @@ def _remove_recorded(work: Workspace, outputs: Mapping[str, str]) -> None:
     for path in paths:
         path.unlink(missing_ok=True)
     for folder in sorted({work.dist, work.build.parent, *(path.parent for path in paths)}, reverse=True):
-        if folder.is_dir() and not folder.is_symlink() and not any(folder.iterdir()):
-            folder.rmdir()
+        _remove_if_empty(folder)
     if work.dist.is_dir() and (left := sorted(path.name for path in work.dist.iterdir())):
         say(f"kept in {work.shown(work.dist)}/: {', '.join(left)}")
