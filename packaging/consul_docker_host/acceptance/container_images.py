@@ -9,6 +9,7 @@ from typing import Any
 from docker.errors import DockerException, ImageNotFound
 
 from consul_docker_host.acceptance.host import InstalledHost, members
+from consul_docker_host.core._incomplete import path_fault
 from consul_docker_host.testbed.feed import feed
 from consul_docker_host.testbed.speed import scaled
 
@@ -18,6 +19,8 @@ LOAD_SECONDS = 600.0
 
 def load_file(server: InstalledHost, archive: Path) -> str:
     """Load a file of images on each host, and return why that fails."""
+    if fault := path_fault(archive):
+        return f"{archive} {fault}"
     if not archive.is_file():
         return f"{archive} does not exist; write it with: docker save --output {archive.name} IMAGE"
     with archive.open("rb") as file:

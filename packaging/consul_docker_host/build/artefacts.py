@@ -11,11 +11,13 @@ from typing import Any
 
 from consul_docker_host.backends import Choice
 from consul_docker_host.build import last
+from consul_docker_host.core._moving import move_file
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import fitted, say, stage, table, warn_fitted
 from consul_docker_host.core.run import end_running
 from consul_docker_host.core.workspace import Workspace, content_key, file_digest, fresh_folder, only_one
 from consul_docker_host.package import control
+from consul_docker_host.package._secret_names import name_warnings
 from consul_docker_host.package.advice import advice
 from consul_docker_host.package.application_review import review
 from consul_docker_host.package.applications import notes_of
@@ -76,7 +78,8 @@ def build(
             warn_fitted(warning)
         plan, beside_it = make_plan(settings, work), make_keyring_plan(settings, work)
         reviewed = review(settings, work)
-        for warning in reviewed.warnings:
+        warnings = (*name_warnings(work.project, plan.entries), *reviewed.warnings)
+        for warning in warnings:
             warn_fitted(warning)
         plans = (plan, beside_it) if beside_it else (plan,)
         former = last.last_build(work)
@@ -124,7 +127,7 @@ def build(
             images=settings.application_images,
             excludes=excludes,
             names=names,
-            warnings=(*of_applications.warnings, *reviewed.warnings),
+            warnings=(*of_applications.warnings, *warnings),
         )
         last.remember(work, built)
     for line in lines:
@@ -333,7 +336,7 @@ def replace_artefacts(
         (work.dist / name).parent.mkdir(parents=True, exist_ok=True)
     for name in (*names, SUMS):
         Path(beside, name).chmod((modes or {}).get(name, 0o644))
-        Path(beside, name).replace(work.dist / name)
+        move_file(Path(beside, name), work.dist / name)
     for name in set(others) - set(kept):
         (work.dist / name).unlink(missing_ok=True)
     return digests | {SUMS: file_digest(work.dist / SUMS)}

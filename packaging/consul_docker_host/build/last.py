@@ -88,6 +88,8 @@ def build_key(
     parts += [str(find_validator(name)) for name in PARSER_PROGRAMS]
     parts += [f"{path} {path.stat().st_mtime_ns}" for path in compose_programs()]
     parts.append(builder or builder_key(work))
+    # Its exceptions decide of which files a build warns.
+    parts.append(file_digest(work.project / ".gitignore"))
     for source in settings:
         parts += [source.name, source.text, json.dumps(source.tables, default=str)]
     return content_key(parts)

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from consul_docker_host.build.last import USER_DATA
+from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say, warn
@@ -54,6 +56,8 @@ def read_order(settings: Settings, *, snippet: str, pairs: Sequence[str], file: 
         refuse_join_conflicts(host, settings)
         refuse_unknown_applications(host, settings)
     with mistakes.collected():
+        if file:
+            refuse_incomplete(Path(file), f"--user-data {file}")
         own = read_own_config(file) if file else {}
         if name in FAMILIES and has_settings_file(own):
             hint = f"remove that entry and give its lines as --host KEY=VALUE, or {WITH_PACKAGE}"

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from consul_docker_host.commands.build import ALL, build_into, read_settings
+from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import fitted, say, warn
@@ -144,6 +145,7 @@ def settings_for(work: Workspace, settings: Given, distributions: Sequence[Distr
 
     chosen = read_settings(work, settings)
     for path, name in chosen.test.files.items():
+        refuse_incomplete(work.project / name, f"test.files: {name}")
         if not (work.project / name).is_file():
             raise BuildError(f"test.files: {name} is not a file", hint=f"name a local file with the content for {path}")
         if reason := why_undeployable(path, work.project / name):

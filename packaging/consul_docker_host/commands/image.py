@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from consul_docker_host.commands.build import build_into, read_settings, say_difference
 from consul_docker_host.commands.options import repeated
 from consul_docker_host.core.errors import BuildError, Mistakes
-from consul_docker_host.core.report import reporting, say, warn
+from consul_docker_host.core.report import reporting, say, warn, warn_fitted
 from consul_docker_host.core.workspace import Workspace, only_one, write_text
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, Source
 
@@ -291,6 +291,7 @@ def make_ignition(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
 
 def make_confext(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
     """Write the configuration as a confext, for hosts with a read-only /etc, into dist/confext/."""
+    from consul_docker_host.core._moving import move_file
     from consul_docker_host.core.workspace import fresh_folder
     from consul_docker_host.snippets.confext import write_confext
 
@@ -300,14 +301,18 @@ def make_confext(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
         target = work.dist / "confext" / image.name
         target.parent.mkdir(parents=True, exist_ok=True)
         image.chmod(0o644)
-        image.replace(target)
+        move_file(image, target)
     say(f"{work.shown(target)}: {target.stat().st_size / 1024:.1f} KiB")
 
 
 def _planned(settings: Given, out: str) -> tuple[Workspace, Plan]:
+    from consul_docker_host.package._secret_names import name_warnings
     from consul_docker_host.package.plans import make_plan
 
     work = Workspace().into(out)
     chosen = read_settings(work, settings)
     with only_one(work):
-        return work, make_plan(chosen, work)
+        plan = make_plan(chosen, work)
+    for warning in name_warnings(work.project, plan.entries, artefact="configuration"):
+        warn_fitted(warning)
+    return work, plan

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from consul_docker_host.backends import choose_backend
 from consul_docker_host.consul_release.index import RELEASES, release_of
+from consul_docker_host.core._moving import move_file
 from consul_docker_host.core.architectures import ARCHITECTURES, architecture_of, own_architecture
 from consul_docker_host.core.download import check_digest, fetch, is_address
 from consul_docker_host.core.errors import BuildError, Mistakes
@@ -99,7 +100,7 @@ def build_packages(
                 path.chmod(0o644)
                 built.append(path)
             (work.dist / "consul").mkdir(exist_ok=True)
-            placed = [path.replace(work.dist / "consul" / path.name) for path in built]
+            placed = [move_file(path, work.dist / "consul" / path.name) for path in built]
     rows = [
         (f"dist/consul/{path.name}", f"{path.stat().st_size / 2**20:.1f} MiB", choice.backend.name) for path in placed
     ]

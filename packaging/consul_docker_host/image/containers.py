@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import stage, warn
 from consul_docker_host.core.run import Result, find_program, network_environment, run
@@ -50,6 +51,7 @@ def full_name(image: str) -> str:
 
 def names_in(path: Path, place: str) -> set[str] | None:
     """Return the tags in a file of `docker save`; None if only Docker can tell."""
+    refuse_incomplete(path, f"{place} {path}")
     if not path.is_file():
         raise BuildError(f"{place} {path}: no such file", hint=SAVE)
     with path.open("rb") as file:

@@ -6,8 +6,11 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
+from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.report import warn_fitted
 from consul_docker_host.core.workspace import Workspace, only_one
+from consul_docker_host.package._secret_names import name_warnings
 from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY, render_overlay
 from consul_docker_host.package.plan import Rendered
 from consul_docker_host.package.plans import make_plan
@@ -19,6 +22,7 @@ def find_directories(paths: Sequence[str]) -> tuple[Path, ...]:
     mistakes = Mistakes()
     for path in paths:
         with mistakes.collected():
+            refuse_incomplete(Path(path), f"--files {path}")
             if not Path(path).is_dir():
                 hint = "give a directory that is laid out as the image: DIR/etc/motd becomes /etc/motd"
                 raise BuildError(f"--files {path}: no such directory", hint=hint)
@@ -41,6 +45,8 @@ def read_files(work: Workspace, settings: Settings, directories: Sequence[Path])
         except BuildError as error:
             raise BuildError(f"--files {error.message.removeprefix('overlay.directory: ')}", hint=error.hint) from None
         files |= {file.path: file for file in found}
+    for warning in name_warnings(work.project, files.values(), artefact="image"):
+        warn_fitted(warning)
     return tuple(files.values())
 
 
@@ -55,6 +61,7 @@ def find_scripts(paths: Sequence[str]) -> tuple[Path, ...]:
 
 
 def _check_script(path: str) -> None:
+    refuse_incomplete(Path(path), f"--script {path}")
     if not Path(path).is_file():
         raise BuildError(f"--script {path}: no such file")
     content = Path(path).read_bytes()

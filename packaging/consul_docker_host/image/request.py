@@ -16,6 +16,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
 
+from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.architectures import (
     ARCHITECTURES,
     ROOT_TYPES,
@@ -321,6 +322,7 @@ def disk_size(text: str) -> int:
 def find_file(path: str, option: str) -> Path:
     """Return the absolute path of an option's file; raise BuildError if it is missing."""
     file = Path(path).absolute()
+    refuse_incomplete(file, f"{option} {path}")
     if not file.is_file():
         raise BuildError(f"{option} {path}: no such file")
     return file

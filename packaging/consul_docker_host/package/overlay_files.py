@@ -6,13 +6,15 @@ This module has no heavy imports, because a build that is up to date lists them 
 from __future__ import annotations
 
 import fnmatch
+import itertools
 import os
 import re
 import stat
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from consul_docker_host.core._incomplete import content_fault, find_gaps
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import content_key, file_digest
 from pyinfra_deploy import host_code
@@ -58,8 +60,10 @@ def list_overlay(
     """
     top = Path(os.path.realpath(directory))
     skipped = set(map(os.path.realpath, without))
-    found = _walk(top, "", (top,), exclude)
-    files = (file for file in found if not skipped or os.path.realpath(top / file.name) not in skipped)
+    gaps = _gaps(top, skipped, exclude)
+    found = (file for file in _walk(top, "", (top,), exclude) if file.name not in gaps)
+    wanted = (file for file in found if not skipped or os.path.realpath(top / file.name) not in skipped)
+    files = itertools.chain(gaps.values(), wanted)
     return list(_within_limits(files, application) if application else files)
 
 
@@ -90,6 +94,24 @@ def _within_limits(files: Iterable[Found], shown: str) -> Iterator[Found]:
         yield file
 
 
+def _gaps(top: Path, skipped: Collection[str], exclude: Sequence[str]) -> dict[str, Found]:
+    """Return what a complete checkout would add to the files, by name; a missing directory stands for all in it."""
+    gaps = {}
+    for path, fault in find_gaps(top).items():
+        parts = path.relative_to(top).parts if path.is_relative_to(top) else ()
+        names = ["/".join(parts[: depth + 1]) for depth in range(len(parts))]
+        if str(path) not in skipped and not any(_is_left_out(name, exclude) for name in names):
+            name = next((name for name in names if not os.path.lexists(top / name)), "/".join(parts))
+            gaps[name] = Found(name=name, fault=fault)
+    return gaps
+
+
+def _is_left_out(name: str, exclude: Sequence[str]) -> bool:
+    directory, _, base = name.rpartition("/")
+    ignored = IGNORED if directory else (*IGNORED, *IGNORED_AT_TOP)
+    return any(fnmatch.fnmatchcase(base, pattern) for pattern in ignored) or _is_excluded(name, exclude)
+
+
 def _is_excluded(name: str, exclude: Sequence[str]) -> bool:
     return bool(exclude and host_code.data_files.is_excluded(name, exclude))
 
@@ -101,10 +123,9 @@ def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]
     except OSError as error:
         yield Found(name=below, fault=f"{error.strerror}; make it a readable directory")
         return
-    ignored = IGNORED if below else (*IGNORED, *IGNORED_AT_TOP)
     for path in paths:
         name = str(path.relative_to(top))
-        if any(fnmatch.fnmatchcase(path.name, pattern) for pattern in ignored) or _is_excluded(name, exclude):
+        if _is_left_out(name, exclude):
             continue
         real = Path(os.path.realpath(path))
         link = str(path.readlink()) if os.path.islink(path) else ""  # noqa: PTH114 - it raises no PermissionError
@@ -114,6 +135,8 @@ def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]
             yield Found(name=name, fault=fault)
         elif fault := _file_fault(path, real, above):
             yield Found(name=name, fault=fault, link=link)
+        elif fault := content_fault(path):
+            yield Found(name=name, fault=fault)
         elif real.is_dir():
             for file in _walk(top, name, (*above, real), exclude):
                 yield replace(file, copied_directory=name) if link else file
@@ -140,7 +163,9 @@ def _name_fault(name: str) -> str:
 
 def _file_fault(path: Path, real: Path, above: tuple[Path, ...]) -> str:
     if not real.is_relative_to(above[0]):
-        return f"is a link to {path.readlink()}, outside the overlay; replace it by a copy"
+        # git-annex leaves a dangling symlink into .git for a file whose content it has not fetched.
+        annexed = "" if os.access(real, os.F_OK) else content_fault(path)
+        return annexed or f"is a link to {path.readlink()}, outside the overlay; replace it by a copy"
     if path.is_symlink() and (not real.exists() or any(each.is_relative_to(real) for each in above)):
         return f"is a link to {path.readlink()}, which is missing or contains the link; remove it"
     if not os.access(real, os.R_OK):

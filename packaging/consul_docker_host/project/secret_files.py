@@ -8,13 +8,12 @@ from pathlib import Path
 
 from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.run import find_program, run
+from consul_docker_host.package import _secret_names
 
 HEADING = "# Secrets, and files that contain them"
-DIRECTORIES = ("secrets/", "gossip-keys/")
-# A pattern that begins with a slash holds only at the top. Below it, files of such names belong into the package:
-# an application's settings, or a public key.
-FILES = (".env", "/*.env", "/*.key", "*.token", "*.dump", "*.dump.new", "*.tfstate", "*.tfstate.*")
-PATTERNS = (*DIRECTORIES, *FILES)
+DIRECTORIES = _secret_names.DIRECTORIES
+FILES = _secret_names.FILES
+PATTERNS = _secret_names.PATTERNS
 
 
 def ignore_secrets(directory: Path) -> None:

@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
+from consul_docker_host.core._incomplete import path_fault
 from consul_docker_host.settings.model import Fault, Settings
 from pyinfra_deploy import host_code
 
@@ -21,13 +22,16 @@ def missing_files(settings: Settings, root: Path) -> Iterator[Fault]:
     directory = settings.overlay.directory
     if directory and not (root / directory).is_dir():
         reason = "is not a directory" if (root / directory).exists() else "does not exist"
-        yield Fault("overlay.directory", f'{root / directory} {reason}; create the directory, or write "" for none')
+        fault = path_fault(root / directory) or f'{reason}; create the directory, or write "" for none'
+        yield Fault("overlay.directory", f"{root / directory} {fault}")
     if settings.overlay.modes and not directory:
         reason = "is set without overlay.directory; name the directory of these files"
         yield Fault("overlay.modes", reason, ("overlay.directory",))
     for index, application in enumerate(settings.applications):
         key, path = f"applications.{index}", root / application.directory
-        if not application.directory or not path.is_dir():
+        if not path.is_dir() and (fault := path_fault(path)):
+            yield Fault(f"{key}.directory", f"{path} {fault}")
+        elif not application.directory or not path.is_dir():
             reason = f"{path} is not a directory" if application.directory else "is empty"
             yield Fault(f"{key}.directory", f"{reason}; name the directory that has the Compose file")
         yield from _excluded_compose_file(f"{key}.exclude", application.exclude, path)
@@ -55,6 +59,8 @@ def archive_key(root: Path, key_file: str) -> str:
     if not key_file:
         return ""
     path = root / key_file
+    if fault := path_fault(path):
+        raise ValueError(f"{path} {fault}")
     try:
         key = path.read_text(encoding="ascii")
     except OSError as error:

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.checkout import tagged_version
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
@@ -118,6 +119,7 @@ def read_path(name: str, hint: str) -> Source:
     if path.is_dir():
         raise BuildError(f"--settings {name}: is a directory", hint=hint)
     if not path.exists():
+        refuse_incomplete(path, f"--settings {name}")
         raise BuildError(f"--settings {name}: no such file", hint=hint)
     return read_toml(path)
 
@@ -129,7 +131,11 @@ def read_toml(path: Path) -> Source:
             content = read_limited(str(path), stream)
     except OSError as error:
         raise BuildError(f"{path}: {error.strerror}", hint="give a readable TOML file to --settings") from error
-    return parse_toml(str(path), content)
+    try:
+        return parse_toml(str(path), content)
+    except BuildError:
+        refuse_incomplete(path, str(path))
+        raise
 
 
 def parse_toml(name: str, content: bytes) -> Source:

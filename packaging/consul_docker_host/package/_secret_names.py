@@ -1,0 +1,83 @@
+"""The names of files with secrets: `cdh init` keeps them out of git, and a build warns of those that it packages."""
+
+from __future__ import annotations
+
+import fnmatch
+import glob
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+
+from consul_docker_host.core.invocation import command
+from consul_docker_host.package.plan import APPLICATIONS, Entry, Rendered
+
+DIRECTORIES = ("secrets/", "gossip-keys/")
+# A pattern that begins with a slash holds only at the top. Below it, files of such names belong into the package:
+# an application's settings, or a public key.
+FILES = (".env", "/*.env", "/*.key", "*.token", "*.dump", "*.dump.new", "*.tfstate", "*.tfstate.*")
+PATTERNS = (*DIRECTORIES, *FILES)
+
+
+def name_warnings(project: Path, files: Iterable[Entry | Rendered], *, artefact: str = "package") -> Iterator[str]:
+    """Yield a warning for each of the user's files that has the name of a secret, and is not marked as meant."""
+    rules = _read_rules(project / ".gitignore")
+    for file in (each for each in files if each.origin):
+        name = os.path.relpath(project / file.origin, project)
+        if pattern := secret_pattern(name, rules):
+            yield (
+                f"{file.origin}: everybody who gets the {artefact} can read this file, but {command()} init keeps it"
+                f" out of git as a secret ({pattern})\n"
+                f"  to leave it out, {_removal(file)}\n"
+                f"  if it is meant for the {artefact}, add this line to .gitignore: {_exception(name)}"
+            )
+
+
+def secret_pattern(name: str, rules: Sequence[str] = ()) -> str:
+    """Return the pattern that makes a file of the project a secret, unless the ``rules`` of .gitignore exempt it."""
+    parts = name.split("/")
+    for depth in range(1, len(parts) + 1):
+        path, is_directory = parts[:depth], depth < len(parts)
+        pattern = _last_match(PATTERNS, path, is_directory=is_directory)
+        if pattern and not _last_match(rules, path, is_directory=is_directory).startswith("!"):
+            # Git has no exception for one file of an ignored directory, but the build accepts that line.
+            is_named = _exception(name) in rules or f"!{name}" in rules
+            return "" if is_named else pattern
+    return ""
+
+
+def _exception(name: str) -> str:
+    return "!/" + name.replace("[", "\\[")
+
+
+def _removal(file: Entry | Rendered) -> str:
+    if not file.path.startswith(APPLICATIONS):
+        return "move it to secrets/ at the top of the project; cdh_secret_files in the inventory copies it to hosts"
+    application, _, path = file.path.removeprefix(APPLICATIONS).partition("/")
+    return f'add "{glob.escape(path)}" to exclude in [[applications]] of {application}'
+
+
+def _read_rules(path: Path) -> list[str]:
+    try:
+        lines = path.read_text(encoding="utf-8-sig", errors="replace").splitlines()
+    except OSError:
+        return []
+    return [line.rstrip(" ") for line in lines if line.strip() and not line.startswith("#")]
+
+
+def _last_match(rules: Sequence[str], path: list[str], *, is_directory: bool) -> str:
+    """Return the rule that decides about a path, as in https://git-scm.com/docs/gitignore; empty if none does."""
+    for rule in reversed(rules):
+        if rule.endswith("/") and not is_directory:
+            continue
+        pattern = rule.removeprefix("!").removesuffix("/")
+        if _matches(path if "/" in pattern else path[-1:], pattern.removeprefix("/").split("/")):
+            return rule
+    return ""
+
+
+def _matches(path: list[str], pattern: list[str]) -> bool:
+    if not path or not pattern:
+        return not path and not pattern
+    if pattern[0] == "**":
+        return len(pattern) == 1 or any(_matches(path[start:], pattern[1:]) for start in range(len(path)))
+    return fnmatch.fnmatchcase(path[0], pattern[0]) and _matches(path[1:], pattern[1:])
