@@ -44,7 +44,7 @@ def renew_folder(new: Path, path: Path) -> None:
     names = {file.relative_to(new) for file in new.rglob("*") if file.is_file()}
     for name in sorted(names, key=lambda name: (name.name.startswith(SIGNED), name)):
         target = path / name
-        target.parent.mkdir(parents=True, exist_ok=True)
+        _create_directories(target.parent)
         if not (target.is_file() and filecmp.cmp(new / name, target, shallow=False)):
             beside = target.with_name(f".{target.name}.new")
             beside.unlink(missing_ok=True)
@@ -52,6 +52,14 @@ def renew_folder(new: Path, path: Path) -> None:
             beside.replace(target)
     for file in [file for file in path.rglob("*") if file.is_file() and file.relative_to(path) not in names]:
         file.unlink()
+
+
+def _create_directories(directory: Path) -> None:
+    """Create a directory and its parents so that a web server can enter them, whatever the caller's umask."""
+    for each in reversed((directory, *directory.parents)):
+        if not each.is_dir():
+            each.mkdir()
+            each.chmod(0o755)
 
 
 def link_file(source: Path | str, target: Path | str) -> None:

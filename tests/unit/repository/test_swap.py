@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -82,3 +83,15 @@ def test_writing_leaves_the_other_name_of_a_file_alone(tmp_path: Path) -> None:
     swap.write_bytes(tmp_path / "new" / "file", b"new")
     assert (source / "file").read_text() == "old"
     assert (tmp_path / "new" / "file").stat().st_mode & 0o777 == 0o644
+
+
+def test_a_web_server_can_enter_the_directories_of_a_mounted_repository_whatever_the_umask(tmp_path):
+    (tmp_path / "new/apt/pool").mkdir(parents=True)
+    (tmp_path / "new/apt/pool/a.deb").touch()
+    (tmp_path / "old").mkdir()
+    umask = os.umask(0o077)
+    try:
+        swap.renew_folder(tmp_path / "new", tmp_path / "old")
+    finally:
+        os.umask(umask)
+    assert [(tmp_path / "old" / name).stat().st_mode & 0o777 for name in ("apt", "apt/pool")] == [0o755, 0o755]
