@@ -6,7 +6,7 @@ import os
 import pytest
 
 from host_program.containers.docker_bind import BINDING, DEFAULTS, SYSCTL
-from tests.host.conftest import COMMAND
+from tests.host.conftest import COMMAND, REPOSITORY
 from tests.host.containers.test_engine_dns_removal import remove
 from tests.host.dns.kit import RUNNING, boot
 from tests.host.dns.test_fallback import boot_without_python
@@ -215,3 +215,14 @@ def test_podmans_file_with_our_address_stays_and_is_named_at_a_removal(host, pat
         assert f"/{path}:2: the administrator has set 169.254.1.1" in result.stderr
     assert_untouched()
     assert (host.root / PODMAN_DROP_IN).exists() == (path == PODMAN_DROP_IN)
+
+
+def test_settings_with_the_keys_of_a_standalone_host_stay_when_the_package_takes_over(host):
+    assert_untouched = managed(host, SETTINGS, "export role = 'server'")
+    host.write("host-keys", "ROLE=server\n")
+    adopt = f". {REPOSITORY}/packaging/scripts/lifecycle/standalone.sh; adopt_host_keys host-keys {SETTINGS}"
+    host.run(adopt)
+    assert_untouched()
+    host.write("host-keys", "ROLE=server\nACL=deny\n")
+    host.run(adopt)
+    assert host.read(SETTINGS) == "export role = 'server'\nACL=deny\n"

@@ -36,10 +36,10 @@ adopt_host_keys() {
     [ -f "$1" ] || return 0
     mkdir -p "${2%/*}"
     [ -e "$2" ] || cp "$root/usr/lib/consul-docker-host/templates/settings" "$2"
-    [ -z "$(tail -c 1 "$2")" ] || echo >>"$2"
     grep '^[A-Z]' "$1" | while read -r line; do
-        LC_ALL=C grep -qiE "^[^#;A-Z_]*(export\s+)?${line%%=*}\s*=" "$2" ||
-            printf '%s\n' "$line" >>"$2"
+        ! LC_ALL=C grep -qiE "^[^#;A-Z_]*(export\s+)?${line%%=*}\s*=" "$2" || continue
+        [ -z "$(tail -c 1 "$2")" ] || echo >>"$2"
+        printf '%s\n' "$line" >>"$2"
     done
 }
 
