@@ -30,6 +30,14 @@ def bare_image(client):
     return with_engine(client, _after(client, base_image(client, RECIPE), "archive", "\n".join(steps), **network))
 
 
+def ansible_image(client):
+    """Return the image of such a server with Python. Its archive also has what Ansible's module for apt installs."""
+    python = "apt-get --quiet update && apt-get install --quiet --yes --no-install-recommends python3"
+    steps = (python, "ALSO_WANTED=python3-apt", script("local_archive.sh"), MAKE_KEYS)
+    network = {"network_mode": "host", "environment": network_environment()}
+    return with_engine(client, _after(client, base_image(client, RECIPE), "ansible", "\n".join(steps), **network))
+
+
 def docker_ce_image(client):
     """Return the image of such a server with a stand-in for docker-ce."""
     return _after(client, bare_image(client), "ce", Path(__file__).with_name("docker_ce.sh").read_text())
