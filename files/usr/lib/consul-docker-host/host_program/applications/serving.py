@@ -92,9 +92,9 @@ def faults(application: Application, services: dict[str, Service]) -> list[Fault
             result.append(Fault(text, rank=OF_UNSTARTED))
         for container in own:
             age = time.time() - engine.nanoseconds(container["State"].get("StartedAt") or "") / 1e9
-            reasons = (
-                _of_running(application, container, age, failing) if _runs(container) else _of_ended(container, service)
-            )
+            error = _quoted(application, container["State"].get("Error") or "")
+            ended = _of_ended(container, service, error)
+            reasons = _of_running(application, container, age, failing) if _runs(container) else ended
             if first := next(reasons, None):
                 rank = _rank(container, service)
                 result.append(Fault(f"{name_of(container)} {first[0]}", name_of(container), first[1], rank))
@@ -114,10 +114,13 @@ def _runs(container: Container) -> bool:
     return bool(container["State"]["Status"] == "running")
 
 
-def _of_ended(container: Container, service: Service) -> Iterator[tuple[str, bool]]:
+def _of_ended(container: Container, service: Service, error: str) -> Iterator[tuple[str, bool]]:
+    """Yield what is wrong with a container that does not run; ``error`` is why Docker could not start it."""
     status, code = container["State"]["Status"], container["State"]["ExitCode"]
     outcome = "ran out of memory" if container["State"].get("OOMKilled") else f"exited with {code}"
-    if status == "restarting":
+    if error:
+        yield f"cannot be started: {error}", False
+    elif status == "restarting":
         yield f"keeps restarting: it {outcome}", False
     elif status != "exited":
         yield "has not started" if status == "created" else f"is {status}", False

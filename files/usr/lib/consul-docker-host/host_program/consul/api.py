@@ -18,6 +18,7 @@ from host_program.consul.secret_files import read_token as read_token  # noqa: P
 from host_program.settings import Host
 from host_program.system import http
 from host_program.system.http import Address, Secure, exchange
+from host_program.system.output import shorten
 
 OK = http.OK
 SECONDS = 3.0
@@ -63,6 +64,17 @@ class Answer(NamedTuple):
         return value if isinstance(value, str) else ""
 
 
+class _Error(Answer):
+    """An answer with the status of an error, and the agent's words. It remains a tuple of two."""
+
+    reason = ""
+
+
+def _with_reason(text: str, answer: Answer) -> str:
+    """Return a text with the words of the agent's error, if the answer has any."""
+    return f"{text}: {answer.reason}" if isinstance(answer, _Error) else text
+
+
 def ask(
     host: Host,
     path: str,
@@ -78,7 +90,11 @@ def ask(
     try:
         value = json.loads(body)
     except (ValueError, RecursionError):
-        return Answer(status, None)
+        if status < http.BAD_REQUEST or not body.strip():
+            return Answer(status, None)
+        error = _Error(status, None)
+        error.reason = shorten(body.decode(errors="replace"))
+        return error
     if path == "agent/self" and isinstance(value, dict):
         running.correct(host, value)
     return Answer(status, value)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from host_program.health import _logged
 from host_program.health.checks import Line, walk
 from host_program.health.finding import BROKEN, OK, is_timeout, timed_out
 from host_program.health.probes import Facts, gather
@@ -27,8 +28,8 @@ def examine(host: Host) -> tuple[Facts, tuple[Line, ...]]:
     facts, lines = _probe(host)
     if any(is_timeout(each) or (each.state == BROKEN and "systemctl restart" in each.remedy) for _, each in lines):
         time.sleep(0 if host.root else PAUSE)
-        return _probe(host)
-    return facts, lines
+        facts, lines = _probe(host)
+    return facts, _logged.explain(facts, lines)
 
 
 def _probe(host: Host) -> tuple[Facts, tuple[Line, ...]]:

@@ -18,6 +18,7 @@ from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
 from host_program.system.docker import PODMAN_SOCKET, SOCKET, may_ask, request
 from host_program.system.http import ANSWER_LIMIT, END_OF_HEAD, NOT_FOUND, OK, connect, parse, receive
+from host_program.system.output import shorten
 from host_program.system.process import have, timeout_factor
 from host_program.system.threads import for_each
 
@@ -240,10 +241,18 @@ def _get(host: Host, path: str, read: Callable[[Iterable[bytes]], T]) -> T | Non
         status = parse(next(parts, b""))[0]
         if status in {OK, NOT_FOUND}:
             return read(parts) if status == OK else None
-        reason = f"answers with HTTP {status}"
+        reason = f"answers with HTTP {status}{_message(parts)}"
     except (OSError, ValueError, IndexError, KeyError, RecursionError):
         reason = "does not answer" if time.monotonic() - begin >= SECONDS else "cannot be asked"
     raise UnansweredError(f"the container engine {reason}")
+
+
+def _message(parts: Iterable[bytes]) -> str:
+    """Return the message in the body of the engine's error, after a colon; empty if it has none."""
+    try:
+        return f": {shorten(json.loads(b''.join(parts))['message'])}"
+    except (OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        return ""
 
 
 def _exchange(host: Host, path: str, end: float) -> Iterator[bytes]:

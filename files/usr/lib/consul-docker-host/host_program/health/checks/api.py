@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator
 
 from host_program.consul import access, discovery, private_api
+from host_program.consul.api import FAILING, Answer, _with_reason, ask
 from host_program.consul.config import endpoints
 from host_program.health.checks import consul
 from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
@@ -32,8 +33,23 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield _for_image(facts, _elsewhere(facts, at))
     elif agent.advertised:
         yield _answering(facts, at)
+    elif agent.itself.status >= FAILING:
+        yield _failing(facts, agent.shown_place or at, agent.itself)
     elif consul.is_running(facts):
         yield _refused(facts, at) if agent.itself.is_refused else _silent(facts, at)
+
+
+def _failing(facts: Facts, at: str, answer: Answer) -> Finding:
+    """Return the error with which the agent answers."""
+    unit = facts.host.built_in.consul_unit
+    text = _with_reason(f"answers at {at} with HTTP {answer.status}", answer)
+    if "concurrent connections" not in text:
+        return broken(text, f"see journalctl -u {unit}")
+    return broken(
+        text,
+        f"ss -tnp 'dport = :{facts.consul.http.port}' names the program that holds them; stop it, or raise "
+        f"limits.http_max_conns_per_client in Consul's configuration, then: systemctl restart {unit}",
+    )
 
 
 def _answering(facts: Facts, at: str) -> Finding:
@@ -74,8 +90,17 @@ def _elsewhere(facts: Facts, at: str) -> Finding:
         # Another port would leave those who use the present one without Consul.
         return _answering(facts, f"{agent.shown_place} ({facts.consul.effective.place('ports.http')})")
     if f"{built_in.address}:{built_in.http_port}" in agent.plain_addresses:
-        return timed_out(f"a request to {at}", built_in.consul_unit)
+        return _unserved(facts, at)
     return _lacking(facts, f"no answer at {at}, but at {agent.shown_place}")
+
+
+def _unserved(facts: Facts, at: str) -> Finding:
+    """Return why our address is not served like the other endpoint; Consul limits the connections of each caller."""
+    built_in = facts.host.built_in
+    answer = ask(facts.host, "agent/self", at=(built_in.address, built_in.http_port))
+    if answer.status >= FAILING:
+        return _failing(facts, at, answer)
+    return timed_out(f"a request to {at}", built_in.consul_unit)
 
 
 def _lacking(facts: Facts, text: str) -> Finding:
@@ -160,6 +185,6 @@ def _refused(facts: Facts, at: str) -> Finding:
     if not facts.consul.agent.leader:
         return warn(f"answers at {at}, but cannot verify tokens without a leader", 'fix "joined" first')
     return broken(
-        f"the cluster refuses the token in {place} (ACL)",
+        _with_reason(f"the cluster refuses the token in {place} (ACL)", facts.consul.agent.itself),
         "grant it the agent's policy (man consul-docker-host) or set another token, then: consul-docker-host apply",
     )

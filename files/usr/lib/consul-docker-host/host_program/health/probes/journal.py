@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import re
 
+from host_program.consul.config.redact import without_secrets
 from host_program.health.probes import backup, join
 from host_program.system.output import PROGRAM, shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
 
 COMPLAINT = re.compile("error|fail|cannot|refuse|denied", re.IGNORECASE)
+# systemd's words if a program was killed, or could not be started; then the program's own lines have no reason.
+_ENDED_OUTSIDE = re.compile(r"OOM killer|Failed at step |code=(killed|dumped)")
 # These units run a command of this program, which puts its name before the reason why it fails.
 COMMANDS = (backup.SERVICE, join.SERVICE)
 
@@ -29,6 +32,16 @@ def _last_complaint(unit: str) -> str:
     lines = run("journalctl", "-q", "-o", "cat", "-n", "30", *fields).out.splitlines()
     if unit in COMMANDS:
         complaints = [line.partition(": ")[2] for line in lines if line.startswith(f"{PROGRAM}: ")]
-    else:
-        complaints = [line for line in lines if COMPLAINT.search(line) and not line.startswith(f"{unit}:")]
-    return shorten(complaints[-1]) if complaints else ""
+        return shorten(complaints[-1]) if complaints else ""
+    return shorten(without_secrets("", _find_cause(unit, lines)))
+
+
+def _find_cause(unit: str, lines: list[str]) -> str:
+    """Return the line that tells best why a unit has failed: systemd's if it saw the cause, else the program's."""
+    of_systemd = [line.removeprefix(f"{unit}: ") for line in lines if line.startswith(f"{unit}: ")]
+    exits = [number for number, line in enumerate(of_systemd) if "process exited" in line]
+    # systemd logs what has ended a program just before its exit.
+    last_exit = of_systemd[max(exits[-1] - 1, 0) : exits[-1] + 1] if exits else []
+    outside = [line for line in last_exit if _ENDED_OUTSIDE.search(line)]
+    own = [line for line in lines if COMPLAINT.search(line) and not line.startswith((f"{unit}:", "Failed to start "))]
+    return "".join(outside[:1] or own[-1:] or last_exit[-1:])
