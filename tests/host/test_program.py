@@ -80,4 +80,4 @@ def test_no_bytecode_is_left_beside_the_program() -> None:
 
 def test_every_module_of_a_check_is_an_item() -> None:
     modules = {path.stem for path in (PROGRAM / "host_program/health/checks").glob("*.py")}
-    assert modules == {*CHECKS, "__init__", "reasons"}
+    assert {name.lstrip("_") for name in modules - {"__init__", "reasons"}} == set(CHECKS)

@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2154
 # Gives the containers of a Docker that programs.sh has installed our DNS, if the settings agree.
-if [ -e "$new" ]; then
+# The host keeps a marker file of its own while a firewall makes it postpone that.
+if [ -e "$new" ] || [ -e /var/lib/consul-docker-host/docker-dns-postponed ]; then
     # In a chroot, Docker's socket is that of the build machine.
     if consul-docker-host docker-dns new && ! export -p | grep -q ' SYSTEMD_OFFLINE='; then
         if [ "$(docker ps -q)" ]; then
@@ -9,5 +10,5 @@ if [ -e "$new" ]; then
             systemctl try-restart docker
         fi
     fi
-    rm "$new"
+    rm -f "$new"
 fi

@@ -9,6 +9,7 @@ from enum import StrEnum
 from typing import Any
 
 from consul_docker_host.core.report import table
+from pyinfra_deploy import host_code
 from pyinfra_deploy.script import printable
 
 
@@ -96,7 +97,7 @@ REMEDIES = (
 NOT_KEPT = "there is no kept package of"
 OTHERWISE = "fix it on the host and rerun the deploy; it resumes where it stopped"
 # The items of a host's check whose warnings say that an update has left something as it was, or may soon fail.
-WARNING_ITEMS = ("application", "data", "disk")
+WARNING_ITEMS = ("application", "data", "disk", "services")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -113,11 +114,12 @@ class HostWarning:
 
 
 def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
-    """Return the warnings of a host's check about applications, their data and the disks."""
+    """Return the warnings of a host's check about applications, their data, services, disks and postponed steps."""
+    postponed = (host_code._postponed.POSTPONED, host_code._postponed.DUE)
     return tuple(
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())
-        if item["name"] in WARNING_ITEMS and item["state"] == "warn"
+        if (item["name"] in WARNING_ITEMS or item.get("code") in postponed) and item["state"] == "warn"
     )
 
 

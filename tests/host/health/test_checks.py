@@ -93,7 +93,7 @@ def test_nothing_is_wrong_with_a_healthy_host(healthy: HealthyHost, check: Check
     report = check("ok")
     names = [item["name"] for item in report["links"]]
     known = SCHEMA["properties"]["links"]["items"]["properties"]["name"]["enum"]
-    unlisted = {"disk", "maintenance", "exposure", "application", "data", "units"}
+    unlisted = {"disk", "services", "maintenance", "exposure", "application", "data", "units"}
     assert names == [name for name in known if name not in unlisted]
 
 

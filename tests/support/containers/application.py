@@ -25,6 +25,7 @@ RECIPES = {
     for engine, packages in {
         "docker": ("docker.io", "docker-cli", "docker-compose", "haproxy"),
         "docker-ssh": ("docker.io", "docker-cli", "docker-compose", "haproxy", *SSHD),
+        "docker-firewalls": ("docker.io", "docker-cli", "firewalld", "procps", "ufw"),
         "podman": ("podman", "runc", "nftables"),
     }.items()
 }

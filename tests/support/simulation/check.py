@@ -12,6 +12,8 @@ STATES = ("ok", "warn", "broken")
 
 def check_of(host: Host, cluster: Cluster) -> dict:
     lines = [*_of_consul(host, cluster), *_of_applications(host)]
+    if host.postponed:
+        lines.append(_line("docker", "warn", "Docker's DNS is postponed", host.postponed))
     return {"state": max((line["state"] for line in lines), key=STATES.index), "links": lines}
 
 

@@ -167,6 +167,7 @@ class Scripts:
 
     def new_docker_sh(self):
         self.host.has_new_docker = False
+        self.host.postponed = "postponed" if self.host.postponed == "postponed" else ""
 
     def missing_sh(self, _family, *packages):
         return list(packages)

@@ -155,6 +155,17 @@ def test_next_deploy_completes_an_interrupted_one(fleet, step):
     assert [name for name, host in fleet.hosts.items() if host.has_new_docker or not host.role] == []
 
 
+def test_deploy_names_a_postponed_step_and_finishes_it_once_it_is_due(fleet):
+    warning = "b: warning: docker: Docker's DNS is postponed"
+    fleet.hosts["b"].postponed = "postponed"
+    assert warning in succeed(fleet.deploy()).stdout
+    assert warning in succeed(fleet.deploy()).stdout
+    assert "b new-docker.sh" not in fleet.world.trace.steps
+    fleet.hosts["b"].postponed = "postponed-due"
+    assert warning not in succeed(fleet.deploy()).stdout
+    assert {"b apply.sh", "b new-docker.sh"} <= set(fleet.world.trace.steps)
+
+
 def test_mirror_and_key_are_read_as_the_build_reads_them(tmp_path):
     text = f'[cloud_init]\nconsul_mirror = "https://mirror.example/"\nconsul_key_fingerprint = "{"ab12 " * 10}"\n'
     (tmp_path / "cdh.toml").write_text(text)

@@ -172,6 +172,8 @@ JOINED = _runtime("joined", "dns")  # written when the agent has joined, to end 
 DAEMON_JSON_BEFORE = _stored("daemon.json.before", "containers")  # Docker's file before we changed it
 DAEMON_JSON_WRITTEN = _stored("daemon.json.written", "containers")  # what we wrote
 DAEMON_JSON_NEW = _stored("daemon.json.new", "containers")  # the same while dockerd validates it
+# Empty while a firewall keeps a new Docker from our DNS; then the ID of the run of Docker that has not read its file.
+_DOCKER_DNS_POSTPONED = _stored("docker-dns-postponed", "containers")
 DOCKER_DIRECTORY_MADE = _stored("docker-made", "containers")  # marker: we created /etc/docker
 REGISTRATOR_TOKEN = _runtime("registrator.env", "consul")  # the token for Registrator's container
 REGISTRATOR_MISSED = _runtime("registrator-missed", "containers")  # what Registrator has not registered

@@ -17,10 +17,10 @@ from typing import Any
 from host_program import state
 from host_program.consul import missing
 from host_program.firewall.trace.result import Blocked
-from host_program.settings import Host
+from host_program.settings import APPLY, Host
 from host_program.system import docker, json_files, systemd
 from host_program.system._chroot import is_chroot
-from host_program.system.changes import Change
+from host_program.system.changes import Change, remove
 from host_program.system.files import read_bytes, read_text, replace_file
 from host_program.system.output import PROGRAM, Failure, clean, say, warn
 from host_program.system.process import have, run
@@ -30,6 +30,7 @@ FILE = "/etc/docker/daemon.json"
 SNAP_FILE = "/var/snap/docker/current/config/daemon.json"
 RESTARTS = {FILE: "systemctl restart docker", SNAP_FILE: "snap restart docker"}
 BEFORE, WRITTEN, DIRECTORY_MADE = state.DAEMON_JSON_BEFORE, state.DAEMON_JSON_WRITTEN, state.DOCKER_DIRECTORY_MADE
+_POSTPONED = state._DOCKER_DNS_POSTPONED
 OPTION = re.compile(r"--dns([ =]|$)", re.MULTILINE)
 # The file with which our installers limit the logs of a new Docker, and the options that conflict with it.
 _LOG_LIMIT = b'{"log-opts": {"max-size": "10m", "max-file": "3"}}\n'
@@ -55,6 +56,7 @@ def main(host: Host, arguments: list[str]) -> int:
     elif action == "status":
         say(f"docker-dns: {'on' if status(host) else 'off'}")
     else:
+        _POSTPONED.remove(host)
         file = turn_off(host)
         address = host.built_in.address
         if action == "remove" and file:
@@ -92,15 +94,60 @@ def _serve_new_docker(host: Host) -> bool:
     """Turn the key on for a Docker that an installer has just installed; return whether it is on."""
     if status(host) or not host.built_in.docker_dns_if_new:
         return status(host)
-    file, later = find_file(host), f"{PROGRAM} docker-dns on && {RESTARTS[find_file(host)]}"
-    if os.path.lexists(host.path(file)) and read_bytes(host.path(file)) != _LOG_LIMIT:
-        say(f"{file} is yours, so containers need --dns {host.built_in.address}; to make it their default: {later}")
+    if notice := _describe_foreign_file(host):
+        say(notice)
     # While an image is made, the rules are those of another machine.
     elif systemd.is_booted(host) and (stopped := _blocked(host)).is_blocked:
-        say(f"containers do not get Consul's names, because {stopped.reason}; run: {stopped.remedy}; then: {later}")
+        os.makedirs(host.path(state.STATE), exist_ok=True)
+        replace_file(host.path(_POSTPONED), b"", name=_POSTPONED)
+        _say_postponed(stopped)
     else:
         turn_on(host)
     return status(host)
+
+
+def _describe_foreign_file(host: Host) -> str:
+    """Return the notice that a new Docker keeps the administrator's file; empty if there is no such file."""
+    file = find_file(host)
+    if not os.path.lexists(host.path(file)) or read_bytes(host.path(file)) == _LOG_LIMIT:
+        return ""
+    later = f"{PROGRAM} docker-dns on && {RESTARTS[file]}"
+    return f"{file} is yours, so containers need --dns {host.built_in.address}; to make it their default: {later}"
+
+
+def _say_postponed(stopped: Blocked) -> None:
+    warn(f"Docker's DNS is postponed, because {stopped.reason}; to go on: {stopped.remedy}, then: {APPLY}")
+
+
+def _resume(host: Host) -> Iterator[Change]:
+    """Yield the step that was postponed for a new Docker, if the firewall lets its containers' queries pass."""
+    if not _POSTPONED.exists(host) or not systemd.is_booted(host):
+        return
+    file = find_file(host)
+    if _POSTPONED.read(host) or status(host) or not host.built_in.docker_dns_if_new:
+        if not (status(host) and _POSTPONED.read(host) == _invocation()):
+            yield from remove(host, "docker", _POSTPONED)
+    elif notice := _describe_foreign_file(host):
+        yield from (change._replace(done=notice) for change in remove(host, "docker", _POSTPONED))
+    elif (stopped := _blocked(host)).is_blocked:
+        _say_postponed(stopped)
+    else:
+        yield Change("docker", f"set dns to {host.built_in.address} in {file}", lambda: _turn_on_late(host), file)
+
+
+def _turn_on_late(host: Host) -> None:
+    """Turn the key on, and note the run of Docker that has not read it."""
+    # If Docker's own options forbid the key, that is reported once.
+    _POSTPONED.remove(host)
+    say(f"docker-dns: {turn_on(host)}")
+    if invocation := _invocation():
+        replace_file(host.path(_POSTPONED), invocation.encode(), name=_POSTPONED)
+
+
+def _invocation() -> str:
+    """Return the ID of Docker's present run; empty if it does not run."""
+    unit = docker.choose_unit(systemd.show(systemd.DOCKER, systemd.SNAP_DOCKER))
+    return unit.invocation if unit.is_running else ""
 
 
 def _blocked(host: Host) -> Blocked:
@@ -110,7 +157,8 @@ def _blocked(host: Host) -> Blocked:
 
 
 def changes(host: Host) -> Iterator[Change]:
-    """Yield the change that turns the key on, if the build has docker.dns = "daemon" and Docker is installed."""
+    """Yield the changes that turn the key on: if that was postponed, or if the build has docker.dns = "daemon"."""
+    yield from _resume(host)
 
     def execute() -> None:
         try:

@@ -19,6 +19,7 @@ NAMES = (
     "environment",
     "docker",
     "registrator",
+    "services",
     "maintenance",
     "exposure",
     "container",

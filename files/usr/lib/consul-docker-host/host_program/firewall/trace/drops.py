@@ -20,7 +20,7 @@ from host_program.system.process import have, run
 DEFAULT_BRIDGE = "docker0"
 # The names of the tables that iptables keeps in nftables, and of its chains there.
 IPTABLES_TABLES = ("filter", "mangle", "nat", "raw", "security")
-IPTABLES_CHAINS = ("INPUT", "OUTPUT", "PREROUTING")
+IPTABLES_CHAINS = ("INPUT", "OUTPUT", "PREROUTING", "FORWARD")
 LEGACY_TABLES = "/proc/net/ip_tables_names"
 # Where the rules of the next boot come from.
 SAVED = {
@@ -76,16 +76,17 @@ def look_at_service(host: Host, container: str, address: str, port: int) -> Bloc
     return _blocked(host, _read(host), packets)
 
 
-def _read(host: Host) -> Rules:
-    tools = {"iptables": "iptables-save"}
-    if read_text(host.path(LEGACY_TABLES)).strip() and have("iptables-legacy-save"):
-        tools["iptables-legacy"] = "iptables-legacy-save"
-    iptables = {tool: iptables_rules.parse(run(program).out) for tool, program in tools.items() if have(program)}
+def _read(host: Host, family: str = "ip") -> Rules:
+    """Return the rules of a family, ip or ip6."""
+    tools = [f"{family}tables"]
+    if read_text(host.path(LEGACY_TABLES.replace("/ip_", f"/{family}_"))).strip():
+        tools.append(f"{family}tables-legacy")
+    iptables = {tool: iptables_rules.parse(run(f"{tool}-save").out) for tool in tools if have(f"{tool}-save")}
     try:
         nft = json.loads(run("nft", "--json", "list", "ruleset").out)
     except (ValueError, RecursionError):
         nft = {}
-    return Rules(iptables, nft_rules.parse(nft))
+    return Rules(iptables, nft_rules._parse(nft, {family, "inet"}))
 
 
 def _of_host(host: Host, *ports: tuple[str, int]) -> list[Packet]:
@@ -129,13 +130,15 @@ def _blocked(host: Host, rules: Rules, packets: list[Packet], *, left_out: re.Pa
 def _drops(rules: Rules, packet: Packet) -> list[Drop]:
     verdicts = [iptables_rules.find_drop(tables, packet, tool) for tool, tables in rules.iptables.items()]
     drops = [drop for drop in verdicts if drop]
-    # nft shows the rules of iptables as well, but not what their extensions match.
-    skipped = frozenset(
-        ("ip", table, chain)
-        for table in (IPTABLES_TABLES if rules.iptables.get(iptables_rules.TOOL) else ())
-        for chain in IPTABLES_CHAINS
+    return [*drops, *nft_rules.find_drops(rules.nft, packet, skipped=_chains_of_iptables(rules))]
+
+
+def _chains_of_iptables(rules: Rules) -> frozenset[nft_rules.Key]:
+    """Return the chains of iptables, which nft shows as well, but without what their extensions match."""
+    families = [family for family in ("ip", "ip6") if rules.iptables.get(f"{family}tables")]
+    return frozenset(
+        (family, table, chain) for family in families for table in IPTABLES_TABLES for chain in IPTABLES_CHAINS
     )
-    return [*drops, *nft_rules.find_drops(rules.nft, packet, skipped=skipped)]
 
 
 def _reason(drop: Drop) -> str:

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from host_program.firewall.trace._tracked import FORWARD, Tracked, match_option, weigh
 from host_program.firewall.trace.packet import (
     DEPTH_LIMIT,
     INPUT,
@@ -22,7 +23,12 @@ from host_program.firewall.trace.packet import (
 
 TOOL = "iptables"
 # The tables that have a chain for the hook, in the kernel's order.
-TABLES = {INPUT: ("mangle", "filter"), OUTPUT: ("raw", "mangle", "filter"), PREROUTING: ("raw", "mangle")}
+TABLES = {
+    INPUT: ("mangle", "filter"),
+    OUTPUT: ("raw", "mangle", "filter"),
+    PREROUTING: ("raw", "mangle"),
+    FORWARD: ("mangle", "filter"),
+}
 DROPPING = {"DROP", "REJECT", "TARPIT"}
 
 
@@ -70,7 +76,12 @@ def find_drop(tables: dict[str, Table], packet: Packet, tool: str = TOOL) -> Dro
         walk = _Walk(tables[name], packet, tool, place)
         policy = Drop(tool, packet.hook, place, hook, "policy DROP")
         verdict = walk.follow(hook, 0)
-        if drop := verdict.outcome(policy if tables[name].policies.get(hook) == "DROP" else None, walk.uncertain):
+        by_policy = policy if tables[name].policies.get(hook) == "DROP" else None
+        if isinstance(packet, Tracked):
+            drop = weigh(verdict.outcome(by_policy, None), may_pass=walk.may_pass)
+        else:
+            drop = verdict.outcome(by_policy, walk.uncertain)
+        if drop:
             return drop
     return None
 
@@ -80,6 +91,8 @@ class _Walk:
         self.table, self.packet, self.tool, self.place = table, packet, tool, place
         # The first rule that drops the packet if an unknown condition holds.
         self.uncertain: Drop | None = None
+        # Whether a rule lets the packet pass if an unknown condition holds.
+        self.may_pass = False
 
     def follow(self, chain: str, depth: int) -> Verdict:
         """Follow the packet through a chain and the chains that it jumps to."""
@@ -97,6 +110,7 @@ class _Walk:
                 verdict = Verdict(is_accepted=target == "ACCEPT", drop=drop)
                 is_final = verdict.is_accepted or drop is not None
             if match is None:
+                self.may_pass |= verdict.is_accepted or target == "RETURN" or is_goto
                 # An unknown exception does not excuse the rules that follow it.
                 if verdict.drop:
                     self.uncertain = self.uncertain or verdict.drop._replace(is_certain=False)
@@ -120,7 +134,7 @@ def matches(words: tuple[str, ...], packet: Packet) -> tuple[Match, str, bool]:
         if word in {"-m", "--comment"}:
             next(rest, "")
             continue
-        match = _match_option(word, rest, packet)
+        match = match_option(word, rest, packet) if isinstance(packet, Tracked) else _match_option(word, rest, packet)
         result = both(result, not match if is_negated and match is not None else match)
         is_negated = False
     return result, target, is_goto

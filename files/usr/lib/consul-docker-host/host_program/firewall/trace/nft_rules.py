@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from host_program.firewall.trace._tracked import Tracked, lacks_header, nft_value, weigh
 from host_program.firewall.trace.packet import (
     DEPTH_LIMIT,
     LOCAL,
@@ -44,12 +45,16 @@ class Ruleset(NamedTuple):
 
 
 def parse(value: Any) -> Ruleset:
-    """Return the rule set; what is not understood is left out."""
+    """Return the rule set of IPv4; what is not understood is left out."""
+    return _parse(value, FAMILIES)
+
+
+def _parse(value: Any, families: set[str]) -> Ruleset:
     ruleset = Ruleset({}, {})
     items = value.get("nftables") if isinstance(value, dict) else None
     for item in items if isinstance(items, list) else ():
         for object_type, each in item.items() if isinstance(item, dict) else ():
-            if not isinstance(each, dict) or each.get("family") not in FAMILIES or each.get("table") == OWN_TABLE:
+            if not isinstance(each, dict) or each.get("family") not in families or each.get("table") == OWN_TABLE:
                 continue
             table = (str(each["family"]), str(each.get("table", "")))
             key = (*table, str(each.get("name", "")))
@@ -79,8 +84,23 @@ def find_drops(ruleset: Ruleset, packet: Packet, *, skipped: frozenset[Key] = fr
         walk = _Walk(ruleset, packet, key)
         policy = Drop(TOOL, packet.hook, key, key[2], "policy drop") if ruleset.chains[key].policy == "drop" else None
         verdict = walk.follow(key, 0)
-        if drop := verdict.outcome(policy, walk.uncertain):
+        if isinstance(packet, Tracked):
+            drop = weigh(verdict.outcome(policy, None), may_pass=walk.may_pass)
+        else:
+            drop = verdict.outcome(policy, walk.uncertain)
+        if drop:
             yield drop
+
+
+def _find_translation(ruleset: Ruleset, packet: Packet, skipped: frozenset[Key]) -> Any:
+    """Return the operand of the statement dnat that applies to the packet; None if none does."""
+    for key, chain in ruleset.chains.items():
+        if chain.hook == packet.hook and key not in skipped:
+            walk = _Walk(ruleset, packet, key)
+            walk.follow(key, 0)
+            if walk.translation:
+                return walk.translation
+    return None
 
 
 class _Walk:
@@ -88,6 +108,9 @@ class _Walk:
         self.ruleset, self.packet, self.place = ruleset, packet, place
         # The first rule that drops the packet if an unknown condition holds.
         self.uncertain: Drop | None = None
+        # Whether a rule lets the packet pass if an unknown condition holds.
+        self.may_pass = False
+        self.translation: Any = None
 
     def follow(self, key: Key, depth: int) -> Verdict:
         """Follow the packet through a chain and the chains that it jumps to."""
@@ -100,9 +123,12 @@ class _Walk:
                 if match is False:
                     break
                 if match is None:
+                    self.may_pass |= verdict.is_accepted or (returns and not verdict.drop)
                     # An unknown exception does not excuse the rules that follow it.
                     if verdict.drop:
                         self.uncertain = self.uncertain or verdict.drop._replace(is_certain=False)
+                elif "dnat" in part:
+                    self.translation = self.translation or part["dnat"]
                 elif verdict.is_accepted or verdict.drop:
                     return verdict
                 elif returns:
@@ -118,6 +144,9 @@ class _Walk:
             return self._look_up(value, key, depth)
         if statement in {"accept", "drop", "reject", "return", "jump", "goto"}:
             return (*self._decide(statement, value, key, depth), True)
+        if statement == "limit" and isinstance(value, dict) and isinstance(self.packet, Tracked):
+            # One connection stays below every rate limit.
+            return Verdict(), False, not value.get("inv")
         # A limit may be exceeded, and nobody but the kernel knows what an extension of iptables matches.
         return Verdict(), False, None if statement in {"limit", "quota", "xt", "ct count"} else True
 
@@ -133,6 +162,7 @@ class _Walk:
         packet_value = self._value(value.get("key"))
         pairs = self._elements(value.get("data"), key)
         if packet_value is None or pairs is None:
+            self.may_pass = True
             return Verdict(), False, True
         for pair in pairs:
             if not isinstance(pair, list) or len(pair) != 2 or not isinstance(pair[1], dict):
@@ -145,7 +175,8 @@ class _Walk:
     def _matches(self, match: dict[str, Any], key: Key) -> Match:
         operator, right = match.get("op"), match.get("right")
         protocol = _protocol_of(match.get("left"))
-        if protocol and protocol != self.packet.protocol:
+        lacks_other_header = isinstance(self.packet, Tracked) and lacks_header(match.get("left"), self.packet)
+        if lacks_other_header or (protocol and protocol != self.packet.protocol):
             return False
         value = self._value(match.get("left"))
         if value is None:
@@ -162,6 +193,8 @@ class _Walk:
     def _value(self, left: Any) -> str | int | None:
         """Return the packet's value for an expression; None if it is not known."""
         expression, operand = next(iter(left.items())) if isinstance(left, dict) and left else ("", None)
+        if isinstance(self.packet, Tracked):
+            return nft_value(expression, operand, self.packet)
         if not isinstance(operand, dict):
             return None
         packet = self.packet

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program.health import _postponed
 from host_program.health.checks.guard import allow
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
@@ -67,7 +68,8 @@ def _cut_off(facts: Facts, asked: Asked) -> Finding:
     if blocked.is_blocked:
         return broken(f"{text}: {blocked.reason}", f"{blocked.remedy}{again}")
     if again:
-        return broken(f"{text}: the guard refuses its DNS queries, because a firewall dropped them", APPLY)
+        refused = broken(f"{text}: the guard refuses its DNS queries, because a firewall dropped them", APPLY)
+        return _postponed.mark(refused, facts.firewall)
     if guard and (guard.refused or guard.unknown):
         return broken(f"{text}: the guard blocks its bridge", allow(facts.host, guard.refused + guard.unknown))
     return broken(

@@ -5,9 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from host_program import state
+from host_program.health import _postponed
 from host_program.health.checks import reasons
-from host_program.health.finding import Finding, broken, ok, warn
+from host_program.health.finding import Finding, broken, coded, ok, warn
 from host_program.health.probes import Facts
+from host_program.settings import APPLY
 from host_program.system.output import shorten
 from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit
 
@@ -71,6 +74,8 @@ def _answering(facts: Facts) -> Finding:
     if facts.docker.invalid:
         return warn(f"answers, but would fail to restart: not valid JSON: {facts.docker.invalid}", "fix that line")
     blocked = facts.firewall.containers
+    if postponed := _without_dns(facts):
+        return postponed
     if blocked.is_blocked:
         return warn(f"answers, but containers do not reach {address}: {blocked.reason}", blocked.remedy)
     if facts.docker.lacks_rules:
@@ -85,6 +90,23 @@ def _answering(facts: Facts) -> Finding:
             "stop one of them: snap stop --disable docker, or: systemctl disable --now docker.socket docker.service",
         )
     return _known(facts)
+
+
+def _without_dns(facts: Facts) -> Finding | None:
+    """Return the finding that a new Docker is still to get our address as its name server."""
+    marker, blocked = state._DOCKER_DNS_POSTPONED, facts.firewall.containers
+    if not marker.exists(facts.host):
+        return None
+    text, invocation = "Docker's DNS is postponed, so containers may lack Consul's names", marker.read(facts.host)
+    restart = f"systemctl restart {_name(facts.docker_unit)}"
+    if facts.docker.is_leading and invocation and invocation == facts.docker_unit.invocation:
+        code = _postponed.POSTPONED if facts.docker.containers else _postponed.DUE
+        return coded(warn(f"{text}: Docker has not been restarted since its file was changed", restart), code)
+    if facts.docker.is_leading or invocation:
+        return None
+    reason = blocked.reason or "a firewall dropped their queries when Docker was installed"
+    remedy = f"{blocked.remedy}, then: " if blocked.is_blocked else ""
+    return _postponed.mark(warn(f"{text}: {reason}", f"{remedy}{APPLY} && {restart}"), facts.firewall)
 
 
 def _known(facts: Facts) -> Finding:

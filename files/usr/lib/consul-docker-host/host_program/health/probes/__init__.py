@@ -12,6 +12,7 @@ from host_program.consul.rendering import upstream_fallback
 from host_program.consul.stored import data
 from host_program.firewall.trace.result import Firewall
 from host_program.health.probes import (
+    _services,
     applications,
     backup,
     cache,
@@ -123,6 +124,17 @@ class Facts(NamedTuple):
         return _has_dns(self.dnsmasq, self.holders)
 
 
+class _AllFacts(Facts):
+    """The facts with those about the host's services. It remains a tuple with the fields of Facts."""
+
+    services: _services.Services
+
+    def with_services(self, services: _services.Services) -> Facts:
+        """Return these facts with those about the services."""
+        self.services = services
+        return self
+
+
 def gather(host: Host) -> Facts:
     """Gather all facts, as many as possible in parallel."""
     is_root = bool(host.root) or os.geteuid() == 0
@@ -144,6 +156,7 @@ def gather(host: Host) -> Facts:
     http, dns = endpoints.http(host, config), endpoints.dns(host, config)
     agent = consul.ask_agent(host, http, config)
     servers_future = Future(lambda: servers.look(host, agent))
+    services_future = Future(lambda: _services.look(host, agent) if is_root else _services.Services())
     certificates_future = Future(lambda: certificates.look(host, agent, config))
     has_backups = bool(of_backups) and consul.is_server(host, agent, config)
     name = consul.own_name(host, agent, config)
@@ -180,7 +193,7 @@ def gather(host: Host) -> Facts:
         engine = docker.ask_inside(host, engine, answered, has_api=has_api)
     is_host_answered = has_dns and (consul_future.get().is_served or not has_usual_port)
     services = published_future.get()
-    return Facts(
+    return _AllFacts(
         host=host,
         is_root=is_root,
         settings_file=settings.look(host, is_root=is_root),
@@ -212,7 +225,7 @@ def gather(host: Host) -> Facts:
         cache=cache_future.get(),
         left_data=applications.look_at_left_data(host, is_root=is_root),
         full_disks=disk.look(host, engine.engine, data.directory(host, config)),
-    )
+    ).with_services(services_future.get())
 
 
 def _probe_outage(host: Host, found: Consul, known: Servers) -> Outage | None:
