@@ -39,6 +39,7 @@ undo_everything() {
     # shellcheck disable=SC2046
     stop $(our_services | grep -v -e '-restart[.]')
     /usr/lib/consul-docker-host/dns-gate undo || true
+    nft delete table inet consul_docker_host_failover 2>/dev/null || true
     systemctl unset-environment CONSUL_HTTP_ADDR CONSUL_RPC_ADDR >/dev/null 2>&1 || true
     /usr/lib/consul-docker-host/resolver undo || true
     /usr/lib/consul-docker-host/guard down || true

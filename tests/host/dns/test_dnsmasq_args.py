@@ -250,24 +250,30 @@ def test_the_servers_that_the_administrator_chose_stay(host: FakeHost, text: str
 
 
 @pytest.mark.parametrize(
-    ("servers", "is_strict"),
+    ("servers", "own", "is_strict"),
     [
-        ("10.0.0.1 192.0.2.1", True),
-        ("fd00::1 2001:db8::1", True),
-        ("172.31.0.2 172.32.0.2", True),
-        ("10.0.0.1", False),
-        ("10.0.0.1 10.0.0.2", False),
-        ("192.0.2.1 192.0.2.2", False),
-        ("192.0.2.1 10.0.0.1", False),
+        ("10.0.0.1 10.0.0.2", "", True),
+        ("192.0.2.1 10.0.0.1", "", True),
+        ("fd00::1 2001:db8::1", "", True),
+        ("10.0.0.1", "", False),
+        ("10.0.0.1 10.0.0.1", "", False),
+        ("169.254.1.1 10.0.0.1", "", False),
+        ("10.0.0.1 10.0.0.2", "all-servers\n", False),
     ],
 )
-def test_a_public_server_after_one_of_the_site_is_asked_after_it(
-    host: FakeHost, servers: str, *, is_strict: bool
-) -> None:
-    """It denies the site's names."""
+def test_several_servers_are_asked_in_their_order(host, servers, own, is_strict):
     host.write("etc/resolv.conf", "".join(f"nameserver {server}\n" for server in servers.split()))
     apply(host)
-    assert ("--strict-order" in written(host, Case(words=()))) is is_strict
+    assert ("--strict-order" in written(host, Case(files={CONF: own}, words=()))) is is_strict
+
+
+def test_the_order_follows_a_lease_but_not_the_time_between_two(host):
+    found = []
+    for servers in ("10.0.0.1", "10.0.0.1 10.0.0.2", "", "10.0.0.3"):
+        host.write("etc/resolv.conf", "".join(f"nameserver {server}\n" for server in servers.split()))
+        apply(host)
+        found.append("--strict-order" in host.read(f"run/{NAME}/dnsmasq.env"))
+    assert found == [False, True, True, False]
 
 
 def test_our_own_lines_reach_a_dnsmasq_that_does_not_read_its_directory(host: FakeHost) -> None:

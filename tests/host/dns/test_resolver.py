@@ -162,12 +162,13 @@ LISTENING = "udp UNCONN 0 0 {}:53 0.0.0.0:* cgroup:/system.slice/{} <->\n"
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "127.0.2.1", "127.0.1.1"])
-def test_another_server_on_this_host_is_asked_alone_and_first(host: FakeHost, address: str) -> None:
+def test_another_server_on_this_host_is_asked_first(host: FakeHost, address: str) -> None:
     """It may know names of the site that the others do not know."""
     host.write(SOCKETS, LISTENING.format(address, "unbound.service"))
     host.write(FILE, f"nameserver {address}\nnameserver 10.0.0.1\n")
     apply(host)
-    assert host.read("run/consul-docker-host/resolv.conf") == f"nameserver {address}\n"
+    assert host.read("run/consul-docker-host/resolv.conf") == f"nameserver {address}\nnameserver 10.0.0.1\n"
+    assert "--strict-order" in host.read("run/consul-docker-host/dnsmasq.env")
 
 
 @pytest.mark.parametrize("text", ["search corp.example\n", "", None, "nameserver 0.0.0.0\n"])

@@ -89,6 +89,7 @@ LEFT = {
 
 # Constants without a successor keep their released values.
 VALUES: dict[str, dict[str, object]] = {
+    "dns.dnsmasq_args": {"PRIVATE": r"10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|100\.|169\.254\.|127\.|f[cde]"},
     "consul.version": {"GRPC_TLS": (1, 14), "TESTED": ("1.22",)},
     "consul_config": {"FOLDERS": ("base.d", "consul.d", "tls")},
     "consul_layers": {

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from host_program import state
-from host_program.dns import resolv_conf
+from host_program.dns import _order, resolv_conf
 from host_program.dns.backends import Upstreams
 from host_program.dns.dnsmasq_conf import ARGUMENTS, OUR_FILE, VARIABLE, Config, forwarded_domains
 from host_program.dns.options import OPTIONS
@@ -21,12 +21,11 @@ from host_program.system._chroot import is_chroot
 from host_program.system.files import read_text
 from host_program.system.process import run
 
-# Debian's resolvconf writes the servers of the network into this file.
-DEBIAN_FILE = "/run/dnsmasq/resolv.conf"
-PRIVATE = r"10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|100\.|169\.254\.|127\.|f[cde]"
+DEBIAN_FILE = _order.DEBIAN_FILE
 # Stands for the upstream servers in the saved command line; shell/dns.sh puts those of the day in its place.
 PLACEHOLDER = "@SERVERS@"
-# dnsmasq repeats a query that a restarting Consul has missed, sooner than the client would after 5 s.
+# dnsmasq repeats a query that a restarting Consul has missed, sooner than the client would after 5 s. A repetition
+# goes to the same server.
 RETRY = "--fast-dns-retry=250"
 
 
@@ -77,7 +76,7 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
     profiles = read_text(host.path("/sys/kernel/security/apparmor/profiles"))
     test = ("dnsmasq", "--test", "--conf-file=/dev/null", _mapped(host))
     # A test that fails writes "FAILED to start up" into the journal, so none runs that is known to fail.
-    version = "" if host.root else run("dnsmasq", "--version", seconds=30).out
+    version = _ask_version(host)
     may_test = not host.root and not is_before(version, (2, 86))
     accepts_retry = may_test and not is_before(version, (2, 88)) and run(*test, RETRY, seconds=30).is_ok
     return Facts(
@@ -114,9 +113,7 @@ def render(host: Host, facts: Facts, names: Names) -> Arguments:
     if facts.uses_site_servers and all(f"/{host.built_in.address}#" in each for each in _consul_servers(config)):
         before.insert(0, "--server=/consul/#")
     after = list(_local_names(host, facts, names))
-    # Each repetition goes to the next server, so a public one would deny the names of a slow server of the site.
-    is_ordered = "--strict-order" in upstreams or config.has("strict-order")
-    if facts.accepts_retry and not is_ordered and not config.has("fast-dns-retry"):
+    if facts.accepts_retry and not config.has("fast-dns-retry"):
         after.append(RETRY)
     is_limited = is_excepting and is_local_service and not config.has("except-interface")
     return Arguments(before + upstreams + after, before + saved_upstreams + after, is_limited)
@@ -207,31 +204,35 @@ def _has_late_addresses(host: Host, facts: Facts) -> bool:
 def _upstreams(host: Host, facts: Facts, found: Upstreams) -> tuple[list[str], list[str], list[str]]:
     """Return the vendor's arguments that remain, ours for the servers of outside names, and these as they are saved."""
     config, vendor = facts.config, facts.vendor
+    servers = _order.list_servers(host, found, vendor)
+    order = _order.choose_arguments(config, servers)
     if host.values["UPSTREAMS"]:
-        words = ["--no-resolv", *(f"--server={server}" for server in host.values["UPSTREAMS"].split())]
+        words = ["--no-resolv", *_name_servers(host, servers), *order]
         return vendor, words, words
     # A file without servers may be that of a program which is gone. One with resolved's stub leads back to us.
-    if not found.path or config.has("no-resolv") or any(each not in ([], [STUBS[0]]) for each in facts.own_files):
+    if config.has("no-resolv") or any(each not in ([], [STUBS[0]]) for each in facts.own_files):
         return vendor, [], []
+    if not found.path:
+        return vendor, order, order
     # Debian's helper mistakes resolved's "resolvconf" for the real one, which would write this file.
     vendor = f" {' '.join(vendor)} ".replace(f" -r {DEBIAN_FILE} ", " ", 1).split()
-    servers = resolv_conf.servers(found.text)
     # Of several files dnsmasq reads only the newest, which may lead back to us. Without polling it accepts only one.
     leads_back = resolv_conf.FILE in config.values("resolv-file") or [STUBS[0]] in facts.own_files
     if leads_back or facts.is_confined or (config.has("no-poll") and config.has("resolv-file")):
-        return vendor, ["--no-resolv", *(f"--server={server}" for server in servers)], ["--no-resolv", PLACEHOLDER]
-    words = [f"--resolv-file={host.path(found.path)}", *(["--strict-order"] if _is_mixed(servers) else [])]
+        return vendor, ["--no-resolv", *_name_servers(host, servers), *order], ["--no-resolv", PLACEHOLDER, *order]
+    words = [f"--resolv-file={host.path(found.path)}", *order]
     return vendor, words, words
 
 
-def _is_mixed(servers: list[str]) -> bool:
-    """Return whether a public server follows one of the site.
+def _name_servers(host: Host, servers: list[str]) -> list[str]:
+    """Return an argument for each server. Before 2.86, dnsmasq asks the last of these first."""
+    words = [f"--server={server}" for server in servers]
+    is_reversed = len(words) > 1 and is_before(_ask_version(host), (2, 86))
+    return words[::-1] if is_reversed else words
 
-    It denies the site's names, so libc finds them only because it asks in this order, and dnsmasq asks whoever is
-    fastest. Other hosts keep that, because with the order dnsmasq gives no answer at all where every server fails.
-    """
-    are_private = [bool(re.match(PRIVATE, server)) for server in servers]
-    return are_private != sorted(are_private)
+
+def _ask_version(host: Host) -> str:
+    return "" if host.root else run("dnsmasq", "--version", seconds=30).out
 
 
 def _local_names(host: Host, facts: Facts, names: Names) -> Iterator[str]:

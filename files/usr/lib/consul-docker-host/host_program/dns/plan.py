@@ -8,7 +8,18 @@ from functools import partial
 from typing import NamedTuple
 
 from host_program import restarts, state
-from host_program.dns import blockers, dnsmasq_args, dnsmasq_conf, files, hosts, mode, port53, resolv_conf, vendor_args
+from host_program.dns import (
+    _order,
+    blockers,
+    dnsmasq_args,
+    dnsmasq_conf,
+    files,
+    hosts,
+    mode,
+    port53,
+    resolv_conf,
+    vendor_args,
+)
 from host_program.dns.backends import Resolver, Upstreams, direct, resolved
 from host_program.dns.dnsmasq_args import Names
 from host_program.dns.mode import Mode
@@ -117,6 +128,7 @@ def follow(host: Host) -> DnsmasqPlan | None:
     if (
         state.DNSMASQ_COMPLETE.read(host) != _upstream_file(host, names)
         or has_listed_servers
+        or _order.may_change(_order.list_servers(host, names.upstreams, words), words)
         or (has_listed_domains and names.domain_servers != state.DOMAIN_SERVERS.read(host))
         or (names.has_loopback_name and not _reads_hosts_copy(host, words))
     ):
@@ -206,15 +218,17 @@ def _domain_servers(host: Host, consul_servers: str, foreign: list[tuple[str, st
     """
     forwarded = dnsmasq_conf.forwarded_domains(f"{read_text(host.path(dnsmasq_conf.OUR_FILE))}\n{consul_servers}")
     ours = [domain.lower() for domain in (host.built_in.domain, *forwarded) if not domain.endswith(".arpa")]
-    lines = {line for line in consul_servers.splitlines() if line.startswith("server=")}
-    lines.update(
+    lines = sorted(line for line in consul_servers.splitlines() if line.startswith("server="))
+    lines.extend(
         f"server=/{domain}/{server}"
         for domain, server in foreign
         if re.fullmatch(r"[A-Za-z0-9._-]+", domain)
         and domain != "."
         and not dnsmasq_conf.is_within(domain.lower(), ours)
     )
-    return "".join(f"{line}\n" for line in sorted(lines))
+    # The servers of one domain keep their order.
+    by_domain = sorted(dict.fromkeys(lines), key=lambda line: line[: line.rfind("/") + 1])
+    return "".join(f"{line}\n" for line in by_domain)
 
 
 def _named_files(host: Host, observed: Observed, words: list[str], *, is_starting: bool) -> Iterator[Change]:

@@ -1,4 +1,4 @@
-"""Send a question to a DNS server at our address, by UDP: https://www.rfc-editor.org/rfc/rfc1035#section-4."""
+"""Send a question to a DNS server, by UDP: https://www.rfc-editor.org/rfc/rfc1035#section-4."""
 
 from __future__ import annotations
 
@@ -56,14 +56,15 @@ def resolve(address: str, port: int, name: str) -> Reply | None:
 
 def exchange(address: tuple[str, int], question: bytes, seconds: float) -> bytes:
     """Send a packet and return the answer; empty without an answer in time."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-        sock.settimeout(seconds * timeout_factor())
-        try:
+    family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as sock:
+            sock.settimeout(seconds * timeout_factor())
             sock.connect(address)
             sock.send(question)
             return sock.recv(4096)
-        except OSError:
-            return b""
+    except OSError:
+        return b""
 
 
 def ask_dnsmasq_for_servers(address: str, *, seconds: float = SECONDS) -> tuple[str, ...]:

@@ -46,8 +46,6 @@ def other_servers(host: Host, resolver: Resolver) -> str:
     named = _servers_before(host, resolver)
     # libc asks this host itself where the file names no server, or 0.0.0.0: resolv.conf(5).
     servers = _foreign(host, resolver, [LOOPBACK if each == EVERY_IPV4 else each for each in named or [LOOPBACK]])
-    # Another server on this host is asked alone, because it may know names that the others do not know.
-    servers = [server for server in servers if is_loopback(server)] or servers
     if not servers and STUBS[0] in named:
         servers = _foreign(host, resolver, resolv_conf.servers(read_text(host.path(resolv_conf.OF_RESOLVED))))
     if not servers:

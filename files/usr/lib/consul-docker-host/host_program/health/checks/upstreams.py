@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.dns import dnsmasq_conf
+from host_program.health.checks import _upstream_order
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.settings import SET
@@ -18,6 +19,9 @@ NAME_OTHERS = f"{SET} UPSTREAMS=ADDRESSES (the servers of your network)"
 def check(facts: Facts) -> Iterator[Finding]:
     """Check whether outside names are answered; if dnsmasq does not answer, the item "dnsmasq" reports it."""
     if facts.upstreams is None or not facts.has_dns:
+        return
+    if findings := list(_upstream_order.check(facts, facts.upstreams)):
+        yield from findings
         return
     answered = "outside names are answered"
     if rebind := dnsmasq_conf.last(facts.dnsmasq.options, "stop-dns-rebind"):

@@ -1,0 +1,38 @@
+"""Decide whether dnsmasq asks its upstream servers in their order.
+
+libc asks them in order and accepts the first "no such name", so a later server may know less. By itself, dnsmasq
+prefers the fastest one. The order has two costs, which a host with a single server is spared: dnsmasq waits for a
+silent server at each query (see shell/failover.sh), and it sends no answer if the last server reports an error.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from host_program.dns import resolv_conf
+from host_program.dns.backends import Upstreams
+from host_program.dns.dnsmasq_conf import Config
+from host_program.settings import Host
+from host_program.system.files import read_text
+
+STRICT = "--strict-order"
+# Debian's resolvconf writes the servers of the network into this file.
+DEBIAN_FILE = "/run/dnsmasq/resolv.conf"
+
+
+def list_servers(host: Host, found: Upstreams, arguments: Sequence[str]) -> list[str]:
+    """Return the different servers that the settings or the host's resolver give to a dnsmasq with these arguments."""
+    default_file = DEBIAN_FILE if DEBIAN_FILE in arguments else resolv_conf.FILE
+    text = found.text if found.path else read_text(host.path(default_file))
+    servers = host.values["UPSTREAMS"].split() or resolv_conf.servers(text)
+    return [server for server in dict.fromkeys(servers) if server != host.built_in.address]
+
+
+def choose_arguments(config: Config, servers: Sequence[str]) -> list[str]:
+    """Return the arguments that keep the order; with all-servers the administrator says that it does not matter."""
+    return [STRICT] if len(servers) > 1 and not config.has("all-servers") else []
+
+
+def may_change(servers: Sequence[str], arguments: Sequence[str]) -> bool:
+    """Return whether the arguments may not fit these servers; between two leases, they stay as they are."""
+    return bool(servers) and (len(servers) > 1) != (STRICT in arguments)
