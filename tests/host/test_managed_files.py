@@ -57,7 +57,7 @@ def test_a_resolv_conf_that_names_our_address_first_stays_also_without_python(ru
 
     running.script("resolver", "fix")
     assert_untouched()
-    assert running.read("run/consul-docker-host/resolver.mode") == "line\n"
+    assert running.script("resolver", "path").stdout.endswith("; its first server is dnsmasq already\n")
     assert ("10.0.0.1" in running.read("run/consul-docker-host/resolv.conf")) == ("10.0.0.1" in text)
     boot_without_python(running)
     assert_untouched()

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from host_program import state
 from host_program.dns import resolv_conf
 from host_program.dns.blockers import Blocker
-from host_program.dns.port53 import LOOPBACK, STUBS, Port53
+from host_program.dns.port53 import LOOPBACK, STUBS, Port53, is_loopback
 from host_program.settings import Host
 from host_program.system import systemd, unit_files
 from host_program.system.files import read_text
@@ -192,9 +192,14 @@ def explain(seen: Evidence, decision: Decision) -> str:
         found = f"is managed by {seen.owner.value}"
     else:
         found = f"was written by {seen.owner.value}, which is not running"
-    has_line = resolv_conf.OUR_LINE.search(seen.text or "")
+    if resolv_conf.OUR_LINE.search(seen.text or ""):
+        line = "our nameserver line was added"
+    elif seen.is_first_already and not is_loopback(resolv_conf.servers(resolv_conf.unmarked(seen.text or ""))[0]):
+        line = "its first server is dnsmasq already"
+    else:
+        line = "our nameserver line is still to be added"
     outcome = {
-        Mode.LINE: "our nameserver line was added" if has_line else "our nameserver line is still to be added",
+        Mode.LINE: line,
         Mode.RESOLVED: "systemd-resolved asks dnsmasq",
         Mode.RESOLVED_BY_LINK: "systemd-resolved asks dnsmasq",
         Mode.RESOLVCONF: "dnsmasq's own hook registers dnsmasq there",
