@@ -321,3 +321,18 @@ def test_docker_dns_that_ufw_has_postponed_is_named_and_tried_again(caller):
     assert servers == f"nameserver {ADDRESS}"
     assert lines(caller, "docker")[0]["state"] == "ok"
     caller.run(f"{NAME} apply && ! test -e /var/lib/{NAME}/docker-dns-postponed")
+
+
+@pytest.mark.parametrize(
+    ("setting", "reason"),
+    [
+        ("ExecStart=/bin/true", "cannot be loaded: Service has more than one ExecStart= setting"),
+        ("WorkingDirectory=/missing", "keeps crashing: Failed at step CHDIR"),
+    ],
+)
+def test_check_prints_why_systemd_does_not_start_consul(caller, setting, reason):
+    directory = "/etc/systemd/system/consul.service.d"
+    caller.run(f"systemctl stop consul; mkdir -p {directory}", seconds=60)
+    caller.put(f"{directory}/zz-wrong.conf", f"[Service]\n{setting}\n")
+    caller.run("systemctl daemon-reload; systemctl start --no-block consul", check=False)
+    caller.wait_until(lambda: reason in lines(caller, "consul")[0]["text"], 30, what=reason)

@@ -41,6 +41,29 @@ def test_a_crash_has_the_cause_and_not_that_the_unit_failed_to_start(healthy, mo
     assert text == f"consul.service keeps crashing: {reason.removeprefix('consul.service: ')}"
 
 
+def test_a_unit_that_systemd_refuses_has_its_reason(healthy, monkeypatch, capsys):
+    refusal = "Service has more than one ExecStart= setting, which is only allowed for Type=oneshot services. Refusing."
+    answers = (("units", units(consul="bad-setting inactive dead")), ("journal", f"consul.service: {refusal}\n"))
+    for name, answer in (*LOOPING, *answers):
+        healthy.set_answer(name, answer)
+    assert text_of("consul", in_process(healthy, monkeypatch, capsys)) == f"consul.service cannot be loaded: {refusal}"
+
+
+def test_a_guard_that_has_failed_has_its_reason(healthy, monkeypatch, capsys):
+    healthy.set_answer("units", units(guard="loaded failed failed"))
+    healthy.set_answer("journal", "Error: Could not process rule: Operation not supported\n")
+    text = text_of("guard", in_process(healthy, monkeypatch, capsys), code=1)
+    assert text.endswith("guard failed: Error: Could not process rule: Operation not supported")
+
+
+def test_a_dns_error_is_named_by_its_code(healthy, monkeypatch, capsys):
+    healthy.set_answer("dns-8600-name", "2 0")
+    healthy.set_answer("dns-53-name", "5 0")
+    command = in_process(healthy, monkeypatch, capsys)
+    assert text_of("dns", command, code=1).endswith("consul.service.consul (SERVFAIL)")
+    assert text_of("dnsmasq", command, code=1).endswith("consul.service.consul (REFUSED)")
+
+
 def test_an_error_of_the_api_is_no_timeout(healthy, monkeypatch, capsys):
     command = in_process(healthy, monkeypatch, capsys)
     monkeypatch.setattr(api, "exchange", lambda *_, **__: b"HTTP/1.0 500 X\r\n\r\nrpc error making call: EOF\n")

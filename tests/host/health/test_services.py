@@ -60,6 +60,16 @@ def test_a_host_without_a_cluster_only_warns(services):
     assert remedy.startswith(OPEN)
 
 
+def test_consuls_ports_count_on_a_lone_server_only_while_it_waits_for_others(services, healthy):
+    itself = json.loads(DATA["agent.self"])
+    itself["Member"] |= {"Port": 8301, "Tags": {"port": "8300"}}
+    healthy.set_answer("agent.self", json.dumps(itself))
+    assert services(table("DROP"), state="ok", members=(), Port=0) == []
+    healthy.set_answer("status.leader", '""')
+    ((_, text, _),) = services(table("DROP"), state="warn", members=(), Port=0)
+    assert "Consul's gossip at 10.0.0.5:8301, consul at 10.0.0.5:8300" in text
+
+
 def test_a_public_network_is_opened_only_to_the_members(services, healthy):
     healthy.set_answer("addresses", f"{ADDRESSES}3: eth1    inet 198.51.101.7/24 scope global eth1\n")
     ((_, _, remedy),) = services(table("DROP"), state="broken", members=["198.51.101.8"], Address="198.51.101.7")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program.health.checks.reasons import _with_complaint
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.network import Guard
@@ -35,6 +36,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     address = facts.host.built_in.address
     guard = facts.guard
     is_failed = facts.unit(systemd.GUARD).active == "failed"
+    failure = _with_complaint("consul-docker-host-guard failed", facts, systemd.GUARD)
     if not facts.host.built_in.guard:
         yield warn("disabled: anyone who can reach this host can use Consul and DNS", "build with guard.enabled = true")
     elif guard is None:
@@ -45,7 +47,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif not guard.has_answered:
         yield warn("nft did not answer in time, so the rules are unknown", "run the check again")
     elif not guard.is_current:
-        reason = ": consul-docker-host-guard failed" if is_failed else ""
+        reason = f": {failure}" if is_failed else ""
         yield broken(f"{address} is reachable from the network{reason}", RESTART)
     elif guard.refused:
         yield warn(
@@ -64,7 +66,7 @@ def check(facts: Facts) -> Iterator[Finding]:
             f"update the kernel and nftables, then: {RESTART}",
         )
     elif is_failed:
-        yield warn("in place, but consul-docker-host-guard failed", RESTART)
+        yield warn(f"in place, but {failure}", RESTART)
     else:
         yield ok(f"only this host and its containers can reach {address}{servers(facts.host, guard)}")
 

@@ -45,7 +45,8 @@ def look(host: Host, agent: Agent) -> Services:
     ports = [port for each in listed if (port := _port_of(each, agent))]
     members = [each for each in _ask_list(host, agent, "agent/members") if each.pick("Status") in MEMBER_STATUSES]
     others = [each.text("Addr") for each in members if each.text("Addr") != agent.advertised]
-    if others:
+    # A server that is a cluster of one needs no open port.
+    if others or (agent.is_server and not agent.leader):
         ports = [*_ports_of_consul(agent), *ports]
     return Services(_find_obstacles(host, agent, ports, others), _explain(host, failing, services))
 

@@ -19,9 +19,14 @@ COMMANDS = (backup.SERVICE, join.SERVICE)
 
 def look(units: dict[str, Unit]) -> dict[str, str]:
     """Return the last complaint of each failing unit that has one."""
-    failing = (name for name, unit in units.items() if unit.is_failing or name == join.SERVICE)
+    failing = (name for name, unit in units.items() if unit.is_failing or _is_refused(unit) or name == join.SERVICE)
     complaints = {name: _last_complaint(name) for name in failing}
     return {name: complaint for name, complaint in complaints.items() if complaint}
+
+
+def _is_refused(unit: Unit) -> bool:
+    """Return whether systemd refuses the unit's files."""
+    return unit.is_unusable and not unit.is_missing
 
 
 def _last_complaint(unit: str) -> str:
@@ -39,6 +44,8 @@ def _last_complaint(unit: str) -> str:
 def _find_cause(unit: str, lines: list[str]) -> str:
     """Return the line that tells best why a unit has failed: systemd's if it saw the cause, else the program's."""
     of_systemd = [line.removeprefix(f"{unit}: ") for line in lines if line.startswith(f"{unit}: ")]
+    if of_systemd and re.search(r"Refusing\.$|fatal error", of_systemd[-1]):
+        return of_systemd[-1]
     exits = [number for number, line in enumerate(of_systemd) if "process exited" in line]
     # systemd logs what has ended a program just before its exit.
     last_exit = of_systemd[max(exits[-1] - 1, 0) : exits[-1] + 1] if exits else []
