@@ -16,6 +16,7 @@ from pathlib import Path
 
 from consul_docker_host.backends import choose_backend
 from consul_docker_host.consul_release.index import RELEASES, release_of
+from consul_docker_host.core import _proxy
 from consul_docker_host.core._moving import move_file
 from consul_docker_host.core.architectures import ARCHITECTURES, architecture_of, own_architecture
 from consul_docker_host.core.download import check_digest, fetch, is_address
@@ -218,7 +219,7 @@ def fetch_file(source: str, folder: Path) -> Path:
             return fetch(source, folder / source.rpartition("/")[2])
         except OSError as error:
             hint = "without network access: download the files elsewhere and use --archive FILE"
-            raise BuildError(f"{source}: {error}", hint=hint) from error
+            raise BuildError(f"{source}: {error} {_proxy.note(source)}", hint=hint) from error
     path = Path(source)
     if not path.is_file():
         hint = "put the archive, consul_VERSION_SHA256SUMS and consul_VERSION_SHA256SUMS.sig into one directory"

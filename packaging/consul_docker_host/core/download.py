@@ -9,6 +9,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+from consul_docker_host.core import _proxy
 from consul_docker_host.core.errors import BuildError
 
 CONNECT_SECONDS = 20.0
@@ -27,7 +28,7 @@ def fetch(url: str, target: Path, *, connect: float = CONNECT_SECONDS, seconds: 
         raise ValueError(f"{url}: neither http nor https")
     deadline = time.monotonic() + seconds
     try:
-        with urllib.request.urlopen(url, timeout=connect) as answer, target.open("wb") as file:  # noqa: S310 - see above
+        with _opener().open(url, timeout=connect) as answer, target.open("wb") as file:
             while chunk := answer.read(CHUNK):
                 file.write(chunk)
                 if time.monotonic() > deadline:
@@ -38,9 +39,18 @@ def fetch(url: str, target: Path, *, connect: float = CONNECT_SECONDS, seconds: 
     except urllib.error.HTTPError as error:
         error.close()  # it is the answer too, and Python 3.14 warns of one that nobody closed
         raise
-    except http.client.HTTPException as error:
-        raise OSError(f"{type(error).__name__}: {error}") from error
+    except (http.client.HTTPException, ValueError) as error:
+        # The error for a malformed proxy quotes it, or a part of its password.
+        may_quote = isinstance(error, ValueError | http.client.InvalidURL) and _proxy.by_scheme()
+        raise OSError(
+            "the proxy or the address is malformed" if may_quote else f"{type(error).__name__}: {error}"
+        ) from None
     return target
+
+
+def _opener() -> urllib.request.OpenerDirector:
+    """Return an opener for the environment's proxies."""
+    return urllib.request.build_opener(urllib.request.ProxyHandler(_proxy.by_scheme()))
 
 
 def check_digest(file: Path, *, name: str, sums: Path, source: str, hint: str) -> None:

@@ -11,9 +11,10 @@ import re
 import sysconfig
 import venv
 import zipfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from consul_docker_host.core import _proxy
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import cache_path
@@ -67,7 +68,7 @@ def install(path: Path, lock: Path) -> None:
     if not os.access(next(folder for folder in cache_path().parents if os.path.exists(folder)), os.W_OK):  # noqa: PTH110 - Path.exists raises without permission
         options.append("--no-cache")
     argv = [str(path / "bin/uv"), "pip", "install", *options]
-    run(argv, env=variables, stdin=lock.read_text(encoding="utf-8"), timeout=INSTALL_SECONDS, hint=AGAIN)
+    run(argv, env=variables, stdin=lock.read_text(encoding="utf-8"), timeout=INSTALL_SECONDS, hint=_again(variables))
 
 
 def index_settings(path: Path) -> tuple[list[str], dict[str, str]]:
@@ -99,4 +100,9 @@ def fetching_environment(prefix: str, settings: Sequence[str]) -> dict[str, str]
 
 def _pip(path: Path, *arguments: str) -> str:
     argv = [str(path / "bin/python"), "-Im", "pip", "--disable-pip-version-check", "--no-input", *arguments]
-    return run(argv, env=fetching_environment("PIP", PIP_SETTINGS), timeout=INSTALL_SECONDS, hint=AGAIN).stdout
+    variables = fetching_environment("PIP", PIP_SETTINGS)
+    return run(argv, env=variables, timeout=INSTALL_SECONDS, hint=_again(variables)).stdout
+
+
+def _again(variables: Mapping[str, str]) -> str:
+    return f"{AGAIN} {_proxy.note_of(variables)}"

@@ -11,6 +11,7 @@ import shlex
 import shutil
 from pathlib import Path
 
+from consul_docker_host.core import _proxy
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import stage, warn_fitted
@@ -106,9 +107,11 @@ def apt_get(*arguments: str) -> str:
     try:
         result = run([*WITH_US, "apt-get", *arguments], env=environment, timeout=CHECK_SECONDS, check=False)
     except BuildError as error:
-        raise BuildError(f"the archive did not answer within {CHECK_SECONDS:g} s") from error
+        raise BuildError(
+            f"the archive did not answer within {CHECK_SECONDS:g} s {_proxy.note_of(environment)}"
+        ) from error
     if result.returncode:
-        raise BuildError(reason_of(result))
+        raise BuildError(f"{reason_of(result)} {_proxy.note_of(environment)}")
     return result.stdout
 
 

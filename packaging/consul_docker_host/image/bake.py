@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from consul_docker_host.core import _proxy
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, stage, warn
@@ -77,7 +78,8 @@ class Root:
         if is_online:
             argv.remove("--net")
             environment |= network_environment()
-        return run(argv, timeout=seconds, env=environment, check=check)
+        hint = f"this step may download packages {_proxy.note_of(environment)}" if is_online else ""
+        return run(argv, timeout=seconds, env=environment, check=check, hint=hint)
 
 
 def timeout_factor(request: Request) -> int:

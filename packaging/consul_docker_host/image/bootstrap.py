@@ -12,6 +12,7 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
+from consul_docker_host.core import _proxy
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
@@ -127,6 +128,7 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
     forget_old(tree)
     beside, former = unfinished(tree)
     hint = "mmdebstrap needs the distribution's package archive; --mirror names another one"
+    hint += f" {_proxy.note_of(network_environment())}"
     environment = {**network_environment(), **QUICKLY, "SOURCE_DATE_EPOCH": str(epoch)}
     program, *options = mmdebstrap_command(request, beside)
     own = (*foreign_options(request), f"--customize-hook={INITRAMFS}", "--skip=cleanup/apt/lists")

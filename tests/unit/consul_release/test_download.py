@@ -69,7 +69,8 @@ def test_a_site_that_does_not_answer_is_reported_with_the_other_ways(tmp_path, m
     with socket.create_server(("127.0.0.1", 0)) as silent:
         monkeypatch.setenv(download.MIRROR_VARIABLE, f"http://127.0.0.1:{silent.getsockname()[1]}")
         with pytest.raises(
-            BuildError, match=r"no Consul: .*SHA256SUMS: timed out\n  add --with consul=FILE.*--no-proof"
+            BuildError,
+            match=r"no Consul: .*SHA256SUMS: timed out \(proxy: none\)\n  add --with consul=FILE.*--no-proof",
         ):
             download_release(VERSION, "amd64")
 

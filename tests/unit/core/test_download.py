@@ -12,8 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from consul_docker_host.consul_release.release import fetch_file
 from consul_docker_host.core.download import check_digest, fetch, is_address
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.run import network_environment, run
+from tests.support.proxy import proxy_to
 
 
 class Site(BaseHTTPRequestHandler):
@@ -68,6 +71,40 @@ def test_a_refused_connection_is_an_os_error(tmp_path: Path, monkeypatch: pytest
         port = server.getsockname()[1]
     with pytest.raises(OSError, match="refused"):
         fetch(f"http://127.0.0.1:{port}/", tmp_path / "file")
+
+
+@pytest.fixture
+def proxy(site, monkeypatch):
+    """Give a proxy with a password, in an environment that names none."""
+    for name in network_environment():
+        monkeypatch.delenv(name)
+    with proxy_to("127.0.0.1", int(site.rpartition(":")[2])) as running:
+        running.login = "me:hid@den"
+        yield running
+
+
+@pytest.mark.parametrize("name", ["http_proxy", "HTTP_PROXY", "all_proxy"])
+def test_the_proxy_of_the_environment_is_used(proxy, site, tmp_path, monkeypatch, name):
+    monkeypatch.setenv(name, f"http://me:hid%40den@{proxy.address}")
+    assert fetch(f"{site}/file", tmp_path / "file").read_bytes() == b"content"
+    assert proxy.requests == [f"GET {site}/file"]
+
+
+@pytest.mark.parametrize("login", ["http://me:hidden@", "me:hidden@", "http:/me:hidden@", "http://me:hid/hid hid@"])
+def test_a_failure_names_the_proxy_without_its_password(proxy, site, tmp_path, monkeypatch, login):
+    monkeypatch.setenv("http_proxy", login + proxy.address)
+    with pytest.raises(BuildError, match=rf"\(proxy: (http://)?{proxy.address}\)") as caught:
+        fetch_file(f"{site}/missing", tmp_path)
+    assert "hid" not in str(caught.value)
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    with pytest.raises(BuildError, match=r" \(proxy: none\)") as caught:
+        fetch_file(f"{site}/missing", tmp_path)
+    assert "hid" not in str(caught.value)
+
+
+def test_a_program_s_failure_does_not_show_the_password_of_its_proxy():
+    with pytest.raises(BuildError, match=r"bad proxy http://\*\*\*@proxy.example"):
+        run(["sh", "-c", "echo bad proxy $https_proxy; exit 1"], env={"https_proxy": "http://me:hid@proxy.example"})
 
 
 def test_only_http_and_https_are_addresses(tmp_path: Path) -> None:

@@ -141,7 +141,9 @@ def test_a_directory_of_gems_without_fpm_s_own_is_reported(
 @pytest.mark.parametrize("code", [0, 2])
 def test_a_failed_download_is_not_called_a_changed_gem(programs, code):
     fake_program(programs, "gem", f"echo no such name >&2; exit {code}")
-    with pytest.raises(BuildError, match=r"^clamp-1\.0\.gem: download failed: no such name\n.*set FPM_GEMS"):
+    with pytest.raises(
+        BuildError, match=r"^clamp-1\.0\.gem: download failed: no such name \(proxy: .*\)\n.*set FPM_GEMS"
+    ):
         install_fpm()
 
 
