@@ -36,6 +36,7 @@ def docker(monkeypatch):
     [
         ("write /var/lib/docker/tmp/GetImageBlob1: no space left on device", "free disk space"),
         ("dial tcp 192.0.2.1:443: connect: no route to host", "make the registry reachable"),
+        ("dial tcp 192.0.2.1:443: i/o timeout", "(Docker's proxy: none; see https://"),
         ("tls: failed to verify certificate: x509: certificate signed by unknown authority", "certs.d"),
         ("manifest for web:1 not found: manifest unknown", "name or tag"),
         ("no basic auth credentials", "docker login"),
@@ -46,6 +47,14 @@ def test_a_failed_pull_has_its_cause_and_a_remedy_for_it(host, docker, error, re
     with pytest.raises(compose.StartError) as caught:
         compose.get_images(ship(host, {"compose.yaml": ""}), "/p", {"services": {"web": {"image": "web:1"}}})
     assert (error in caught.value.reason, remedy in caught.value.remedy) == (True, True)
+
+
+def test_a_failed_pull_names_docker_s_proxy_without_its_login(host, docker, monkeypatch):
+    docker.error, info = "Proxy Authentication Required", Done(0, "http://xxxxx:xxxxx@proxy.example:3128\n", "")
+    monkeypatch.setattr(compose, "run", lambda *argv, **_: info if "info" in argv else docker.run(*argv))
+    with pytest.raises(compose.StartError) as caught:
+        compose.get_images(ship(host, {"compose.yaml": ""}), "/p", {"services": {"web": {"image": "web:1"}}})
+    assert "(Docker's proxy: proxy.example:3128; " in caught.value.remedy
 
 
 def test_the_images_of_hooks_and_mounts_are_pulled(host, docker):

@@ -26,14 +26,15 @@ UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set|required variable (\w
 UNREADABLE = re.compile(r"failed to (?:read|load) \S*/\.env: (line \d+)?")
 NO_IMAGE = re.compile("no such (image|object)|not known|invalid reference", re.IGNORECASE)
 _NO_SPACE = "no space left|quota exceeded"
+_UNREACHABLE = "make the registry reachable from this host"
 # The remedy for a failed pull, by words of Docker's message.
 PULL_REMEDIES = (
     (_NO_SPACE, f"free disk space: {PROGRAM} check names a full disk, and docker system df counts images and volumes"),
     ("toomanyrequests|rate limit", "wait for the registry's limit to end, or as root: docker login REGISTRY"),
     ("x509|certificate|HTTP response to HTTPS", "put the registry's CA into /etc/docker/certs.d/REGISTRY/ca.crt"),
     (
-        "dial tcp|no such host|timed out|timeout|deadline exceeded|connection re|unreachable|status:? 5\\d\\d",
-        "make the registry reachable from this host",
+        "dial tcp|no such host|timed out|timeout|deadline exceeded|connection re|unreachable|status:? 5\\d\\d|proxy",
+        _UNREACHABLE,
     ),
     ("no matching manifest|platform", "push the image for this host's architecture"),
     ("manifest unknown|not found", "correct the image's name or tag, or push it"),
@@ -183,7 +184,11 @@ def _pull_remedy(application: Application, error: str) -> str:
         data_root = run("docker", "info", "--format={{.DockerRootDir}}", seconds=SECONDS).out.strip()
         if log := large_logs.find(application.host, data_root):
             return f"{log.text}; {log.remedy}"
-    return next(text for pattern, text in PULL_REMEDIES if re.search(pattern, error, re.IGNORECASE))
+    remedy = next(text for pattern, text in PULL_REMEDIES if re.search(pattern, error, re.IGNORECASE))
+    if remedy != _UNREACHABLE:
+        return remedy
+    proxy = run("docker", "info", "--format={{.HTTPSProxy}}", seconds=SECONDS).out.strip().rpartition("@")[2]
+    return f"{remedy} (Docker's proxy: {proxy or 'none'}; see https://docs.docker.com/engine/daemon/proxy/)"
 
 
 def _images_of(service: Config) -> list[str]:
