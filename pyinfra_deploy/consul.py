@@ -11,7 +11,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import operations, script, steps
+from pyinfra_deploy import _consul_key, operations, script, steps
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import CONSUL_LATER
 from pyinfra_deploy.facts import ConsulPin, ConsulProgramVersion, Installed, OfferedConsul
@@ -48,6 +48,8 @@ def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
         if "consul" in data["cdh_extra_packages"]:
             source = ""  # that step may add the repository first, and the pin chooses the version
     if source and not host.state.is_executing:
+        if source != CONSUL_LATER and not source.endswith((".deb", ".rpm")) and not is_within(have.version, source):
+            _consul_key.require_verified(data)
         require_change(have, source, is_setting=not given)
     done = [operations.install_consul(source=source, manager=manager, name=INSTALL)] if source else []
     can_pin = given != CONSUL_LATER and not have.is_zypper
@@ -90,6 +92,9 @@ def require_change(have: Installed, source: str, *, is_setting: bool) -> None:
         return
     if have.version and not known(ConsulPin, family=have.family):
         raise refusal(have.version, source, f'it was never pinned: {keep}; to upgrade it, set cdh_consul = "{source}"')
+    # With the former key, the host cannot read which releases there are.
+    if _consul_key.is_outdated():
+        return
     offers = (known(OfferedConsul, family=have.family, lists=lists) for lists in ("present", "temporary"))
     if not any(newest_within(versions, source) for versions in offers):
         operations.note_difference("consul", f"{have.version or 'not installed'} -> {source}")

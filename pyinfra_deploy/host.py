@@ -11,7 +11,16 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
-from pyinfra_deploy import application_secrets, applications, cluster, consul, operations, programs, secret_data
+from pyinfra_deploy import (
+    _consul_key,
+    application_secrets,
+    applications,
+    cluster,
+    consul,
+    operations,
+    programs,
+    secret_data,
+)
 from pyinfra_deploy.additions import COMPOSE, CONSUL
 from pyinfra_deploy.comparison import Question, ask_at_once, known
 from pyinfra_deploy.content import package_files
@@ -123,6 +132,7 @@ def consul_docker_host(**arguments: object) -> None:
     application_secrets.require_fit(data)
     family = operations.installed(data["cdh_manager"], package_name(data)).family
     needs = needs_of(data, family)
+    _consul_key.renew(data)
     done = programs.install(data, family, needs)
     if CONSUL not in needs.programs:
         done += consul.install_and_pin(data)
@@ -180,6 +190,7 @@ def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Questi
         yield LacksCompose, {}
     if installs_missing(data):
         yield FoundPrograms, {}
+    yield _consul_key.question(data)
     yield PlacedFiles, {"paths": operations.WRITTEN}
     yield HostSettings, {}
     yield IsApplied, {"paths": applied}

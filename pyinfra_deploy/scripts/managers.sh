@@ -11,6 +11,17 @@ deadline=
 # A message that the script provokes by intent, and that would mislead in a report.
 expected=
 
+# name_proxy PROGRAM: names the proxy of a download that has failed in $errors
+# shellcheck disable=SC1091
+name_proxy() (
+    if [ "$1" = apt-get ]; then
+        . ./parts/proxy-deb.sh
+    else
+        . ./parts/proxy-rpm.sh
+    fi
+    . ./parts/name-proxy.sh
+)
+
 # unlocked COMMAND...: repeat the command while it fails at a lock, and end the script after
 # LOCK_SECONDS of that. dpkg has no option to wait, and that of apt covers only dpkg's locks.
 unlocked() {
@@ -19,6 +30,7 @@ unlocked() {
         code=$?
         if [ $code -eq 0 ] || ! printf '%s\n' "$errors" | grep -qE "$LOCKED"; then
             [ -z "$errors" ] || printf '%s\n' "$errors" | grep -vxF "$expected" >&2 || :
+            [ -z "$errors" ] || name_proxy "$1"
             return $code
         fi
         deadline=${deadline:-$(($(date +%s) + LOCK_SECONDS))}

@@ -10,6 +10,7 @@ export NEEDRESTART_SUSPEND=1
 . ./presence.sh
 . ./parts/common.sh
 . ./parts/family.sh
+. ./parts/renew.sh
 
 # The parts install whatever is missing, so only the current program may look so.
 has() {

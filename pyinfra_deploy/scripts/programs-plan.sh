@@ -12,7 +12,8 @@ family=$1 url=$2 version=$3
 shift 3
 programs=" $* "
 DOCKER=https://download.docker.com/linux
-BY_HAND='install it by https://docs.docker.com/compose/install/linux/, or set cdh_applications = []'
+BY_HAND='install it by https://docs.docker.com/compose/install/linux/ as'
+BY_HAND="$BY_HAND /usr/local/lib/docker/cli-plugins/docker-compose, or set cdh_applications = []"
 
 wants() { echo "$programs" | grep -q " $1 "; }
 
@@ -53,7 +54,17 @@ docker_rpm() {
     esac
 }
 
+# Before Docker is there, only its file shows a Compose that was installed by hand.
+has_plugin() {
+    for directory in ~root/.docker /usr/local/lib/docker /usr/local/libexec/docker \
+        /usr/lib/docker /usr/libexec/docker; do
+        [ ! -x "$directory/cli-plugins/docker-compose" ] || return 0
+    done
+    return 1
+}
+
 compose_deb() {
+    ! has_plugin || return 0
     # Ubuntu, and Debian since 13, have Compose 2 for their own Docker.
     if wants docker || dpkg -s docker.io 2>/dev/null | grep -q 'ok installed'; then
         [ -z "$UBUNTU_CODENAME" ] && [ "${VERSION_ID%%.*}" -lt 13 ] 2>/dev/null || return 0
@@ -67,6 +78,7 @@ compose_deb() {
 }
 
 compose_rpm() {
+    ! has_plugin || return 0
     if [ "$ID" = fedora ] || [ "$(dnf -qy repoquery docker-compose-plugin moby-compose)" ]; then
         :
     elif [ "$ID" = amzn ]; then

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 
 from consul_docker_host.core.run import network_environment
@@ -12,13 +14,22 @@ from consul_docker_host.testbed.rpm import rpm_image
 from consul_docker_host.testbed.with_docker import with_engine
 from pyinfra_deploy import script
 from tests.deploy.kit import NO_ANSWER, changes, fleet_of, of, trouble
+from tests.repository.site import fingerprints
+from tests.support.containers.application import DEBIAN
 from tests.support.containers.bare import CONSUL_MIRROR, bare_image, serving_downloads
 from tests.support.first_boot import containers
+from tests.support.first_boot.archives import NAME
 from tests.support.first_boot.consul_rpm import write_rpm_archive
+from tests.support.programs.consul_archive import write_archive
+from tests.support.proxy import proxy_to
 
 pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 PROGRAMS = "for name in consul docker consul-docker-host; do ! command -v $name >/dev/null || echo $name; done"
+PROXY_SETTINGS = (
+    """echo 'Acquire::http::Proxy "http://{}";' >/etc/apt/apt.conf.d/99proxy""",
+    r"sed -i '/^\[main]/a proxy=http://{}' /etc/dnf/dnf.conf",
+)
 RECOMMENDING_DEB = """
 mkdir -p /tmp/small/DEBIAN && cd /tmp/small/DEBIAN
 printf '%s\\n' 'Package: small' 'Version: 1' 'Architecture: all' 'Recommends: docker-compose (>= 2)' >control
@@ -44,10 +55,12 @@ def downloads(lab, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def fleet(lab, downloads, tmp_path_factory):
+    """Give hosts that reach the downloads only through the proxy of their package manager."""
     images = (("server", bare_image(lab.client)), ("client-rpm", fedora_image(lab.client)))
-    with fleet_of(lab, tmp_path_factory.mktemp("bare"), *images) as running:
-        for host in running.hosts:
+    with fleet_of(lab, tmp_path_factory.mktemp("bare"), *images) as running, proxy_to(downloads.address) as proxy:
+        for host, setting in zip(running.hosts, PROXY_SETTINGS, strict=True):
             downloads.introduce(host)
+            host.run(f'hosts=$(grep -v {NAME} /etc/hosts); echo "$hosts" >/etc/hosts; {setting.format(proxy.address)}')
         yield running
 
 
@@ -102,3 +115,18 @@ def test_compose_comes_only_on_request_and_docker_keeps_running(fleet, downloads
     before = host.output(start)
     host.run(script.command("programs-install.sh", CONSUL_MIRROR, VERSION, downloads.fingerprint, "compose"))
     assert (host.output(script.command("compose.sh")), host.output(start)) == ("", before)
+
+
+def test_a_new_key_of_the_repository_reaches_the_hosts_and_consul_keeps_running(fleet, downloads, tmp_path):
+    archive, start = downloads.www / "consul", "systemctl show --property=InvocationID consul"
+    shutil.rmtree(archive)
+    archive.mkdir()
+    write_archive(archive, tmp_path / "gpg", DEBIAN.suite)
+    write_rpm_archive(archive, tmp_path / "gpg")
+    before = [host.output(start) for host in fleet.hosts]
+    assert fleet.server.run("apt-get update --error-on=any", check=False).returncode
+    choose(fleet, downloads, key=fingerprints(tmp_path / "gpg")[0], cdh_install_missing=False)
+    assert all(changes(fleet, "deploy"))
+    assert [host.output(start) for host in fleet.hosts] == before
+    fleet.server.run("apt-get update --error-on=any")
+    fleet.hosts[1].run("dnf -y --refresh reinstall consul", seconds=120)

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Iterator
+from dataclasses import replace
 
 import pytest
+import yaml
 
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
@@ -21,6 +23,7 @@ from tests.support.first_boot.containers import Cloud, cloud_image
 from tests.support.first_boot.scenario import assert_scenario, cloud_init_output, cloud_init_status
 from tests.support.first_boot.web import serving
 from tests.support.packages import ADDRESS, NAME
+from tests.support.proxy import proxy_to
 
 pytestmark = [
     pytest.mark.only_on("debian-13", "rpm-12", "ubuntu-22.04", "ubuntu-24.04", "ubuntu-26.04"),
@@ -30,6 +33,10 @@ pytestmark = [
 ]
 PROGRAMS = f"for each in consul dnsmasq docker {NAME}; do command -v $each; done; true"
 STANDALONE = {Family.DEB: "standalone.yaml", Family.RPM: "standalone-dnf.yaml"}
+PROXY_FILES = {
+    Family.DEB: ("/etc/apt/apt.conf.d/90proxy", 'Acquire::http::Proxy "http://me:hid@den@{}";\n'),
+    Family.RPM: ("/etc/dnf/dnf.conf", "proxy=http://{}\nproxy_username=me\nproxy_password=hid@den\n"),
+}
 IS_INSTALLED = {Family.DEB: f"dpkg-query --status {NAME} | grep -q 'ok installed'", Family.RPM: f"rpm --query {NAME}"}
 
 
@@ -88,3 +95,25 @@ def test_another_key_than_the_pinned_one_is_an_error_and_installs_no_consul(clou
         assert f"is not the key {'A' * 40}" in cloud_init_output(host)
         assert host.run("command -v consul", check=False).returncode != 0
         assert host.run(f"grep -rs {ARCHIVES} /etc/apt /etc/yum.repos.d", check=False).output == ""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["standalone", "package", "repository"])
+def test_a_snippet_works_where_only_the_package_manager_s_proxy_knows_the_sites(cloud, base, distribution, name):
+    lab, family = cloud.lab, distribution.family
+    text = cloud.archives.snippet(STANDALONE[family] if name == "standalone" else f"{name}.yaml")
+    config, (path, setting) = yaml.safe_load(text), PROXY_FILES[family]
+    with (
+        proxy_to(lab.network.attrs["IPAM"]["Config"][0]["Gateway"]) as proxy,
+        running_upstream(lab.client, lab.network, base, family, {}) as upstream,
+    ):
+        proxy.login = "me:hid@den"
+        own = {"path": path, "append": True, "content": setting.format(proxy.address)}
+        config.setdefault("write_files", []).append(own)
+        with replace(cloud, upstream=upstream).machine(f"proxy-{name}", f"#cloud-config\n{yaml.dump(config)}") as host:
+            assert cloud_init_status(host)["status"] == "done", cloud_init_output(host)
+            host.wait_until("consul kv put works yes", 60)
+            assert "hid" not in cloud_init_output(host) + host.output("systemctl show docker")
+            assert {each.split()[1].partition(":")[0] for each in proxy.requests} <= set(NAMES)
+            if name == "standalone":
+                host.wait_until("docker ps | grep -q registrator", 60)

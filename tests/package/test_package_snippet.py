@@ -32,7 +32,7 @@ NAMES: dict[Format, str] = {
 # What the script may call on any host; curl and the package managers are each test's own.
 USUAL = (
     *("sh", "env", "mktemp", "chmod", "cut", "sha256sum", "tail", "rm", "cat", "sleep"),
-    *("grep", "sed", "date", "od", "tr", "fold"),
+    *("grep", "sed", "date", "od", "tr", "fold", "awk", "apt-config"),
 )
 APT = "apt-get -qy -o Dpkg::Options::=--force-confold install"
 MANAGERS = {"apt-get": APT, "dnf": "dnf -qy install", "zypper": "zypper -n install --allow-unsigned-rpm"}
@@ -143,7 +143,7 @@ def test_a_host_installs_the_package_that_it_can_take(plan: Plan, site: Site, ho
     kind = "deb" if manager == "apt-get" else "rpm"
     first, content, ours = host.log.splitlines()
     assert first.startswith(f"{MANAGERS[manager]} /")
-    assert first.endswith(f"/package.{kind} [noninteractive]")
+    assert first.endswith("/package.deb [noninteractive]" if kind == "deb" else "/package.rpm []")
     assert (content, ours) == (f"the {kind}", "ours apply")
     assert not Path(first.split(" /")[1].split(" ")[0]).exists(), "the download is removed"
 
@@ -181,7 +181,10 @@ def test_a_package_that_is_not_there_is_named_with_curl_s_own_reason(plan: Plan,
     (site.folder / NAMES["deb"]).unlink()
     line = refused(host, snippet(plan, site.url))
     url = f"{site.url}/{NAMES['deb'].replace('+', '%2B')}"
-    assert line == f"consul-docker-host: {url}: curl: (22) The requested URL returned error: 404"
+    assert (
+        line
+        == f"consul-docker-host: cannot download {url} (proxy: none): curl: (22) The requested URL returned error: 404"
+    )
 
 
 def test_a_format_that_was_not_built_is_refused_in_one_line(plan: Plan, site: Site, host: Fake) -> None:

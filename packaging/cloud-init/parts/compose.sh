@@ -21,8 +21,9 @@ elif [ "$format" = deb ]; then
         [ -z "$UBUNTU_CODENAME" ] ||
             url=https://download.docker.com/linux/ubuntu suite=$UBUNTU_CODENAME
         has curl && has gpg || add --no-install-recommends ca-certificates curl gpg
-        [ ! -e $file ] && served "$url/dists/$suite/Release" ||
-            fail "no source has Docker Compose 2; $by_hand"
+        [ ! -e $file ] || fail "no source has Docker Compose 2; $by_hand"
+        get "$url/dists/$suite/Release" ||
+            fail "cannot download Docker Compose 2 from $url $(reason); $by_hand"
         trust $url 9DC858229FC7DD38854AE2D88D81803C0EBFCD88 /etc/apt/keyrings/docker.asc -a
         echo "deb [signed-by=/etc/apt/keyrings/docker.asc] $url $suite stable" >$file
         (refresh) || { rm $file && exit 1; }

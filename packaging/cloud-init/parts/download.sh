@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2154,SC2034
 # `download` writes the package at PACKAGE_URL to $package, and sets $from to its URL without the
-# signature. curl reads the URL and the credentials from a pipe, to keep them off its command line.
+# signature.
 name=$RPM sum=$RPM_SHA256 package=$tmp/package.$format
 [ "$format" = rpm ] || name=$DEB sum=$DEB_SHA256
 [ "$name" ] || fail "this build has no $format; build both packages"
@@ -24,7 +24,6 @@ download() {
     has curl || { refresh && add curl ca-certificates; }
     . ./s3.sh
     . ./gs.sh
-    answer=$({ option url "$url" && echo "$header"; } |
-        curl -gfsSL -K - --retry 5 --retry-connrefused -m 300 -o "$package" 2>&1) ||
-        fail "$from: $(echo "$answer" | tail -n 1)"
+    get "$url" "$header" retry-connrefused max-time=300 || fail "cannot download $from $(reason)"
+    cat "$tmp/in" >"$package"
 }

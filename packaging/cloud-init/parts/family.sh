@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC2034
-# Sets $format, and defines `refresh` and `add` for this host's package manager.
+# Sets $format, and defines `get`, and `refresh` and `add` for this host's package manager.
+. ./get.sh
 if has apt-get; then
     format=deb
     . ./deb.sh

@@ -2,6 +2,7 @@
 # The body of dist/install.sh.
 . ./by-hand.sh
 . ./family.sh
+. ./renew.sh
 . ./download.sh
 from=$(dirname "$0")/$(echo "$name" | sed 's/%2B/+/g')
 if [ -f "$from" ]; then

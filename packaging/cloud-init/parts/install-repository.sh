@@ -2,6 +2,7 @@
 # The body of the repository's install.sh.
 . ./by-hand.sh
 . ./family.sh
+. ./renew.sh
 key=$RPM_KEY source=$RPM_SOURCE text=$RPM_TEXT
 [ "$format" = rpm ] || key=$DEB_KEY source=$DEB_SOURCE text=$DEB_TEXT
 mkdir -p "$(dirname "$key")" "$(dirname "$source")"

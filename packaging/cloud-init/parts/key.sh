@@ -1,16 +1,13 @@
 # shellcheck shell=sh disable=SC2154,SC2086
-# trust URL FINGERPRINTS FILE OPTIONS: writes the keys at URL/gpg that have one of the fingerprints.
+# trust URL FINGERPRINTS FILE OPTIONS: writes those keys of URL/gpg and of FILE that are pinned.
 # gpg also exports a foreign key that has a pinned one as its subkey, so the export is checked.
 trust() {
-    curl -fsSL --retry 5 -m 60 -o "$tmp/in" "$1/gpg" || fail "cannot download $1/gpg"
+    get "$1/gpg" || fail "cannot download $1/gpg $(reason)"
     g="gpg -q --batch --no-autostart --homedir $(mktemp -dp "$tmp")"
-    $g --import "$tmp/in" 2>/dev/null || :
+    $g --import "$tmp/in" "$3" 2>/dev/null || :
     $g $4 --export $2 >"$tmp/key"
     $g --with-colons --show-keys "$tmp/key" | awk -F: -v ok="$2" '/^pub/{p=1}
         p&&/^fpr/{p=0;n++;if(!index(ok,$10))bad=1} END{exit bad||!n}' ||
         fail "$1/gpg is not the key $2; see cloud_init.consul_key_fingerprint"
     install -Dm644 "$tmp/key" "$3"
 }
-
-# A source that is not served would make each later refresh fail, so its index is tried first.
-served() { curl -fsL --retry 5 -m 60 -o /dev/null "$1"; }

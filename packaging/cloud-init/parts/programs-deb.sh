@@ -16,11 +16,12 @@ if ! has consul; then
         trust "$url" "$keys" $key ''
         UBUNTU_CODENAME='' VERSION_CODENAME='' file=/etc/apt/sources.list.d/hashicorp.list
         . /etc/os-release
-        # Consul is a static program, so the package for another release works too.
+        # Consul is a static program, so the package for another release works too. A source that
+        # is not served would make each later refresh fail, so its index is tried first.
         for suite in $UBUNTU_CODENAME $VERSION_CODENAME noble ''; do
             [ "$suite" ] ||
                 fail "$url serves neither $VERSION_CODENAME nor noble; install Consul first"
-            served "$url/dists/$suite/Release" && break
+            get "$url/dists/$suite/Release" && break
         done
         echo "deb [signed-by=$key] $url $suite main" >$file
         (refresh) || { rm $file && exit 1; }

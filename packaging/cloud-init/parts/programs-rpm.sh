@@ -10,14 +10,13 @@ repo() {
     trust "$2" "$3" "$key" -a
     for dir in $4 ''; do
         [ "$dir" ] || fail "$2 serves none of $4; install that program first"
-        index=$(echo "$dir" | sed "s/.releasever/$major/")/$(uname -m)/stable/repodata/repomd.xml
-        served "$2/$index" && break
+        at=$2/$(echo "$dir" | sed "s/.releasever/$major/")/$(uname -m)
+        get "$at/stable/repodata/repomd.xml" && break
     done
     printf '%s\n' "[$1]" "name=$1" "baseurl=$2/$dir/\$basearch/stable" gpgcheck=1 \
         "gpgkey=file://$key" skip_if_unavailable=1 >"$file"
 }
 
-has docker && has consul || has dnf || fail "no dnf: install Docker and Consul first"
 VERSION_ID=''
 . /etc/os-release
 # On RHEL, $releasever may have a minor release, for which nobody has a directory.

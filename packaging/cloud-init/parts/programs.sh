@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2034,SC2154
+# shellcheck shell=sh disable=SC2034,SC2154,SC2015
 # Installs Docker and Consul where they are missing, on a host of either family.
 . ./key.sh
 keys=$CONSUL_KEYS
@@ -11,6 +11,7 @@ if [ "$format" = deb ]; then
     . ./programs-deb.sh
 else
     url=$CONSUL_RPM_URL
+    has docker && has consul || has dnf || fail "no dnf: install Docker and Consul first"
     . ./programs-rpm.sh
 fi
 . ./compose.sh

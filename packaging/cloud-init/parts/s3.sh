@@ -27,8 +27,9 @@ token=$(imds -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' $api/api/toke
     fail "$from: this machine has no IAM role; give it an instance profile with s3:GetObject"
 path=$(echo "$from" | cut -c 5-)
 # S3 names a bucket's region in every answer, also in a refusal.
-other=$(curl -sI -m 20 "https://s3.$region.amazonaws.com/$(echo "$path" | cut -d/ -f2)" |
-    sed -n 's/^x-amz-bucket-region: *\([a-z0-9-]*\).*/\1/Ip')
+other=https://s3.$region.amazonaws.com/$(echo "$path" | cut -d/ -f2)
+get "$other" head no-fail no-location retry=0 || : >"$tmp/in"
+other=$(sed -n 's/^x-amz-bucket-region: *\([a-z0-9-]*\).*/\1/Ip' "$tmp/in")
 [ -z "$other" ] || region=$other
 host=s3.$region.amazonaws.com now=$(date -u +%Y%m%dT%H%M%SZ)
 url=https://$host$path scope=$(echo "$now" | cut -c 1-8)/$region/s3/aws4_request

@@ -66,6 +66,10 @@ _NO_SPACE = "free some space on the host (consul-docker-host check names a large
 REMEDIES = (
     (" build makes ", "build the package, then rerun the deploy"),
     ("would remove the container engine", "rerun the deploy with --dry, whose plan names the packages and the remedy"),
+    (
+        "cannot verify consul's repository",
+        "follow the last line, as root on the host if it is a command; then deploy again",
+    ),
     ("download.docker.com", "let the host reach that site, or install Docker and Compose 2 there yourself"),
     ("cannot download", "let the host reach that site, or set cloud_init.consul_mirror in cdh.toml"),
     ("is not the key", "compare the key with its owner's, then set cloud_init.consul_key_fingerprint in cdh.toml"),

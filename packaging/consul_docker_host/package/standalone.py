@@ -68,6 +68,9 @@ def render_standalone(plan: Plan, work: Workspace, family: Format, host_keys: Ma
 
     variables["shared"] = shared
     texts = {path: text(template) for path, template in _templates(settings, prepares=variables["prepares"])}
+    # User data is small, so Consul's files have no spaces, and a unit has no continued lines.
+    texts |= {path: text.replace(" \\\n ", " ") for path, text in texts.items() if path.endswith(".service")}
+    texts |= {path: _compact(text) for path, text in texts.items() if re.fullmatch(rf"etc/{NAME}/.*\.json", path)}
     if lines := host_lines(settings, host_keys, work.packaging / "settings.toml"):
         texts[f"etc/{NAME}/host-keys"] = f"# For the package, if it is installed later. Nothing else reads it.\n{lines}"
     services = {f"etc/consul.d/{service.name}.json" for service in settings.services}
@@ -82,6 +85,10 @@ def render_standalone(plan: Plan, work: Workspace, family: Format, host_keys: Ma
     variables["kept"] = [f"/{file.path}" for file in kept]
     files = (*(Rendered(path=path, content=content.encode()) for path, content in texts.items()), *kept)
     return Standalone(header=text("header.j2"), files=files, setup=text("setup.sh.j2"))
+
+
+def _compact(text: str) -> str:
+    return json.dumps(json.loads(text), separators=(",", ":")) + "\n"
 
 
 def _templates(settings: Settings, *, prepares: bool) -> Iterator[tuple[str, str]]:

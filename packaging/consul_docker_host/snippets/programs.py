@@ -14,7 +14,10 @@ from pyinfra_deploy.project import HASHICORP as HASHICORP  # noqa: PLC0414 - exp
 
 SCRIPTS = ROOT / "packaging" / "cloud-init"
 INCLUDE = re.compile(r"(?P<indent> *)\. \./(?P<name>[a-z0-9-]+)\.sh")
+_CONTINUATION = re.compile(r"(?: \\|(?<=\|)|(?<=&&))\n *")
 _STANDALONE_PARTS = ("standalone-dns", "standalone-logs")
+# The standalone snippets have no room for these.
+_TOO_LARGE = ("report-proxy", "proxy-login")
 VERSION_PARTS = ("pinning", "choose-deb", "choose-rpm")
 
 
@@ -28,8 +31,8 @@ def programs_script(plan: Plan, scripts: Path, family: Format) -> str:
     values = {"url": given[f"CONSUL_{family.upper()}_URL"], "keys": given["CONSUL_KEYS"]}
     values |= version_values(plan.consul_version)
     pinning = (f"pin-{family}", "version") if plan.consul_version else ()
-    names = ("common", "key", family, *pinning, f"programs-{family}")
-    without = set(unused_parts(plan.consul_version))
+    names = ("common", "get", "key", family, *pinning, f"programs-{family}")
+    without = {*unused_parts(plan.consul_version), *_TOO_LARGE}
     if plan.settings:
         values["dns"] = f'"dns": ["{plan.settings.link.address}"]'
         without.remove("standalone-logs")
@@ -62,10 +65,11 @@ def assignments(values: Mapping[str, str]) -> str:
 def parts(scripts: Path, *names: str, without: Collection[str] = ()) -> str:
     """Return these parts with those that they include, except ``without``.
 
-    User data is small, so comments and empty lines are removed, and a level of indentation is one space.
+    User data is small, so comments and empty lines are removed, continued lines are joined, and a level of indentation
+    is one space.
     """
     lines = (line for name in names for line in _lines(scripts / "parts", name, without))
-    return "".join(line.replace("    ", " ") + "\n" for line in lines)
+    return _CONTINUATION.sub(" ", "".join(line.replace("    ", " ") + "\n" for line in lines))
 
 
 def _lines(folder: Path, name: str, without: Collection[str]) -> Iterator[str]:

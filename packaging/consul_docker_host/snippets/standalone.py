@@ -10,9 +10,10 @@ from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import Plan, Rendered
 from consul_docker_host.package.standalone import ENVIRONMENT, render_standalone
+from consul_docker_host.package.standalone_settings import with_host_keys
 from consul_docker_host.snippets import writer
 from consul_docker_host.snippets.cloudinit import APPEND, KEEP_FAILURE, block, content_keys, first_choice, with_symlinks
-from consul_docker_host.snippets.programs import programs_script
+from consul_docker_host.snippets.programs import assignments, parts, programs_script
 
 NAMES: dict[Format, str] = {"deb": "standalone.yaml", "rpm": "standalone-dnf.yaml"}
 PACKAGES = {"deb": ("dnsmasq", "nftables", "iproute2"), "rpm": ("dnsmasq", "nftables", "iproute")}
@@ -32,7 +33,7 @@ def standalone_snippet(plan: Plan, work: Workspace, family: Format, host_keys: M
     if family == "rpm":
         # cloud-init gives up if another dnf has the lock, as Amazon Linux's own does at the first boot.
         programs, by_cloud_init = f"{programs}add {shlex.join(packages)}\n", {}
-    setup = [["sh", "-c", block(programs)], KEEP_FAILURE, ["sh", "-ec", block(host.setup)], KEEP_FAILURE]
+    setup = [["sh", "-c", block(programs + host.setup + _pull(plan, work, host_keys or {}))], KEEP_FAILURE]
     config = {
         "merge_how": APPEND,
         **by_cloud_init,
@@ -40,6 +41,14 @@ def standalone_snippet(plan: Plan, work: Workspace, family: Format, host_keys: M
         "runcmd": with_symlinks(plan, setup),
     }
     return host.header + writer.dump(config)
+
+
+def _pull(plan: Plan, work: Workspace, host_keys: Mapping[str, str]) -> str:
+    """Return the end of the script, which pulls Registrator's image; nothing for a host without Registrator."""
+    settings = plan.settings and with_host_keys(plan.settings, host_keys)
+    if not settings or not settings.registrator.enabled:
+        return ""
+    return assignments({"image": settings.registrator.image}) + parts(work.packaging / "cloud-init", "standalone-pull")
 
 
 def _entry(file: Rendered) -> dict[str, Any]:

@@ -43,6 +43,7 @@ class Host:
     programs: set[str] = field(default_factory=lambda: {"docker", "compose"})
     has_new_docker: bool = False
     postponed: str = ""  # the code of a step that its firewall has made it postpone
+    consul_key: str = ""  # the fingerprint in a key file that an installer has written
     agent_starts: int = 0
     role: str = ""  # empty until it has joined
     cluster: str = ""  # the digest of its CA

@@ -165,6 +165,12 @@ class Scripts:
         self.host.has_new_docker |= "docker" in programs
         self.host.programs |= set(programs) - {"consul"}
 
+    def key_state_sh(self, _deb_url, _rpm_url, keys, *_verify):
+        return self.host.consul_key not in {"", keys} and "outdated /usr/share/keyrings/hashicorp-archive-keyring.gpg"
+
+    def key_renew_sh(self, _deb_url, _rpm_url, keys):
+        self.host.consul_key = keys
+
     def new_docker_sh(self):
         self.host.has_new_docker = False
         self.host.postponed = "postponed" if self.host.postponed == "postponed" else ""

@@ -112,6 +112,13 @@ def test_docker_of_an_interrupted_installation_counts_as_missing(host):
     assert run(host, "fedora-10", "programs-found.sh") == ["asked", "docker", "new-docker"]
 
 
+@pytest.mark.parametrize("system", ["amzn-2023", "rocky-10", "debian-12"])
+@pytest.mark.parametrize("directory", ["usr/local/lib", "usr/lib"])
+def test_a_compose_that_was_installed_by_hand_before_docker_needs_nothing(host, system, directory):
+    fake_program(host.root / directory / "docker/cli-plugins", "docker-compose", "")
+    assert planned(host, system, "docker", "compose") == planned(host, system, "docker")
+
+
 @pytest.mark.parametrize(
     ("system", "programs", "reason"),
     [

@@ -209,7 +209,7 @@ def test_a_version_with_a_plus_is_found_in_a_bucket(plan: Plan) -> None:
 
 
 def test_the_package_snippet_stays_small(plan: Plan) -> None:
-    assert len(cloudinit.package_snippet(plan, SCRIPTS, {"deb": DEB, "rpm": RPM})) < 3072
+    assert len(cloudinit.package_snippet(plan, SCRIPTS, {"deb": DEB, "rpm": RPM})) < 6 * 1024
 
 
 @pytest.mark.slow

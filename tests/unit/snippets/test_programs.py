@@ -97,9 +97,9 @@ class Machine:
 def machine(tmp_path, plan, keys) -> Machine:
     for folder in ("bin", "etc/apt/sources.list.d", "etc/yum.repos.d", "mirror", "docker/linux/rhel"):
         (tmp_path / folder).mkdir(parents=True)
-    for name in (*USUAL, "mkdir"):
+    for name in (*USUAL, "mkdir", "od", "tail"):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
-    fakes = {"apt-get": MANAGER, "dnf": MANAGER, "apt-cache": MADISON, "sleep": 'rm "$ROOT/locked"'}
+    fakes = {"apt-config": "", "apt-get": MANAGER, "dnf": MANAGER, "apt-cache": MADISON, "sleep": 'rm "$ROOT/locked"'}
     fakes["uname"] = f'[ "$1" = -m ] && echo x86_64 || echo {KERNEL}'
     for name in SERVED:
         (tmp_path / name).parent.mkdir(parents=True)
@@ -117,7 +117,7 @@ def machine(tmp_path, plan, keys) -> Machine:
 @pytest.mark.parametrize(("family", "archive"), [("deb", "apt"), ("rpm", "rpm")])
 def test_the_script_is_small_and_names_hashicorp_s_archive_and_key(plan, family, archive):
     script = programs_script(plan, SCRIPTS, family)
-    assert len(script) <= 3 * 1024
+    assert len(script) <= 4 * 1024
     assert f"url=https://{archive}.releases.hashicorp.com\nkeys=D55C0D1AC78A8D8126CB631CFC9CA96ACA026560\n" in script
 
 
@@ -173,9 +173,13 @@ def test_each_rpm_system_has_its_docker_and_its_path(machine, system, docker, pa
         "[Errno 2] No such file or directory: '/var/cache/dnf/amazonlinux-1/packages/runc-1.x86_64.rpm'",
         "Failed to obtain rpm transaction lock. Another transaction is in progress.",
         "metadata already locked by 1234",
+        "dpkg: error: dpkg frontend lock was locked by another process with pid 1234",
+        "dpkg: error: dpkg database lock is locked by another process",
+        "E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 1234 (apt-get)",
+        "System management is locked by the application with pid 1234 (zypper).",
     ],
 )
-def test_dnf_is_repeated_after_it_has_met_another_one(machine, printed):
+def test_a_package_manager_is_repeated_after_it_has_met_another_one(machine, printed):
     (machine.root / "locked").write_text(f"{printed}\n")
     assert machine.install("rpm", "amzn").returncode == 0
     assert machine.log == ["docker", "enable --now docker", "consul"]

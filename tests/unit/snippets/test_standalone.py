@@ -27,7 +27,7 @@ def test_the_default_has_at_most_13_kib_of_plain_text(plan, shared_work, family)
 
 def test_only_the_snippet_for_dnf_labels_consul_s_dns_port(work):
     plan = plan_of(work, "[consul.ports]\ndns = 8653\n")
-    setup = {family: yaml.safe_load(standalone_snippet(plan, work, family))["runcmd"][2][-1] for family in NAMES}
+    setup = {family: yaml.safe_load(standalone_snippet(plan, work, family))["runcmd"][0][-1] for family in NAMES}
     assert "echo '(portcon tcp 8653 (system_u object_r dns_port_t ((s0) (s0))))' >/run/" in setup["rpm"]
     assert setup["rpm"].index("semodule -i /run/consul-docker-host.cil") < setup["rpm"].index("restart dnsmasq")
     assert "semodule" not in setup["deb"]
@@ -55,7 +55,7 @@ def test_services_and_dependencies_reach_each_family(work):
             assert config["packages"][3:] == ["curl", name]
         else:
             assert "packages" not in config, "cloud-init would not wait for another dnf"
-            assert config["runcmd"][0][-1].endswith(f"\nadd dnsmasq nftables iproute curl {name}\n")
+            assert f"\nadd dnsmasq nftables iproute curl {name}\n" in config["runcmd"][0][-1]
         (file,) = [file for file in config["write_files"] if file["path"] == "/etc/consul.d/redis.json"]
         assert json.loads(file["content"]) == {"service": {"name": "redis", "port": 6379}}
 

@@ -13,7 +13,7 @@ from pyinfra.context import host
 from consul_docker_host.fleet.observing.new_package import APPLICATIONS, NewPackage, application_at, new_package
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning.hosts import Names, Observed, PackageChange
-from pyinfra_deploy import application_secrets, host_code, operations
+from pyinfra_deploy import _consul_key, application_secrets, host_code, operations
 from pyinfra_deploy.additions import SUBJECTS, Addition, Kind, Needs
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
@@ -37,6 +37,7 @@ _BESIDE_CONSUL = (
     "Docker Compose 2",
     "applications with changed files or secrets",
     "consul's pin",
+    _consul_key.SUBJECT,
     SUBJECTS[Kind.REPOSITORY],
     SUBJECTS[Kind.PACKAGE],
 )
@@ -174,7 +175,7 @@ class HostState:
 
     def keeps_programs(self, files: set[str]) -> bool:
         """Return whether the host is healthy, and nothing changes on it but what belongs to applications."""
-        harmless = {"package", "registry logins", *map(ENV_FILE.format, self.secrets)}
+        harmless = {"package", "registry logins", _consul_key.SUBJECT, *map(ENV_FILE.format, self.secrets)}
         has_same_settings = self.package is not None and self.package.has_settings(self.stored.built_in)
         has_same_files = all(path.startswith(APPLICATIONS) for path in files) and not self.installed.other
         # Half an installation has unpacked files that have not taken effect yet.

@@ -13,10 +13,10 @@ from enum import StrEnum
 from consul_docker_host.fleet.planning.hosts import Fleet, Names
 from consul_docker_host.fleet.planning.instances import Harm, Instances
 from consul_docker_host.fleet.planning.waves import LARGEST, servers_in_order, wave_size
-from pyinfra_deploy.steps import APPLY, CHOOSE, COMPOSE, INIT, INSTALL, LOG_IN, SET, WAIT, WRITE
+from pyinfra_deploy.steps import _RENEW_KEY, APPLY, CHOOSE, COMPOSE, INIT, INSTALL, LOG_IN, SET, WAIT, WRITE
 
 # The steps that a client can take before its servers, unlike a change of Consul or of the cluster's secrets.
-REPAIRS = frozenset((CHOOSE, WRITE, LOG_IN, INSTALL, COMPOSE, APPLY, WAIT))
+REPAIRS = frozenset((CHOOSE, WRITE, LOG_IN, INSTALL, COMPOSE, APPLY, WAIT, _RENEW_KEY))
 QUIET = "on which nothing restarts"
 
 

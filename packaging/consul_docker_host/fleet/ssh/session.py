@@ -28,14 +28,14 @@ from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.fleet.outcome import Outcome, State, warnings_of
+from consul_docker_host.fleet.outcome import KEY_REMEDY, HostWarning, Outcome, State, warnings_of
 from consul_docker_host.fleet.planning.waves import LARGEST
 from consul_docker_host.fleet.ssh import connections, paramiko_connections
 from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.connector import Connector
 from consul_docker_host.fleet.ssh.openssh import CONNECT_SECONDS
 from consul_docker_host.fleet.ssh.shell import TAIL
-from pyinfra_deploy import comparison
+from pyinfra_deploy import _consul_key, comparison
 from pyinfra_deploy.applications import LAST_CHECK, STATES
 from pyinfra_deploy.data import Hosts, package_name, with_defaults
 from pyinfra_deploy.facts import AgentStart, Check, Itself
@@ -51,6 +51,10 @@ KEPT = "cdh_kept"
 NODE = "consul_docker_host_node"
 # How scripts/healthy.py begins a line about what it waits for.
 AWAITING = "awaiting "
+_OTHER_KEY = (
+    "renew the key of that repository on the host; for Consul's, verify its new key, "
+    "set cloud_init.consul_key_fingerprint in cdh.toml, and rerun the deploy"
+)
 # How scripts/failing.sh begins the reason why an application fails. Such a line is told as a step.
 FAILING = "failing "
 # How many hosts are asked a question before it counts as unanswered.
@@ -387,6 +391,19 @@ def differences_of(host: Host) -> tuple[str, ...]:
     return tuple(printable(f"{subject}: {line}") for subject, lines in noted.items() for line in lines)
 
 
+def _key_warnings(host: Host) -> tuple[HostWarning, ...]:
+    found = _consul_key.warning_of(host.connector_data)
+    return (HostWarning(name="repository", text=found[0], remedy=found[1]),) if found else ()
+
+
+def _key_advice(host: Host, reason: str) -> str:
+    """Return the remedy for a failed signature that is not that of cdh_repository_url; else nothing."""
+    own = host.data.get("cdh_repository_url")
+    is_other = not own or "hashicorp" in reason.replace(str(own), "").lower()
+    is_signature = Outcome(host=host.name, state=State.FAILED, reason=reason).remedy == KEY_REMEDY
+    return _OTHER_KEY if is_other and is_signature else ""
+
+
 def conclude(opened: Session, host: Host, before: Mapping[str, str], after: Mapping[str, str], *, dry: bool) -> Outcome:
     """Return the result of a host."""
     fault = opened.faults.get(host.name)
@@ -406,7 +423,8 @@ def conclude(opened: Session, host: Host, before: Mapping[str, str], after: Mapp
         applications_before=host.connector_data.get(STATES, {}),
         login=as_root_on(host.name, host.data.dict()),
         # After a fault, the last check is the one from before the steps.
-        warnings=() if fault else warnings_of(host.connector_data.get(LAST_CHECK)),
+        warnings=(*(() if fault else warnings_of(host.connector_data.get(LAST_CHECK))), *_key_warnings(host)),
+        advice=_key_advice(host, fault.reason) if fault else "",
     )
     if not fault:
         opened.tell(host.name, "planned" if dry and outcome.changed else "ok")

@@ -171,3 +171,27 @@ def test_mirror_and_key_are_read_as_the_build_reads_them(tmp_path):
     (tmp_path / "cdh.toml").write_text(text)
     project = read_project(tmp_path)
     assert (project.consul_mirror, project.consul_keys) == ("https://mirror.example", ("AB12" * 10,))
+
+
+def test_an_outdated_key_is_renewed_once_and_nothing_restarts(fleet):
+    succeed(fleet.deploy())
+    for name in ("s1", "a"):
+        fleet.hosts[name].consul_key = "0" * 40
+    assert "hashicorp-archive-keyring.gpg would be replaced" in succeed(fleet.deploy(dry=True)).text
+    report = succeed(fleet.deploy(json=True)).report
+    changed = {each["host"]: each["changed"][:-1] for each in report["hosts"] if each["changed"]}
+    assert changed == {name: ["Renew the key of Consul's repository"] for name in ("s1", "a")}
+    assert len(report["plan"]["waves"]) == 1
+    assert fleet.hosts["a"].consul_key == read_project(None).consul_keys[0]
+    assert not any(each["changed"] for each in succeed(fleet.deploy(json=True)).report["hosts"])
+
+
+def test_an_unverified_source_is_a_warning_until_consul_is_to_come_from_it(fleet, monkeypatch):
+    succeed(fleet.deploy())
+    fault = "apt cannot verify Consul's repository: NO_PUBKEY FC9CA96ACA026560"
+    monkeypatch.setattr(Scripts, "key_state_sh", lambda *_: [f"fault {fault}", "remedy the command"])
+    assert f"a: warning: repository: {fault}\n  the command\n" in succeed(fleet.deploy()).text
+    fleet.project.more_data["a"]["cdh_consul"] = "1.15"
+    refused = fleet.deploy()
+    assert refused.code != 0
+    assert f"{fault}\n  | the command\n  follow the last line" in refused.text
