@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from datetime import datetime
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -38,6 +39,7 @@ from tests.install.traffic_outages import LONGEST, OUTAGES
 from tests.support import members
 from tests.support.containers import application
 from tests.support.containers.application import load_application, reboot
+from tests.support.containers.upstream import running_upstream
 from tests.support.documented import written_file
 from tests.support.figures import OWN, counted, tabulate, tell
 
@@ -153,6 +155,13 @@ def guide_compose():
     return COMPOSE.replace(TAGS, ",".join(tags))
 
 
+@pytest.fixture
+def two_upstreams(engine, lab, base, distribution, upstream):
+    """Give two name servers, so that dnsmasq keeps their order, as it does at most sites."""
+    with running_upstream(engine, lab.network, base, distribution.family) as second:
+        yield SimpleNamespace(resolv_conf=f"{upstream.resolv_conf}nameserver {second.address}\n")
+
+
 @contextmanager
 def own_site(lab, upstream, settled, installer):
     with (
@@ -210,7 +219,7 @@ def test_failed_requests(request, rounds, lab, installer):
     chosen = events(installer, fixture("old"))
     without_package = {event: steps for event, steps in chosen.items() if "package" not in event}
     results = {}
-    with own_site(lab, fixture("upstream"), fixture("settled"), installer) as own:
+    with own_site(lab, fixture("two_upstreams"), fixture("settled"), installer) as own:
         with peer_site(lab, fixture("ready"), installer, fixture("registrator")) as peer:
             # The hosts are idle in an outage, so both set-ups wait together.
             with stage("outages"), ThreadPoolExecutor(2) as pool:
