@@ -149,6 +149,7 @@ DNSMASQ_COMPLETE = _runtime("dnsmasq.whole", "dns")  # the file of upstream serv
 DNSMASQ_BLOCKERS = _runtime("dnsmasq.limits", "dns")  # lines KIND TEXT: why the host cannot use dnsmasq
 DNSMASQ_FAILURES = _runtime("dnsmasq.failures", "dns")  # uptime and number of recent failures
 DNSMASQ_STOPPED = _runtime("dnsmasq.away", "dns")  # marker: resolv.conf has its own servers back
+_DNSMASQ_FAILOVER = _runtime("dnsmasq.failover", "dns")  # marker: the rules of shell/failover.sh are loaded
 DNSMASQ_HANDOVER = _runtime("dnsmasq.handover", "dns")  # uptime since when queries are queued at port 53
 DNSMASQ_HANDOVER_LOCK = _runtime("dnsmasq.handover.lock", "dns")  # held by the process that queues them
 DNSMASQ_LOCK = _runtime("dnsmasq.lock", "dns")

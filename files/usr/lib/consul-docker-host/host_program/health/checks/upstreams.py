@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.dns import dnsmasq_conf
-from host_program.health.checks import _upstream_order
+from host_program.health import _upstream_order
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.settings import SET
