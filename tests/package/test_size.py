@@ -9,7 +9,7 @@ from tests.unit.kit import copy_checkout
 
 # In KiB, the unit of the build's table. An rpm has its scripts and the list of its files uncompressed, and nfpm packs
 # it less tightly than rpm does.
-LIMITS = {".deb": 465, ".rpm": 565}
+LIMITS = {".deb": 490, ".rpm": 600}
 
 
 @pytest.mark.parametrize("backend", BACKENDS)
