@@ -59,7 +59,8 @@ def set_up(host, text):
         host.put(file["path"], file["content"])
     unit = "[Service]\nType=oneshot\nExecStart=true\n[Install]\nWantedBy=multi-user.target\n"
     host.put("/etc/systemd/system/docker.service", unit)
-    return host.run(config["runcmd"][-2], seconds=120, check=False)
+    host.run("mkdir -p /root/bin && ln -sf /bin/true /root/bin/docker")
+    return host.run(["sh", "-c", 'PATH=$PATH:/root/bin "$@"', "sh", *config["runcmd"][-2]], seconds=120, check=False)
 
 
 @pytest.mark.only_on("debian-13")
