@@ -72,7 +72,8 @@ def connect(host: Host) -> None:
 def wait_for_name(host: Host, name: str, address: str) -> None:
     """Wait until the host's own resolver and the container resolve a name."""
     host.wait_until(f"getent hosts {name} | grep -q '^{address} '", 60, what=f"the host resolves {name}")
-    host.wait_until(f"ip netns exec app {DIG} {name} | grep -qFx {address}", 20, what=f"the container resolves {name}")
+    # The scripts wait 30 s for a Python that hangs.
+    host.wait_until(f"ip netns exec app {DIG} {name} | grep -qFx {address}", 60, what=f"the container resolves {name}")
 
 
 def assert_guard_drops(host: Host) -> None:
