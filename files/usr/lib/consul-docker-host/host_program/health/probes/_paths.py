@@ -20,7 +20,7 @@ from host_program.settings import Host
 from host_program.system import sockets
 from host_program.system.files import matching, read_text
 from host_program.system.http import with_port
-from host_program.system.process import run
+from host_program.system.process import have, run
 
 # The limit for the ports, and about that for the connections, which keeps `check` fast on a large host.
 TRACED_LIMIT = 100
@@ -34,7 +34,8 @@ def find_obstacles(host: Host, advertised: str, ports: Sequence[Port], members: 
     """Return what keeps other hosts from the ports, and this host's containers from other hosts."""
     ports = list(dict.fromkeys(ports))[:TRACED_LIMIT]
     bridges = {path.split("/")[-3] for path in matching(host, "/sys/class/net/*/brif/*")}
-    bridges = set(filter(CONTAINERS_BRIDGE.fullmatch, bridges))
+    has_engine = have("docker") or have("podman")
+    bridges = set(filter(CONTAINERS_BRIDGE.fullmatch, bridges)) if has_engine else set()
     if not ports and not bridges:
         return ()
     network = _Network(host, members, callers_limit=max(2, TRACED_LIMIT // (len(ports) or 1)))
