@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
@@ -15,6 +16,7 @@ import pytest
 
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import reboot
+from tests.install.fallback_kit import assert_check_passes
 from tests.install.test_continuity import CONSUL, IN_CONTAINER
 from tests.install.test_existing_names import INSTALL, RESOLVED_PACKAGE, with_downloads
 from tests.support.containers.namespace import CONTAINER
@@ -202,6 +204,18 @@ def use(host: Host, servers: str, options: str = "") -> None:
     site = Site(servers, options)
     give_servers(host, "resolv.conf", site, has_package=True)
     wait_for_servers(host, site)
+
+
+def test_check_passes_and_does_not_blame_our_rules_for_a_frozen_dnsmasq(host):
+    use(host, "knows denies")
+    assert_check_passes(host)
+    host.run("systemctl kill --signal=STOP dnsmasq")
+    try:
+        output = host.run([NAME, "check"], check=False).stdout
+    finally:
+        host.run("systemctl kill --signal=CONT dnsmasq")
+    assert re.search("^broken +dnsmasq", output, re.MULTILINE), output
+    assert "failover" not in output
 
 
 def test_a_restart_of_consul_costs_no_query(host):

@@ -23,6 +23,8 @@ TOOL = "nft"
 FAMILIES = {"ip", "inet"}
 # The guard's own table, which lets containers in; the link "guard" verifies it.
 OWN_TABLE = "consul_docker_host"
+# The other one drops only repeated queries to a silent upstream server.
+_SKIPPED = (OWN_TABLE, "consul_docker_host_failover")
 PROTOCOLS = {"tcp": 6, "udp": 17}
 
 Key = tuple[str, str, str]
@@ -54,7 +56,7 @@ def _parse(value: Any, families: set[str]) -> Ruleset:
     items = value.get("nftables") if isinstance(value, dict) else None
     for item in items if isinstance(items, list) else ():
         for object_type, each in item.items() if isinstance(item, dict) else ():
-            if not isinstance(each, dict) or each.get("family") not in families or each.get("table") == OWN_TABLE:
+            if not isinstance(each, dict) or each.get("family") not in families or each.get("table") in _SKIPPED:
                 continue
             table = (str(each["family"]), str(each.get("table", "")))
             key = (*table, str(each.get("name", "")))
