@@ -101,7 +101,9 @@ def test_it_is_the_consul_that_the_hosts_run(site, choose, capsys, pairs, versio
     [(("version=2.1",), "2.1 of consul.version"), (("version=1.14.1",), "1.14.1 of")],
 )
 def test_without_the_site_it_is_built_from_source_unless_strict(choose, builds, capsys, pairs, wanted):
-    with pytest.raises(BuildError, match=f"needs Consul {wanted}.*\n.*File not found\n  give Consul .* --consul FILE"):
+    with pytest.raises(
+        BuildError, match=f"needs Consul {wanted}.*\n.*File not found .proxy: none.\n  give Consul .* --consul FILE"
+    ):
         choose(*pairs, strict=True)
     assert builds == []
     found = choose(*pairs)
