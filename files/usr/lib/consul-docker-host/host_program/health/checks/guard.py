@@ -36,7 +36,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     address = facts.host.built_in.address
     guard = facts.guard
     is_failed = facts.unit(systemd.GUARD).active == "failed"
-    failure = _with_complaint("consul-docker-host-guard failed", facts, systemd.GUARD)
+    failure = _with_complaint("consul-docker-host-guard failed", facts, systemd.GUARD) if is_failed else ""
     if not facts.host.built_in.guard:
         yield warn("disabled: anyone who can reach this host can use Consul and DNS", "build with guard.enabled = true")
     elif guard is None:
