@@ -272,6 +272,7 @@ def test_the_order_follows_a_lease_but_not_the_time_between_two(host):
     for servers in ("10.0.0.1", "10.0.0.1 10.0.0.2", "", "10.0.0.3"):
         host.write("etc/resolv.conf", "".join(f"nameserver {server}\n" for server in servers.split()))
         apply(host)
+        update(host)
         found.append("--strict-order" in host.read(f"run/{NAME}/dnsmasq.env"))
     assert found == [False, True, True, False]
 

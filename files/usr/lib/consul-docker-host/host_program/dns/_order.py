@@ -9,9 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from host_program.dns import resolv_conf
+from host_program import state
+from host_program.dns import files, resolv_conf
 from host_program.dns.backends import Upstreams
 from host_program.dns.dnsmasq_conf import Config
+from host_program.dns.port53 import LOOPBACK
 from host_program.settings import Host
 from host_program.system.files import read_text
 
@@ -22,17 +24,24 @@ DEBIAN_FILE = "/run/dnsmasq/resolv.conf"
 
 def list_servers(host: Host, found: Upstreams, arguments: Sequence[str]) -> list[str]:
     """Return the different servers that the settings or the host's resolver give to a dnsmasq with these arguments."""
-    default_file = DEBIAN_FILE if DEBIAN_FILE in arguments else resolv_conf.FILE
-    text = found.text if found.path else read_text(host.path(default_file))
-    servers = host.values["UPSTREAMS"].split() or resolv_conf.servers(text)
+    servers = host.values["UPSTREAMS"].split() or resolv_conf.servers(found.text)
+    if not servers and not found.path:
+        # dnsmasq reads its default file, in which resolvconf may have registered dnsmasq itself.
+        text = read_text(host.path(DEBIAN_FILE if DEBIAN_FILE in arguments else resolv_conf.FILE))
+        servers = [server for server in resolv_conf.servers(text) if server != LOOPBACK]
     return [server for server in dict.fromkeys(servers) if server != host.built_in.address]
 
 
-def choose_arguments(config: Config, servers: Sequence[str]) -> list[str]:
-    """Return the arguments that keep the order; with all-servers the administrator says that it does not matter."""
-    return [STRICT] if len(servers) > 1 and not config.has("all-servers") else []
+def choose_arguments(host: Host, config: Config, servers: Sequence[str]) -> list[str]:
+    """Return the arguments that keep the order; with all-servers the administrator says that it does not matter.
+
+    Without any server the last choice stays. That is so before a lease, and under resolvconf at each start of dnsmasq.
+    """
+    last = state.DNSMASQ_ARGUMENTS.read(host) or read_text(host.path(files.saved_path(state.DNSMASQ_ARGUMENTS)))
+    has_several = len(servers) > 1 if servers else STRICT in last
+    return [STRICT] if has_several and not config.has("all-servers") else []
 
 
 def may_change(servers: Sequence[str], arguments: Sequence[str]) -> bool:
-    """Return whether the arguments may not fit these servers; between two leases, they stay as they are."""
+    """Return whether the arguments may not fit these servers."""
     return bool(servers) and (len(servers) > 1) != (STRICT in arguments)

@@ -205,7 +205,7 @@ def _upstreams(host: Host, facts: Facts, found: Upstreams) -> tuple[list[str], l
     """Return the vendor's arguments that remain, ours for the servers of outside names, and these as they are saved."""
     config, vendor = facts.config, facts.vendor
     servers = _order.list_servers(host, found, vendor)
-    order = _order.choose_arguments(config, servers)
+    order = _order.choose_arguments(host, config, servers)
     if host.values["UPSTREAMS"]:
         words = ["--no-resolv", *_name_servers(host, servers), *order]
         return vendor, words, words
