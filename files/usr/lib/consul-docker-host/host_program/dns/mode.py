@@ -13,7 +13,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from host_program import state
-from host_program.dns import resolv_conf
+from host_program.dns import _order, resolv_conf
 from host_program.dns.blockers import Blocker
 from host_program.dns.port53 import LOOPBACK, STUBS, Port53, is_loopback
 from host_program.settings import Host
@@ -64,7 +64,7 @@ class Evidence(NamedTuple):
     has_resolvconf: bool = False
     is_fed_to_resolved: bool = False  # NetworkManager gives its servers to resolved
     is_stub: bool = False  # the file names only resolved's stub
-    is_hidden: bool = False  # registering dnsmasq with resolvconf does not bring it into the file
+    is_hidden: bool = False  # registering dnsmasq with resolvconf does not put it between the file and its servers
     is_insisting: bool = False  # the owner keeps removing our line
     is_masked: bool = False  # dnsmasq's unit
     is_answering: bool = False  # some program listens at our address
@@ -123,6 +123,8 @@ def observe(host: Host, port: Port53, *, is_masked: bool) -> Evidence:
     programs = (host.path(f"{directory}/resolvconf") for directory in ("/sbin", "/usr/sbin"))
     # An interface with exclusive servers, such as that of wg-quick, hides all others (resolvconf -x).
     is_replaced = not target and not {LOOPBACK, address}.intersection(original)
+    # Debian 13's openresolv does not run the hook that gives dnsmasq the other servers.
+    is_unfed = not target and LOOPBACK not in original and not os.path.exists(host.path(_order.DEBIAN_FILE))
     # dnsmasq asks an unbound at 127.0.0.1, so resolvconf must not give it our address.
     hook = host.path("/etc/resolvconf/update.d/unbound")
     return Evidence(
@@ -135,7 +137,7 @@ def observe(host: Host, port: Port53, *, is_masked: bool) -> Evidence:
         has_resolvconf=any(os.access(p, os.X_OK) and not os.path.realpath(p).endswith("/resolvectl") for p in programs),
         is_fed_to_resolved="systemd-resolved" in read_text(host.path("/run/NetworkManager/resolv.conf")),
         is_stub=resolv_conf.servers(text or "") == [STUBS[0]],
-        is_hidden=is_replaced or (port.loopback.startswith("unbound") and os.access(hook, os.X_OK)),
+        is_hidden=is_replaced or is_unfed or (port.loopback.startswith("unbound") and os.access(hook, os.X_OK)),
         is_insisting=owner in INSISTS and INSISTS[owner].exists(host),
         is_masked=is_masked,
         is_answering=port.is_open(address),
