@@ -6,7 +6,7 @@ import os
 import time
 
 from host_program import restarts, state
-from host_program.dns import _order, hosts, plan, port53, resolv_conf
+from host_program.dns import hosts, plan, port53, resolv_conf
 from host_program.settings import Host, load_host
 from host_program.system import queries, systemd
 from host_program.system.changes import REPORTED, execute
@@ -93,7 +93,7 @@ def _wait_for_address(host: Host) -> None:
 
 def _watched(host: Host) -> list[str]:
     """Return what the path unit watches, without our own line."""
-    lists = (resolv_conf.FILE, resolv_conf.OF_RESOLVED, _order.DEBIAN_FILE)
+    lists = (resolv_conf.FILE, resolv_conf.OF_RESOLVED, resolv_conf._OF_DNSMASQ)
     paths = (*lists, state.DNSMASQ_BLOCKERS, state.CONSUL_SERVERS)
     texts = [resolv_conf.unmarked(read_text(host.path(path))) for path in paths]
     return [*texts, os.path.realpath(host.path(resolv_conf.FILE))]

@@ -18,8 +18,6 @@ from host_program.settings import Host
 from host_program.system.files import read_text
 
 STRICT = "--strict-order"
-# Debian's resolvconf writes the servers of the network into this file.
-DEBIAN_FILE = "/run/dnsmasq/resolv.conf"
 
 
 def list_servers(host: Host, found: Upstreams, arguments: Sequence[str]) -> list[str]:
@@ -27,7 +25,8 @@ def list_servers(host: Host, found: Upstreams, arguments: Sequence[str]) -> list
     servers = host.values["UPSTREAMS"].split() or resolv_conf.servers(found.text)
     if not servers and not found.path:
         # dnsmasq reads its default file, in which resolvconf may have registered dnsmasq itself.
-        text = read_text(host.path(DEBIAN_FILE if DEBIAN_FILE in arguments else resolv_conf.FILE))
+        path = resolv_conf._OF_DNSMASQ if resolv_conf._OF_DNSMASQ in arguments else resolv_conf.FILE
+        text = read_text(host.path(path))
         servers = [server for server in resolv_conf.servers(text) if server != LOOPBACK]
     return [server for server in dict.fromkeys(servers) if server != host.built_in.address]
 

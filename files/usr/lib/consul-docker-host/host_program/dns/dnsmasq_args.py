@@ -21,7 +21,7 @@ from host_program.system._chroot import is_chroot
 from host_program.system.files import read_text
 from host_program.system.process import run
 
-DEBIAN_FILE = _order.DEBIAN_FILE
+DEBIAN_FILE = resolv_conf._OF_DNSMASQ
 # Stands for the upstream servers in the saved command line; shell/dns.sh puts those of the day in its place.
 PLACEHOLDER = "@SERVERS@"
 # dnsmasq repeats a query that a restarting Consul has missed, sooner than the client would after 5 s. A repetition

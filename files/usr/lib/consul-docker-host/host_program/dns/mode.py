@@ -13,7 +13,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from host_program import state
-from host_program.dns import _order, resolv_conf
+from host_program.dns import resolv_conf
 from host_program.dns.blockers import Blocker
 from host_program.dns.port53 import LOOPBACK, STUBS, Port53, is_loopback
 from host_program.settings import Host
@@ -124,7 +124,7 @@ def observe(host: Host, port: Port53, *, is_masked: bool) -> Evidence:
     # An interface with exclusive servers, such as that of wg-quick, hides all others (resolvconf -x).
     is_replaced = not target and not {LOOPBACK, address}.intersection(original)
     # Debian 13's openresolv does not run the hook that gives dnsmasq the other servers.
-    is_unfed = not target and LOOPBACK not in original and not os.path.exists(host.path(_order.DEBIAN_FILE))
+    is_unfed = not target and LOOPBACK not in original and not os.path.exists(host.path(resolv_conf._OF_DNSMASQ))
     # dnsmasq asks an unbound at 127.0.0.1, so resolvconf must not give it our address.
     hook = host.path("/etc/resolvconf/update.d/unbound")
     return Evidence(
