@@ -211,6 +211,8 @@ def test_upstreams_follow_the_lease(host: Guest, lan: Lan, server: str) -> None:
     asked = f"dig +short +time=1 +tries=1 {name} @{ADDRESS}"
     took = host.wait_until(f'[ "$({asked})" = {OUTSIDE_ADDRESS} ]', 60, what=f"dnsmasq asks {server}")
     print(f"after the renewal: {took:.1f} s")
+    # A second server restarts dnsmasq, which takes an emulated machine longer than musl waits.
+    host.wait_until(f'[ "$(systemctl is-active {NAME}-resolver dnsmasq | xargs)" = "inactive active" ]', 60)
     assert_all_resolve(host)
 
 
