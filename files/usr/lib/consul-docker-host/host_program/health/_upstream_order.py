@@ -42,12 +42,15 @@ def _check_other_servers(facts: Facts) -> Iterator[Finding]:
     own = names.servers_of_resolv_conf(host)
     if host.values["UPSTREAMS"] or not own or is_loopback(own[0]) or named[:1] == [host.built_in.address]:
         return
+    # The item "dns" reports a line that sends all names to Consul.
+    known = {"", host.built_in.address, *own}
     for option in facts.dnsmasq.options:
-        address = option.server[0]
-        if option.key == "server" and option.place != ARGUMENTS and not option.domains and address not in {"", *own}:
+        address, port = option.server
+        if option.key == "server" and option.place != ARGUMENTS and not option.domains and address not in known:
+            server = f"{address}#{port}".removesuffix("#53")
             yield warn(
                 f"dnsmasq asks a server that may not know the names of the host's own ({' '.join(own)}): {option}",
-                f"remove that line, then: {APPLY}; or, to use that server alone: {SET} UPSTREAMS={address}",
+                f"remove that line, then: {APPLY}; or, to use that server alone: {SET} UPSTREAMS={server}",
             )
             return
 

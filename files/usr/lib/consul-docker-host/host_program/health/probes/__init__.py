@@ -129,7 +129,7 @@ class _AllFacts(Facts):
 
     services: _services.Services
 
-    def with_services(self, services: _services.Services) -> Facts:
+    def _with_services(self, services: _services.Services) -> Facts:
         """Return these facts with those about the services."""
         self.services = services
         return self
@@ -225,7 +225,7 @@ def gather(host: Host) -> Facts:
         cache=cache_future.get(),
         left_data=applications.look_at_left_data(host, is_root=is_root),
         full_disks=disk.look(host, engine.engine, data.directory(host, config)),
-    ).with_services(services_future.get())
+    )._with_services(services_future.get())
 
 
 def _probe_outage(host: Host, found: Consul, known: Servers) -> Outage | None:
