@@ -167,7 +167,7 @@ FAULTS = {
     "resolv.conf without our line": Fault(
         item="resolver",
         text="is not found",
-        damage=f"systemctl stop {NAME}-resolver.path; sed -i /{ADDRESS}/d /etc/resolv.conf",
+        damage=f"systemctl stop {NAME}-resolver.path {NAME}-resolver; sed -i /{ADDRESS}/d /etc/resolv.conf",
     ),
     "a proxy for all programs": Fault(
         item="environment",
