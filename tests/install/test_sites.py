@@ -138,11 +138,13 @@ def wait_for_servers(host, site):
 
 def count_answers(host, label):
     """Return how often the host and its container get which address, for new names of the company and outside it."""
-    found = {}
-    for place, prefix in (("host", ""), ("container", IN_CONTAINER)):
-        names = [f"{label}-{place}-{number}{end}" for number in range(NAMES) for end in ("", f".{OUTSIDE}.")]
-        words = [*prefix.split(), "python3", "-c", LOOK_UP, *names]
-        found[place] = Counter(host.run(words, seconds=120).stdout.split())
+    found = {"host": Counter(), "container": Counter()}
+    # After unanswered outside names a server has only 250 ms for the next one, which a busy machine may miss.
+    for end in ("", f".{OUTSIDE}."):
+        for place, prefix in (("host", ""), ("container", IN_CONTAINER)):
+            names = [f"{label}-{place}-{number}{end}" for number in range(NAMES)]
+            words = [*prefix.split(), "python3", "-c", LOOK_UP, *names]
+            found[place].update(host.run(words, seconds=120).stdout.split())
     return found
 
 
