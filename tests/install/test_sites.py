@@ -268,7 +268,8 @@ def test_check_names_a_silent_first_server(host):
 )
 def test_check_names_errors_that_dnsmasq_does_not_pass_on_and_its_remedy_helps(host, servers, options, name, text):
     use(host, servers, options)
-    ask = f"dig +time=2 +tries=1 a.{name} @{ADDRESS}"
+    # Like libc, this sends no EDNS option; with one, dnsmasq 2.90 passes on the first error.
+    ask = f"dig +nocookie +time=2 +tries=1 a.{name} @{ADDRESS}"
     assert "status:" not in host.run(ask, check=False).stdout, "the limit that the manual describes"
     (item,) = check_upstreams(host)
     assert item["state"] == "warn"
