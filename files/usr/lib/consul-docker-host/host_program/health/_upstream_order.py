@@ -10,10 +10,9 @@ from host_program.dns.port53 import is_loopback
 from host_program.health.finding import Finding, warn
 from host_program.health.probes import Facts, _upstreams, names
 from host_program.settings import APPLY, SET
-from host_program.system.dns_client import REFUSED, SERVER_FAILURE
+from host_program.system.dns_client import _ERROR_NAMES
 from host_program.system.files import read_text
 
-ERRORS = {SERVER_FAILURE: "SERVFAIL", REFUSED: "REFUSED"}
 GIVE_UP_ORDER = f"if the servers know the same names: echo all-servers >/etc/dnsmasq.d/all-servers.conf && {APPLY}"
 
 
@@ -66,8 +65,8 @@ def _check_silence(codes: _upstreams.Codes) -> Iterator[Finding]:
 
 
 def _check_errors(subject: str, codes: _upstreams.Codes) -> Iterator[Finding]:
-    errors = [f"{server}: {ERRORS[code]}" for server, code in codes.items() if code in ERRORS]
-    if errors and all(code is None or code in ERRORS for code in codes.values()):
+    errors = [f"{server}: {_ERROR_NAMES[code]}" for server, code in codes.items() if code in _ERROR_NAMES]
+    if errors and all(code is None or code in _ERROR_NAMES for code in codes.values()):
         yield warn(
             f"the servers give errors for {subject} ({', '.join(errors)}), which dnsmasq cannot pass on while it keeps "
             "their order, so these look-ups time out",

@@ -7,7 +7,7 @@ from host_program.health.probes import Facts
 from host_program.health.probes.outage import Outage
 from host_program.health.probes.ports import Holder
 from host_program.settings import APPLY, Host
-from host_program.system.dns_client import Reply
+from host_program.system.dns_client import _ERROR_NAMES, Reply
 from host_program.system.systemd import Unit
 
 TAKE = "consul-docker-host join -"
@@ -97,7 +97,7 @@ def _with_complaint(text: str, facts: Facts, name: str) -> str:
 
 def _dns_error(reply: Reply) -> str:
     """Return a reply's error in parentheses; empty if it only says that the name does not exist."""
-    name = {2: "SERVFAIL", 5: "REFUSED"}.get(reply.code)
+    name = _ERROR_NAMES.get(reply.code)
     return f" ({name})" if name else ""
 
 

@@ -9,10 +9,10 @@ from host_program.health import _upstream_order
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.settings import SET
-from host_program.system.dns_client import REFUSED, SERVER_FAILURE
+from host_program.system.dns_client import _ERROR_NAMES, REFUSED
 
 # What a server answers that does not know the root.
-NO_ROOT = {SERVER_FAILURE: "SERVFAIL", REFUSED: "REFUSED"}
+NO_ROOT = _ERROR_NAMES
 NAME_OTHERS = f"{SET} UPSTREAMS=ADDRESSES (the servers of your network)"
 
 
