@@ -13,7 +13,6 @@ import subprocess
 import sys
 import time
 from contextlib import contextmanager
-from functools import cached_property
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
@@ -28,7 +27,7 @@ from tests.support.releases import export_release
 from tests.support.simulation.builds import EVERYWHERE, PACKAGE
 from tests.support.simulation.events import Result, Team
 from tests.support.simulation.project import INVENTORY, MISTYPED, write_changes
-from tests.support.simulation.seam import OLD_COMMIT
+from tests.support.simulation.seam import commit_of
 
 FIRST_PORT = 8000
 HEALTH_SECONDS = 20
@@ -79,7 +78,7 @@ class ContainerFleet(Team):
         self._write_project()
         self._build_package()
         self._load_images()
-        print(time.strftime("%T"), "cdh", *_words(command), "(0.6.0)" if command.old else "")
+        print(time.strftime("%T"), "cdh", *_words(command), f"({commit_of(command.old)})" if command.old else "")
         with self._started(command) as cdh:
             if command.interrupt:
                 self._interrupt(cdh, command.interrupt)
@@ -87,6 +86,16 @@ class ContainerFleet(Team):
                 self._resume_dpkg(cdh)
             code = cdh.wait(timeout=scaled(DEPLOY_SECONDS))
         return Result(code=code, stdout=self._stdout.read_text(), stderr=self._stderr.read_text())
+
+    def install_by_hand(self, hosts):
+        """Build what has changed, and install it with apt."""
+        self._write_project()
+        self._build_package()
+        self._load_images()
+        (package,) = self.directory.glob("dist/*.deb")
+        for host in (self.hosts[name] for name in hosts.split(",")):
+            host.put("/var/tmp/hotfix.deb", package.read_bytes())
+            host.run("apt-get install --yes --allow-downgrades /var/tmp/hotfix.deb", seconds=DEPLOY_SECONDS)
 
     def host_down(self, host):
         """Cut a host's power, and wait until the others have noticed that."""
@@ -123,9 +132,12 @@ class ContainerFleet(Team):
         """Return what a refused command must leave as it is: packages, containers, settings, secrets and records."""
         return {name: host.output(FOOTPRINT) for name, host in self.hosts.items()}
 
-    @cached_property
-    def _old_source(self):
-        return export_release(OLD_COMMIT, self.directory / "released")
+    def _source_of(self, command):
+        if not command.old:
+            return ROOT
+        commit = commit_of(command.old)
+        source = self.directory / commit
+        return source if source.exists() else export_release(commit, source)
 
     def _request(self, host, application):
         url = f"http://{self._addresses[host]}:{self._ports[application]}/"
@@ -140,7 +152,7 @@ class ContainerFleet(Team):
     def _started(self, command):
         # A run of the tests in the background ignores SIGINT, and cdh would inherit that.
         argv = ["env", "--default-signal=INT", sys.executable, *CDH, *_words(command)]
-        environment = os.environ | _environment(self._old_source if command.old else ROOT)
+        environment = os.environ | _environment(self._source_of(command))
         options = {"cwd": self.directory, "env": environment, "start_new_session": True}
         with (
             self._stdout.open("w") as stdout,

@@ -1,14 +1,16 @@
-"""A release of the team's project, and its tiny but real deb."""
+"""A release of the team's project, and its tiny but real packages."""
 
 from __future__ import annotations
 
 import hashlib
-import io
 import json
-import tarfile
 from dataclasses import dataclass
 from functools import cached_property
 
+from tests.support.simulation.archives import write_deb, write_rpm, write_rpm_header
+
+DEB = "deb"
+RPM = "rpm"
 PACKAGE = "acme"
 SHIPPED = "usr/share/consul-docker-host/applications"
 EVERYWHERE = "*"
@@ -46,6 +48,7 @@ class Build:
 
     version: str
     applications: tuple[Application, ...]
+    revision: str = "1"  # only the rpm has it
 
     @cached_property
     def by_name(self) -> dict[str, Application]:
@@ -77,29 +80,26 @@ class Build:
         return "".join(f"{digest.hexdigest()}  {path}\n" for path, digest in digests.items())
 
     @cached_property
-    def deb(self) -> bytes:
+    def sha256sums(self) -> str:
+        return "".join(f"{sha256(text.encode())} /{path}\n" for path, text in self.files.items())
+
+    @cached_property
+    def rpm_header(self) -> bytes:
+        return write_rpm_header(f"{self.version_for(RPM)}\n{self.sha256sums}")
+
+    @cached_property
+    def packages(self) -> dict[str, bytes]:
         control = f"Package: {PACKAGE}\nVersion: {self.version}\nArchitecture: all\n"
-        members = {
-            "debian-binary": b"2.0\n",
-            "control.tar": _tar({"control": control, "md5sums": self.md5sums}),
-            "data.tar": _tar(self.files),
-        }
-        return b"!<arch>\n" + b"".join(_ar_header(name, len(data)) + data for name, data in members.items())
+        deb = write_deb({"control": control, "md5sums": self.md5sums}, self.files)
+        return {DEB: deb, RPM: write_rpm(self.rpm_header, self.files)}
+
+    def version_for(self, family: str) -> str:
+        return f"{self.version}-{self.revision}" if family == RPM else self.version
+
+    def file_name(self, family: str) -> str:
+        version = self.version_for(family)
+        return f"{PACKAGE}-{version}.noarch.rpm" if family == RPM else f"{PACKAGE}_{version}_all.deb"
 
 
 def sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
-
-
-def _ar_header(name: str, size: int) -> bytes:
-    return f"{name:<16}{0:<12}{0:<6}{0:<6}{100644:<8}{size:<10}`\n".encode()
-
-
-def _tar(files: dict[str, str]) -> bytes:
-    written = io.BytesIO()
-    with tarfile.open(fileobj=written, mode="w", format=tarfile.GNU_FORMAT) as archive:
-        for path, text in files.items():
-            member = tarfile.TarInfo(f"./{path}")
-            member.size = len(text)
-            archive.addfile(member, io.BytesIO(text.encode()))
-    return written.getvalue()

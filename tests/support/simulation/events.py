@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import json
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, replace
@@ -11,6 +12,8 @@ from tests.support.simulation.builds import Application, Build
 from tests.support.simulation.project import MISTYPED, Project
 
 CACHE = "cache"
+# The first release that keeps revision.json.
+LAST_RELEASE = "0.7.0"
 
 
 class ImpossibleEventError(Exception):
@@ -27,8 +30,13 @@ class Command:
     allow: tuple[str, ...] = ()
     dry: bool = False
     json: bool = False
-    old: bool = False  # a colleague runs it with 0.6.0
+    old: bool | str = False  # a colleague runs it with 0.6.0, or with LAST_RELEASE
     interrupt: int | str = 0  # Ctrl-C comes before the step with this number, or with a name such as "b install.sh"
+
+    @property
+    def keeps_record(self) -> bool:
+        """Whether it writes revision.json."""
+        return not self.old or self.old == LAST_RELEASE
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -57,6 +65,9 @@ class Team(ABC):
     def __init__(self, project: Project) -> None:
         self.project = project
         self._changed_secrets = 0
+        self._last_minor = 0
+        self._checkouts: list[Project] = []  # the project as it was at each deploy
+        self._newest: Project | None = None  # only while an outdated checkout is in use
 
     @abstractmethod
     def run(self, command: Command) -> Result:
@@ -70,7 +81,13 @@ class Team(ABC):
     def host_up(self, host: str) -> None:
         """Boot a host that is down."""
 
+    @abstractmethod
+    def install_by_hand(self, hosts: str) -> None:
+        """Install the project's package with apt or dnf."""
+
     def deploy(self, **options) -> Result:
+        if not self._newest and [self.project] != self._checkouts[-1:]:
+            self._checkouts.append(_copy_of(self.project))
         return self.run(Command(action="deploy", **options))
 
     def rollback(self, **options) -> Result:
@@ -85,6 +102,33 @@ class Team(ABC):
     def release(self, name: str = "shop", fails_on: str = "") -> None:
         """Give an application a new image, which crashes on some hosts, or on all for "*"."""
         self._edit(name, tag=self._next_version(), fails_on=_split(fails_on))
+
+    def change_revision(self, revision: str) -> None:
+        """Build the next version with this package.revision."""
+        self.project.build = replace(self.project.build, version=self._next_version(), revision=revision)
+        self._note_version()
+
+    def check_out(self, age: int = 1, *, only_secrets: bool = False) -> None:
+        """Work in the checkout of a colleague who has missed so many changes, or take only its secrets."""
+        earlier = [each for each in self._checkouts if each != self.project]
+        require(not self._newest and age <= len(earlier))
+        self._newest = _copy_of(self.project)
+        outdated = _copy_of(earlier[-age])
+        if only_secrets:
+            # A missing variable would be refused anyway.
+            for name, values in self.project.secrets.items():
+                values |= {key: value for key, value in outdated.secrets.get(name, {}).items() if key in values}
+        else:
+            vars(self.project).update(vars(outdated), fleet=self.project.fleet)
+
+    def pull(self) -> None:
+        """Return to the current checkout, which gets the package that was built meanwhile."""
+        require(self._newest)
+        is_released = _minor_of(self.project.build) > _minor_of(self._newest.build)
+        vars(self.project).update(vars(self._newest))
+        self._newest = None
+        if is_released:
+            self._build(list(self.project.build.applications))
 
     def add_application(self, name: str, hosts: str, *, has_data: bool = False) -> None:
         require(name not in self.project.build.by_name)
@@ -130,6 +174,14 @@ class Team(ABC):
         value = f"{MISTYPED if mistyped else 'secret'}-{self._changed_secrets}"
         self.project.secrets[name] = dict.fromkeys(self.project.secrets[name], value)
 
+    def undo_secret(self, name: str = "shop") -> None:
+        """Put back the last value that was deployed and not mistyped."""
+        require(MISTYPED in self.project.env_file(name))
+        wanted = self.project.secrets[name].keys()
+        earlier = [each for each in self._checkouts if MISTYPED not in each.env_file(name)]
+        require(earlier and earlier[-1].secrets.get(name, {}).keys() == wanted)
+        self.project.secrets[name] = dict(earlier[-1].secrets[name])
+
     def upgrade_consul(self) -> None:
         """Name the next revision of Consul's package, whose installation restarts the agent."""
         version, _, revision = self.project.consul.partition("-")
@@ -153,10 +205,14 @@ class Team(ABC):
         require(set(_split(hosts)) <= set(self.project.placement))
 
     def _next_version(self) -> str:
-        return f"1.{int(self.project.build.version.split('.')[1]) + 1}.0"
+        return f"1.{max(self._last_minor, _minor_of(self.project.build)) + 1}.0"
+
+    def _note_version(self) -> None:
+        self._last_minor = _minor_of(self.project.build)
 
     def _build(self, applications: list[Application]) -> None:
-        self.project.build = Build(version=self._next_version(), applications=tuple(applications))
+        self.project.build = replace(self.project.build, version=self._next_version(), applications=tuple(applications))
+        self._note_version()
 
     def _edit(self, name: str, /, **changes) -> None:
         build = self.project.build
@@ -172,6 +228,14 @@ class Team(ABC):
 def require(condition: object) -> None:
     if not condition:
         raise ImpossibleEventError
+
+
+def _minor_of(build: Build) -> int:
+    return int(build.version.split(".")[1])
+
+
+def _copy_of(project: Project) -> Project:
+    return copy.deepcopy(project, {id(project.build): project.build})
 
 
 def _split(names: str) -> tuple[str, ...]:

@@ -7,15 +7,18 @@ from pathlib import Path
 from tests.support.simulation.events import Command, Result, Team, require
 from tests.support.simulation.host import Host
 from tests.support.simulation.project import first_project, staging_project, write_changes
-from tests.support.simulation.seam import current_deploy, old_deploy
+from tests.support.simulation.seam import commit_of, current_deploy, old_deploy
 from tests.support.simulation.world import Trace, World
 
 
 class SimulatedFleet(Team):
-    """Blank hosts and the first project, in an empty directory. With ``old``, 0.6.0 runs every command."""
+    """Blank hosts and the first project, in an empty directory. With ``old``, an earlier release runs every command.
 
-    def __init__(self, directory: Path, *, servers: int = 1, old: bool = False) -> None:
-        super().__init__(first_project(servers))
+    ``rpm`` names the hosts that have dnf, also those that are added later.
+    """
+
+    def __init__(self, directory: Path, *, servers: int = 1, old: bool | str = False, rpm: str = "") -> None:
+        super().__init__(first_project(servers, tuple(filter(None, rpm.split(",")))))
         self.directory = directory
         self.old = old
         self.world = World()
@@ -23,7 +26,7 @@ class SimulatedFleet(Team):
         self._written: dict[str, bytes] = {}
         self._slips: dict[str, str] = {}
         for name in self.project.placement:
-            self.world.add_host(name)
+            self.world.add_host(name, self.project.family_of(name))
 
     def second_fleet(self, name: str = "staging") -> SimulatedFleet:
         """Return a team with staging.py and blank hosts in the same world; ``name`` is its cdh_fleet."""
@@ -46,9 +49,10 @@ class SimulatedFleet(Team):
         files = self.project.files()
         write_changes(self.directory, self._written, files)
         self._written = files
-        self.world.builds[self.project.build.deb] = self.project.build
+        self.world.builds |= dict.fromkeys(self.project.build.packages.values(), self.project.build)
         self.world.trace = Trace(interrupt=command.interrupt, slips=self._slips)
-        deploy = old_deploy() if command.old or self.old else current_deploy()
+        old = command.old or self.old
+        deploy = old_deploy(commit_of(old)) if old else current_deploy()
         result = deploy.run(command, self.world, self.directory / self.project.inventory)
         self.world.pass_time()
         return result
@@ -56,8 +60,17 @@ class SimulatedFleet(Team):
     def add_host(self, host: str, applications: str = "shop") -> None:
         super().add_host(host, applications)
         if host not in self.hosts:
-            self.world.add_host(host)
+            self.world.add_host(host, self.project.family_of(host))
             self._strip(host)
+
+    def install_by_hand(self, hosts: str) -> None:
+        self.require_hosts(hosts)
+        chosen = [self.hosts[name] for name in hosts.split(",")]
+        require(all(host.is_up and host.build and host.build != self.project.build for host in chosen))
+        for host in chosen:
+            host.install(self.project.build, self.world.now)
+            host.configure_pending()
+        self.world.pass_time()
 
     def rent_bare_hosts(self) -> None:
         """Set cdh_install_missing. The blank hosts, and all later ones, have neither Docker nor Compose."""
@@ -99,7 +112,7 @@ class SimulatedFleet(Team):
         require(host in self.hosts)
         if self.hosts[host].is_up:
             self.host_down(host)
-        self.hosts[host] = Host(name=host, address=self.hosts[host].address)
+        self.hosts[host] = Host(name=host, address=self.hosts[host].address, family=self.hosts[host].family)
         self._strip(host)
 
     def copy_volume(self, name: str, source: str, target: str) -> None:

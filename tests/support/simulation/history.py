@@ -27,19 +27,22 @@ class Event(NamedTuple):
 
 @dataclass(frozen=True)
 class History:
-    """The events after the first deploy to a fleet with so many servers."""
+    """The events after the first deploy to a fleet with so many servers, and these rpm hosts."""
 
     servers: int
+    rpm: str = ""
     events: tuple[Event, ...] = ()
 
     def __str__(self) -> str:
-        start = f"fleet = JudgedFleet(tmp_path, servers={self.servers})"
+        start = f"fleet = JudgedFleet(tmp_path, servers={self.servers}, rpm={self.rpm!r})"
         return "\n".join([start, "fleet.deploy()", *map(str, self.events)])
 
     def simpler(self) -> Iterator[History]:
         """Yield histories with fewer servers, events or options, the boldest first."""
         if self.servers > 1:
             yield replace(self, servers=1)
+        if self.rpm:
+            yield replace(self, rpm="")
         for size in (16, 8, 4, 2, 1):
             for start in range(0, len(self.events) - size, max(size // 2, 1)):
                 yield self._with(start, size)

@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from tests.support.simulation.builds import Application, Build
+from tests.support.simulation.builds import DEB, Application, Build
 from tests.support.simulation.project import MISTYPED
 
 SETTINGS = "/etc/default/consul-docker-host"
@@ -28,14 +28,16 @@ class Container(NamedTuple):
 
 @dataclass(kw_only=True)
 class Host:
-    """A Debian host; ``containers``, ``errors``, ``volumes`` and ``written`` are by application."""
+    """``containers``, ``errors``, ``volumes`` and ``written`` are by application."""
 
     name: str
     address: str
+    family: str = DEB
     is_up: bool = True
     files: dict[str, bytes] = field(default_factory=dict)
     unapplied: set[str] = field(default_factory=set)  # the files that were written since the last `apply`
     build: Build | None = None
+    had: tuple[Build, ...] = ()  # all that were installed since the last removal
     is_partial: bool = False  # dpkg has unpacked the build, and not configured it
     installed_at: int = 0
     consul: str = ""
@@ -62,11 +64,27 @@ class Host:
         return self.build.version if self.build else ""
 
     @property
+    def package_version(self) -> str:
+        return self.build.version_for(self.family) if self.build else ""
+
+    @property
     def shipped(self) -> dict[str, Application]:
         return self.build.by_name if self.build else {}
 
     def copy(self) -> Host:
         return Host(**{key: each.copy() if isinstance(each, dict | set) else each for key, each in vars(self).items()})
+
+    def has_kept(self, version: str) -> bool:
+        """Return whether it has the package file of a version."""
+        kept = self.files_in(RECORDS).values()
+        return any(each.version == version and each.packages[self.family] in kept for each in self.had)
+
+    def install(self, build: Build, now: float) -> None:
+        """Unpack a package; ``configure_pending`` completes the installation."""
+        self.build = build
+        self.had = (*self.had, build)
+        self.installed_at = int(now)
+        self.is_partial = True
 
     def conflicts_with(self, arguments: tuple[str, ...]) -> dict[str, list[str]]:
         return {name: programs for name, (part, *programs) in self.conflicting.items() if part in " ".join(arguments)}

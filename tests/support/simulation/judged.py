@@ -25,10 +25,10 @@ class BrokenRuleError(AssertionError):
 
 
 class JudgedFleet(SimulatedFleet):
-    """Runs every command with --json. A colleague's command is not judged, because 0.6.0 cannot be fixed."""
+    """Runs every command with --json. A colleague's command is not judged, because a release cannot be fixed."""
 
-    def __init__(self, directory: Path, *, servers: int = 1, old: bool = False) -> None:
-        super().__init__(directory, servers=servers, old=old)
+    def __init__(self, directory: Path, *, servers: int = 1, old: bool | str = False, rpm: str = "") -> None:
+        super().__init__(directory, servers=servers, old=old, rpm=rpm)
         self.rules = list(RULES)
         self.past = Past()
         self.staging: SimulatedFleet | None = None
@@ -51,6 +51,12 @@ class JudgedFleet(SimulatedFleet):
         require(number < len(offers))
         promise, command = offers[number]
         return self._judged(command, promise)
+
+    def install_by_hand(self, hosts: str) -> None:
+        """Install the project's package on these hosts, without a deploy."""
+        self.past.database.watch(self._own_hosts())
+        super().install_by_hand(hosts)
+        self.past.note_installation(self.project.build.version)
 
     def replace_host(self, host: str) -> None:
         """Replace a client, or a server without which the cluster has a quorum."""

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
 from tests.support.simulation.database import DATABASE
-from tests.support.simulation.events import CACHE
+from tests.support.simulation.events import CACHE, LAST_RELEASE
 from tests.support.simulation.history import Event
 from tests.support.simulation.project import MISTYPED
 
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 NAMES = ("shop", "blog", "wiki", "db")
 VARIABLES = ("API_KEY", "PAY_KEY")
+RPM_HOSTS = ("", "", "", "", "b,c", "s1,s2,s3,a,b,c")
+REVISIONS = ("1", "2.el9", "3")
 # A host takes about so many steps in a deploy.
 STEPS_OF_HOST = 8
 
@@ -33,11 +35,11 @@ class FleetLife(RuleBasedStateMachine):
     def first_deploy(self):
         # Hypothesis repeats parts of earlier examples, which would spend the events on equal histories.
         self.random = Random(f"{self.search.seed} {self.search.count}")  # noqa: S311 - not a secret
-        self.fleet = self.search.begin(servers=self.random.choice((1, 1, 3)))
+        self.fleet = self.search.begin(servers=self.random.choice((1, 1, 3)), rpm=self.random.choice(RPM_HOSTS))
         self.project = self.fleet.project
-        self.has_colleague = self._chance(0.3)
+        self.colleague = self._chance(0.45) and self.random.choice((True, LAST_RELEASE))
         # Release 0.6.0 refuses the key cdh_fleet.
-        if not self.has_colleague and not self.search.old and self._chance(0.7):
+        if True not in {self.colleague, self.search.old} and self._chance(0.7):
             self._happen("name_fleet")
         if not self.search.keeps_hosts and self._chance(0.3):
             self._happen("add_cache", self._placement(CACHE))
@@ -56,6 +58,8 @@ class FleetLife(RuleBasedStateMachine):
             self.host_goes_down: 3,
             self.deploy_or_status: 2,
             self.rollback: 2,
+            self.hotfix: 2,
+            self.outdated_checkout: 2,
         }
         if not self.search.keeps_hosts:
             weights |= {self.host_is_lost: 3, self.retire_client: 1, self.move_data: 2, self.staging_slips: 2}
@@ -63,11 +67,34 @@ class FleetLife(RuleBasedStateMachine):
         happen()
 
     def good_release(self):
+        if self.project.rpm_hosts and self._chance(0.3):
+            self._happen("change_revision", self.random.choice(REVISIONS))
         self._edit("release", self._application())
 
     def bad_release(self):
         name = self._application()
         self._edit("release", name, fails_on=self.random.choice(["*", *self.project.hosts_of(name)]))
+
+    def hotfix(self):
+        """Install a new package by hand on some hosts or on all; sometimes it fails, or is an earlier one."""
+        is_earlier = self._chance(0.2) and self._happen("check_out", self.random.randint(1, 3))
+        if not is_earlier:
+            self._happen("release", self._application(), fails_on=self._chance(0.2) and "*")
+        self._happen("install_by_hand", self._hosts(self.random.choice((1, 1, 2, len(self.project.placement)))))
+        self._happen("pull")
+        self.random.choice((self.rollback, self.bad_release, self.bad_release, self.deploy_or_status))()
+        self._repair()
+
+    def outdated_checkout(self):
+        only_secrets = self._chance(0.6)
+        if self._chance(0.6):
+            self._happen("change_secret")
+            self._happen("deploy")
+        if self._happen("check_out", self.random.randint(1, 4), only_secrets=only_secrets):
+            if only_secrets or self._chance(0.3):
+                self._happen("release", self._application())
+            self._command("deploy")
+            self._happen("pull")
 
     def add_or_remove_application(self):
         name = self.random.choice(NAMES)
@@ -110,7 +137,7 @@ class FleetLife(RuleBasedStateMachine):
             self._command("deploy")
 
     def rollback(self):
-        versions = [build.version for build in self.fleet.world.builds.values()]
+        versions = sorted({build.version for build in self.fleet.world.builds.values()})
         self._command("rollback", to=self._chance(0.15) and self.random.choice(versions))
 
     def host_is_lost(self):
@@ -185,7 +212,7 @@ class FleetLife(RuleBasedStateMachine):
             **options,
             limit=self._limit(),
             dry=self._chance(0.08),
-            old=self.has_colleague and self._chance(0.3),
+            old=self._chance(0.3) and self.colleague,
             interrupt=self._chance(0.3) and self.random.randint(1, STEPS_OF_HOST * len(self.fleet.listed())),
         )
         while (offers := self.fleet.advice()) and self._chance(0.5):
@@ -202,7 +229,7 @@ class FleetLife(RuleBasedStateMachine):
             if each.fails_on and self._chance(0.7):
                 self._happen("release", each.name)
             if MISTYPED in self.project.env_file(each.name) and self._chance(0.7):
-                self._happen("change_secret", each.name)
+                self._happen(self.random.choice(("change_secret", "undo_secret")), each.name)
 
     def _happen(self, event: str, *arguments, **options) -> bool:
         return self.search.happen(Event(event, arguments, {key: value for key, value in options.items() if value}))

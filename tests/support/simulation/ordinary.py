@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.support.simulation.database import DATABASE
 from tests.support.simulation.events import CACHE
 from tests.support.simulation.host import Host
-from tests.support.simulation.past import Past
+from tests.support.simulation.past import Past, order_of
 from tests.support.simulation.project import MISTYPED, Project
 from tests.support.simulation.run import Run
 
@@ -18,6 +18,7 @@ def is_ordinary(run: Run, project: Project, past: Past) -> bool:
     names = {*project.build.by_name, *(name for host in run.before.values() for name in host.containers)}
     return (
         _works(project)
+        and not _is_outdated(run, project, past)
         and all(map(_is_healthy, run.before.values()))
         and all(_stays(name, run, project, past) for name in names)
     )
@@ -28,6 +29,13 @@ def _works(project: Project) -> bool:
         project.hosts_of(each.name) and not each.fails_on and MISTYPED not in project.env_file(each.name)
         for each in project.build.applications
     )
+
+
+def _is_outdated(run: Run, project: Project, past: Past) -> bool:
+    hosts = run.before.values()
+    is_older = any(order_of(host.version) > order_of(project.build.version) for host in hosts)
+    has_older_consul = any(order_of(host.consul) > order_of(project.consul) for host in hosts)
+    return is_older or has_older_consul or past.secrets.may_be_outdated(project)
 
 
 def _is_healthy(host: Host) -> bool:

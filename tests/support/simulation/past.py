@@ -8,6 +8,7 @@ from tests.support.simulation.database import Database
 from tests.support.simulation.events import CACHE
 from tests.support.simulation.host import SECRETS, Host
 from tests.support.simulation.run import Run
+from tests.support.simulation.secret_values import Secrets
 
 
 @dataclass
@@ -22,7 +23,9 @@ class Past:
     before_good: str = ""  # the one that was ``good`` before it
     returning_to: str = ""  # the target of the last command that has changed hosts, if that was a rollback
     has_failed_by_secret: bool = False  # the last deploy has changed nothing else on hosts that served
-    has_colleague: bool = False  # 0.6.0 has run a command
+    has_colleague: bool = False  # 0.6.0 has run a command, or somebody has installed a package by hand
+    named: set[str] = field(default_factory=set)  # the targets of --to, and of a colleague's rollbacks
+    secrets: Secrets = field(default_factory=Secrets)
     database: Database = field(default_factory=Database)
     caches: set[str] = field(default_factory=set)  # the hosts that last ran the cache together
     names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
@@ -30,13 +33,15 @@ class Past:
     def forget(self, host: str) -> None:
         """Note that a host has lost its record."""
         self.names.pop(host, None)
+        self.secrets.forget(host)
         for knowing in (*self.failed.values(), *self.abandoned.values(), self.database.witnesses):
             knowing.discard(host)
 
     def note(self, run: Run) -> None:
         """Learn from a command."""
-        self.has_colleague |= run.command.old
+        self.has_colleague |= not run.command.keeps_record
         if run.does("deploy"):
+            self.secrets.note(run)
             self._note_serving(run.before)
             self._note_failures(run)
             self._note_serving(run.after)
@@ -50,6 +55,14 @@ class Past:
         if run.does("deploy") or run.does("rollback"):
             self.caches = {name for name, host in run.after.items() if CACHE in host.containers} or self.caches
 
+    def note_installation(self, version: str) -> None:
+        """Learn that somebody has installed a version by hand."""
+        self.has_colleague = True
+        self.has_failed_by_secret = False
+        self.returning_to = ""
+        if order_of(version) <= order_of(self.good):
+            self.good = ""
+
     def _note_serving(self, hosts: dict[str, Host]) -> None:
         if version := served_version(hosts):
             self.served.setdefault(version, []).append(hosts)
@@ -62,10 +75,10 @@ class Past:
         for name in unhealthy.intersection(run.installed_on):
             host = run.after[name]
             if _has_crashed(host) and host.version not in self.served and run.result.code == 1:
-                self.failed[host.version] = {name} if run.command.old else run.answering
+                self.failed[host.version] = run.answering if run.command.keeps_record else {name}
 
     def _note_good(self, run: Run) -> None:
-        is_seen = not run.command.old and run.answering == set(run.after)
+        is_seen = run.command.keeps_record and run.answering == set(run.after)
         changed = {what for _, what in run.changes() if not any(what in host.shipped for host in run.after.values())}
         is_secret = bool(changed) and all(what.startswith(SECRETS) for what in changed)
         was_good = bool(self.good) and served_version(run.before) == self.good
@@ -87,6 +100,7 @@ class Past:
                 self.abandoned[left] = {name} if run.command.old else run.answering
         # Somebody has asked for this version, so repeating the rollback may finish it.
         if run.command.to or run.command.old:
+            self.named.add(run.target)
             self.failed.pop(run.target, None)
             self.abandoned.pop(run.target, None)
         if version := served_version(run.after):
@@ -102,7 +116,7 @@ def served_version(hosts: dict[str, Host]) -> str:
 
 def order_of(version: str) -> list[int]:
     """Return the sort key of a version."""
-    return [int(part) for part in version.split(".") if part]
+    return [int(part) for part in version.replace("-", ".").split(".") if part]
 
 
 def _has_crashed(host: Host) -> bool:

@@ -11,12 +11,14 @@ from tests.support.simulation.database import DATABASE
 from tests.support.simulation.events import CACHE, Command
 from tests.support.simulation.host import CONSUL, EMPTY, SECRETS, SETTINGS, Container, Host
 from tests.support.simulation.ordinary import is_ordinary
-from tests.support.simulation.past import Past
+from tests.support.simulation.past import Past, order_of
 from tests.support.simulation.project import Project
 from tests.support.simulation.run import INTERRUPTED, Run
+from tests.support.simulation.secret_values import new_values
 
 EMPTY_START = "data-left-behind"
 STALE_START = "outdated-data"
+NOT_KEPT = "there is no kept package"
 Violations = Iterator[str]
 RULES: list[Callable[[Run, Context], Violations]] = []
 
@@ -127,14 +129,65 @@ def ok_means_as_the_inventory_says(run: Run, context: Context) -> Violations:
         yield from (f"{name} differs" for name in run.chosen if not _is_as_wanted(run.after[name], context.project))
 
 
+# Not yet a rule: add @rule, and its name to FAULTS_AFTER_OUTSIDE_EVENTS, once the deploy notices this.
+def replaced_secret_returns_only_if_allowed(run: Run, context: Context) -> Violations:
+    for name in run.after if run.does("deploy") else ():
+        for value in new_values(run, name):
+            is_allowed = any(each.partition(":")[0] == value.application for each in run.command.allow)
+            if run.answering & context.past.secrets.replaced.get(value, set()) and not is_allowed:
+                yield f"{name} has got {value.text} again"
+
+
+@rule
+def current_secret_needs_no_flag(run: Run, context: Context) -> Violations:
+    if not context.past.secrets.may_be_outdated(context.project):
+        yield from (each["text"] for each in run.refused_risks if "secret" in each["code"])
+
+
 @rule
 def status_is_true(run: Run, context: Context) -> Violations:
     for row in run.result.report["hosts"] if run.command.action == "status" else ():
         host = run.after[row["host"]]
-        if host.is_up and not host.is_partial and row["version"] != host.version:
+        if host.is_up and not host.is_partial and row["version"] != host.package_version:
             yield f"{host.name} has {host.version}, not {row['version']}"
         if run.result.code == 0 and not _is_as_wanted(host, context.project):
             yield f"{host.name} differs"
+
+
+@rule
+def rollback_chooses_version_that_has_served(run: Run, context: Context) -> Violations:
+    past = context.past
+    if _chooses(run) and run.target not in {*past.served, *past.named}:
+        yield f"it has chosen {run.target}"
+
+
+@rule
+def rollback_chooses_what_hosts_can_install(run: Run, _: Context) -> Violations:
+    for host in (run.before[name] for name in run.chosen if _chooses(run) and name in run.answering):
+        # A host that was added later has nothing to go back to, and must not hold the others back.
+        was_there = any(order_of(each.version) <= order_of(run.target) for each in host.had)
+        if was_there and order_of(host.version) > order_of(run.target) and not host.has_kept(run.target):
+            yield f"{host.name} cannot install {run.target}"
+
+
+@rule
+def rollback_finds_kept_package(run: Run, _: Context) -> Violations:
+    wanted = run.command.to or run.target
+    if run.command.action != "rollback":
+        return
+    having = {name for name in run.answering.intersection(run.chosen) if run.before[name].has_kept(wanted)}
+    if having and "is not in the record" in run.stopped:
+        yield f"{wanted} is refused"
+    yield from (f"{name} has {wanted}" for name in having.intersection(_lacking(run)))
+
+
+@rule
+def rollback_does_not_advise_what_has_failed(run: Run, _: Context) -> Violations:
+    lacking = _lacking(run)
+    for _promise, command in run.advice() if run.result.code == 1 else ():
+        is_repeated = command.action == "rollback" and command.to == run.command.to
+        if is_repeated and lacking.intersection(command.limit.split(",") if command.limit else run.before):
+            yield f"it would fail again on {sorted(lacking)}"
 
 
 @rule
@@ -154,7 +207,9 @@ def rollback_undoes_unfinished_release(run: Run, context: Context) -> Violations
     good = context.past.good
     versions = {host.version for host in run.before.values() if host.is_up and host.build}
     is_asked = run.command.action == "rollback" and not run.command.to and run.answering.issuperset(run.chosen)
-    if is_asked and good in versions and len(versions) > 1 and run.target != good:
+    # A host that has merely missed the last release does not make it an unfinished one.
+    has_later = any(order_of(each) > order_of(good) for each in versions)
+    if is_asked and good in versions and has_later and run.target != good:
         yield f"it has chosen {run.target or 'nothing'}, not {good}"
 
 
@@ -233,9 +288,16 @@ def offered_command_keeps_its_promise(run: Run, context: Context) -> Violations:
         yield "the accepted risk is refused"
     if ("can be changed now" in promise or "urgent change" in promise) and run.is_refused:
         yield "the remaining hosts are refused"
-    if "go back to the former version" in promise and run.target in {"", context.project.build.version}:
+    # If some hosts cannot install the former version, the rollback asks.
+    has_asked = any(command.to for _, command in run.advice())
+    has_former = has_asked or run.target not in {"", context.project.build.version}
+    if "go back to the former version" in promise and not has_former:
         yield "there is no former version"
-    if promise.startswith("next: to continue") and run.is_refused and not run.refused_risks:
+    if "to return " in promise and run.target != run.command.to:
+        yield "the offered version is refused"
+    # Only a host that has the package can tell that its cluster has no leader.
+    is_possible = context.cluster.leader or "has no leader" not in run.stopped
+    if promise.startswith("next: to continue") and run.is_refused and not run.refused_risks and is_possible:
         yield "the interrupted command does not continue"
 
 
@@ -263,6 +325,10 @@ def repeated_rollback_changes_nothing(run: Run, context: Context) -> Violations:
 
 def _running(hosts: dict[str, Host]) -> set[str]:
     return {name for host in hosts.values() for name in host.containers}
+
+
+def _lacking(run: Run) -> set[str]:
+    return {each["host"] for each in run.result.report["hosts"] if NOT_KEPT in each.get("reason", "")}
 
 
 def _chooses(run: Run) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from tests.support.simulation.agent import Agent
-from tests.support.simulation.builds import PACKAGE, sha256
+from tests.support.simulation.builds import PACKAGE, RPM, sha256
 from tests.support.simulation.check import check_of
 from tests.support.simulation.cluster import Cluster
 from tests.support.simulation.host import RECORDS, SECRETS, Host
@@ -113,7 +113,7 @@ class Scripts:
         if package:
             self.host.write(f"{directory}/{name}", self._content(package))
         self.host.write(f"{directory}/history.json", _verified(self.stdin, digest))
-        kept = [path for path in self.host.files_in(directory) if path.endswith(".deb")]
+        kept = [path for path in self.host.files_in(directory) if path.endswith((".deb", ".rpm"))]
         self.rm("-f", *(path for path in kept if path.rpartition("/")[2].encode() not in self.stdin))
 
     def _content(self, path):
@@ -124,15 +124,20 @@ class Scripts:
     # Packages
 
     def installed_sh(self, _manager, package):
-        if package == PACKAGE and self.host.is_partial:
-            return ["deb", f"partial {self.host.version}" if "partial" in self.text_of("installed.sh") else ""]
-        return ["deb", {PACKAGE: self.host.version, "consul": self.host.consul}[package]]
+        host = self.host
+        if package == PACKAGE and host.is_partial:
+            return [host.family, f"partial {host.version}" if "partial" in self.text_of("installed.sh") else ""]
+        return [host.family, {PACKAGE: host.package_version, "consul": host.consul}[package]]
 
     def content_sh(self, _package):
-        return self.host.build and f"deb {sha256(self.host.build.md5sums.encode())}"
+        build = self.host.build
+        if build and self.host.family == RPM:
+            return f"rpm {sha256(build.rpm_header)}"
+        return build and f"deb {sha256(build.md5sums.encode())}"
 
-    def digests_sh(self, _family, _package):
-        return self.host.build and self.host.build.md5sums
+    def digests_sh(self, family, _package):
+        build = self.host.build
+        return build and (build.sha256sums if family == RPM else build.md5sums)
 
     def pinned_sh(self, _family):
         return self.host.pin
@@ -198,17 +203,17 @@ class Scripts:
         self._remove_conflicting(arguments)
         content = self._content(arguments[-1])
         host.configure_pending()
-        if "/consul_" in arguments[-1]:
+        if arguments[-1].rpartition("/")[2].startswith("consul"):
             host.consul = content.decode()
             host.restart_agent()
             self.cluster.elect(resigning=host)
             return
-        host.build = self.world.builds[content]
+        host.install(self.world.builds[content], self.world.now)
         if host.shipped and "--without-compose" not in arguments:
             host.programs.add("compose")
-        host.installed_at = int(self.world.now)
-        host.is_partial = True
-        self.world.trace.step(host, "postinst")
+        # rpm finishes its transaction before it heeds a signal.
+        if host.family != RPM:
+            self.world.trace.step(host, "postinst")
         if "--only-applications" in arguments:
             host.is_partial = False
         host.configure_pending()
@@ -216,6 +221,7 @@ class Scripts:
     def remove_sh(self, _family, _action, _package):
         """Stop the applications. Their volumes, Consul and the membership stay."""
         self.host.build = None
+        self.host.had = ()
         self.host.is_partial = False
         self.host.apply()
         self.rm("-f", *self.host.files_in(RECORDS))

@@ -26,15 +26,14 @@ from gevent.pool import Pool
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
-from tests.support.releases import export_release
+from tests.support.releases import EIGHTH, SEVENTH, export_release
 from tests.support.simulation import shortcuts
-from tests.support.simulation.events import Command, Result
+from tests.support.simulation.events import LAST_RELEASE, Command, Result
 from tests.support.simulation.modules import OtherModules, our_modules
 from tests.support.simulation.scripts import ScriptError, Scripts
 from tests.support.simulation.world import World
 
 DEPLOY_PACKAGES = ("consul_docker_host.fleet", "pyinfra_deploy")
-OLD_COMMIT = "7ab1720e"
 OLD_MODULES = {
     "drive": "consul_docker_host.fleet.drive",
     "Asked": "consul_docker_host.fleet.inventory",
@@ -203,9 +202,15 @@ def current_deploy() -> Deploy:
     return Deploy(MODULES)
 
 
+def commit_of(old: bool | str) -> str:
+    """Return the commit of the release that a command's ``old`` stands for."""
+    return EIGHTH if old == LAST_RELEASE else SEVENTH
+
+
 @functools.cache
-def old_deploy() -> Deploy:
-    """Return the deploy of 0.6.0. Mark the test with ``needs("history")``."""
+def old_deploy(commit: str) -> Deploy:
+    """Return the deploy of 0.6.0 or 0.7.0. Mark the test with ``needs("history")``."""
     scratch = tempfile.mkdtemp(prefix="released-deploy-")
     atexit.register(shutil.rmtree, scratch, ignore_errors=True)
-    return Deploy(OLD_MODULES, OtherModules(export_release(OLD_COMMIT, Path(scratch, "source"))).imported)
+    modules = OtherModules(export_release(commit, Path(scratch, "source")))
+    return Deploy(OLD_MODULES if commit == SEVENTH else MODULES, modules.imported)

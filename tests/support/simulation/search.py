@@ -43,17 +43,17 @@ class Failure(NamedTuple):
 
 @dataclass(kw_only=True)
 class Search:
-    """At least so many ``events``. With ``old``, 0.6.0 is under test; with ``only``, it ends once these rules fail."""
+    """At least so many ``events``. ``old`` is a release to test, and with ``only`` it ends once these rules fail."""
 
     directory: Path
     seed: int
     events: int
-    old: bool = False
+    old: bool | str = False
     only: tuple[str, ...] = ()
     keeps_hosts: bool = False  # leave out lost hosts, volumes and the second fleet, so that releases follow faster
     count: int = 0
     failures: list[Failure] = field(default_factory=list)
-    _deployed: dict[int, JudgedFleet] = field(default_factory=dict)
+    _deployed: dict[tuple[int, str], JudgedFleet] = field(default_factory=dict)
 
     def run(self) -> dict[str, Failure]:
         """Return the shortest history that was seen for each broken rule."""
@@ -64,10 +64,10 @@ class Search:
         longest_first = sorted(self.failures, key=lambda each: -len(each.history.events))
         return {each.error.rule: each for each in longest_first}
 
-    def begin(self, servers: int) -> JudgedFleet:
+    def begin(self, servers: int, rpm: str) -> JudgedFleet:
         """Begin the next history."""
-        self._history = None if self._is_done() else History(servers)
-        self._fleet = self._new_fleet(servers)
+        self._history = None if self._is_done() else History(servers, rpm)
+        self._fleet = self._new_fleet(servers, rpm)
         return self._fleet
 
     def happen(self, event: Event) -> bool:
@@ -106,7 +106,7 @@ class Search:
         return self.count >= self.events or (bool(self.only) and broken.issuperset(self.only))
 
     def _replay(self, history: History, rule: str) -> Failure | None:
-        fleet = self._new_fleet(history.servers)
+        fleet = self._new_fleet(history.servers, history.rpm)
         fleet.rules = [each for each in fleet.rules if each.__name__ == rule]
         happened = []
         for event in history.events:
@@ -119,14 +119,15 @@ class Search:
             happened.append(event)
         return None
 
-    def _new_fleet(self, servers: int) -> JudgedFleet:
-        directory = self.directory / f"{servers}-servers"
-        if servers not in self._deployed:
-            self._deployed[servers] = JudgedFleet(directory, servers=servers, old=self.old)
-            first = self._deployed[servers].deploy()
+    def _new_fleet(self, servers: int, rpm: str) -> JudgedFleet:
+        directory = self.directory / f"{servers}-servers-{rpm}"
+        if (servers, rpm) not in self._deployed:
+            made = JudgedFleet(directory, servers=servers, old=self.old, rpm=rpm)
+            made.rules = [each for each in made.rules if not self.only or each.__name__ in self.only]
+            first = made.deploy()
             assert first.code == 0, first.text
-        fleet = copy.deepcopy(self._deployed[servers])
-        fleet.rules = [each for each in fleet.rules if not self.only or each.__name__ in self.only]
+            self._deployed[servers, rpm] = made
+        fleet = copy.deepcopy(self._deployed[servers, rpm])
         shutil.rmtree(directory)
         write_changes(directory, {}, fleet.project.files())
         return fleet

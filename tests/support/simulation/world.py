@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from tests.support.simulation.builds import Build, sha256
+from tests.support.simulation.builds import DEB, Build, sha256
 from tests.support.simulation.cluster import Cluster
 from tests.support.simulation.host import EMPTY, Host
 
@@ -39,7 +39,7 @@ class Trace:
 
 @dataclass
 class World:
-    """``builds`` are by the content of their debs, and ``now`` is in seconds since 1970."""
+    """``builds`` are by the content of their packages, and ``now`` is in seconds since 1970."""
 
     hosts: dict[str, Host] = field(default_factory=dict)
     clusters: dict[str, Cluster] = field(default_factory=dict)  # by the digest of the CA
@@ -63,8 +63,8 @@ class World:
     def reached_as(self, name: str) -> Host:
         return self.hosts[self.trace.slips.get(name, name)]
 
-    def add_host(self, name: str) -> None:
-        self.hosts[name] = Host(name=name, address=f"192.0.2.{len(self.hosts) + 1}")
+    def add_host(self, name: str, family: str = DEB) -> None:
+        self.hosts[name] = Host(name=name, address=f"192.0.2.{len(self.hosts) + 1}", family=family)
 
     def snapshot(self) -> dict[str, Host]:
         return {name: host.copy() for name, host in self.hosts.items()}

@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from tests.support.simulation.events import LAST_RELEASE
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.judged import BrokenRuleError, JudgedFleet
 from tests.support.simulation.scripts import Scripts
@@ -19,6 +20,12 @@ FAULTS_OF_OLD_ROLLBACK = (
     "rollback_avoids_failed_release",
     "rollback_keeps_release_after_wrong_secret",
     "rollback_refuses_what_cannot_start",
+)
+FAULTS_AFTER_OUTSIDE_EVENTS = (
+    "rollback_chooses_version_that_has_served",
+    "rollback_chooses_what_hosts_can_install",
+    "rollback_does_not_advise_what_has_failed",
+    "rollback_finds_kept_package",
 )
 
 
@@ -51,6 +58,13 @@ def test_search_finds_the_faults_of_the_old_rollback(tmp_path):
     assert set(failures) == set(FAULTS_OF_OLD_ROLLBACK)
     longest = max(search.failures, key=lambda each: len(each.history.events))
     assert len(search.shrink(longest).history.events) < len(longest.history.events)
+
+
+@pytest.mark.long
+@pytest.mark.needs("history")
+def test_search_finds_the_faults_of_the_last_release_after_outside_events(tmp_path):
+    search = Search(directory=tmp_path, seed=1, events=3_000, old=LAST_RELEASE, only=FAULTS_AFTER_OUTSIDE_EVENTS)
+    assert set(search.run()) == set(FAULTS_AFTER_OUTSIDE_EVENTS)
 
 
 @pytest.mark.needs("history")

@@ -43,3 +43,46 @@ def test_one_of_two_intended_databases_may_be_replaced(tmp_path):
     fleet.deploy(allow=("db",))
     fleet.replace_host("c")
     assert fleet.deploy().code == 0
+
+
+def test_a_database_that_has_started_without_its_only_holder_is_not_spread_by_intent(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.move_application("db", "a")
+    fleet.deploy()
+    fleet.follow_advice(0)
+    fleet.host_down("a")
+    fleet.add_host("c", "db")
+    fleet.deploy()
+    fleet.follow_advice(0)
+    fleet.replace_host("c")
+    fleet.host_up("a")
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]
+    assert fleet.serving()["c"] == {}
+
+
+def test_a_host_that_has_missed_a_release_does_not_keep_the_others_on_it(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.add_host("c", "db")
+    fleet.deploy()
+    fleet.follow_advice(0)
+    fleet.release("db")
+    fleet.delete_host("c")
+    fleet.deploy()
+    fleet.add_host("c", "db")
+    assert fleet.rollback().code == 0
+    assert set(fleet.versions().values()) == {"1.0.0"}
+
+
+def test_an_interrupted_deploy_without_a_leader_continues_once_the_server_is_back(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.host_down("s1")
+    fleet.remove()
+    assert fleet.deploy(limit="a", interrupt=10).code == 130
+    refused = fleet.follow_advice(0)
+    assert "the cluster has no leader" in refused.report["stopped"]
+    assert "next: bring the servers back" in refused.stderr
+    fleet.host_up("s1")
+    assert fleet.deploy(limit="a").code == 0

@@ -1,0 +1,72 @@
+"""Which values of secrets have been replaced, by the hosts' env files and containers. No record is read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from tests.support.simulation.host import SECRETS, Host
+from tests.support.simulation.project import MISTYPED, Project
+from tests.support.simulation.run import Run
+
+
+class Value(NamedTuple):
+    """A line of an application's env file."""
+
+    application: str
+    variable: str
+    text: str
+
+
+@dataclass
+class Secrets:
+    """A deploy must stop at a value in ``replaced``, and may stop only at one in ``overwritten``."""
+
+    replaced: dict[Value, set[str]] = field(default_factory=dict)  # with the hosts on which its successor has served
+    overwritten: set[Value] = field(default_factory=set)  # on some host, a correct value has followed it
+    _seen: set[Value] = field(default_factory=set)
+
+    def forget(self, host: str) -> None:
+        for witnesses in self.replaced.values():
+            witnesses.discard(host)
+
+    def note(self, run: Run) -> None:
+        """Learn from a deploy."""
+        for name, host in run.after.items():
+            arrived = set(new_values(run, name))
+            if any(MISTYPED not in each.text for each in arrived):
+                self.overwritten |= _values_on(run.before[name]) - _values_on(host)
+                self.overwritten |= {each for each in self._seen if _is_rival(each, arrived)}
+            self._seen |= _values_on(host)
+            for value in arrived:
+                self.replaced.pop(value, None)
+        if run.result.code == 0 and not run.command.old:
+            self._note_replacements(run)
+
+    def _note_replacements(self, run: Run) -> None:
+        for name, host in run.after.items():
+            serving = {each for each in new_values(run, name) if each.application in host.serving()}
+            for value in _values_on(run.before[name]):
+                if _is_rival(value, serving) and value.application in run.before[name].serving():
+                    self.replaced.setdefault(value, set()).add(name)
+
+    def may_be_outdated(self, project: Project) -> bool:
+        """Return whether the checkout has a value at which a deploy may stop."""
+        values = (Value(name, *pair) for name, pairs in project.secrets.items() for pair in pairs.items())
+        return not self.overwritten.isdisjoint(values)
+
+
+def new_values(run: Run, host: str) -> Iterator[Value]:
+    """Yield the values that a command has written on a host."""
+    yield from _values_on(run.after[host]) - _values_on(run.before[host])
+
+
+def _is_rival(value: Value, others: set[Value]) -> bool:
+    return any(each[:2] == value[:2] and each != value for each in others)
+
+
+def _values_on(host: Host) -> set[Value]:
+    names = {path.removeprefix(SECRETS).removesuffix(".env"): path for path in host.files_in(SECRETS)}
+    files = {name: path for name, path in names.items() if path.endswith(".env")}
+    return {Value(name, *pair) for name, path in files.items() for pair in host.variables(path).items()}
