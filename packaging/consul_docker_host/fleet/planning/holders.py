@@ -79,7 +79,8 @@ def _may_be_older(holding: Holding, host: str) -> bool:
 
 def _still_wanted(former: Holding, fleet: Fleet, present: set[str]) -> Iterator[tuple[str, str]]:
     """Yield the holders that are down or being replaced, and to which the inventory still gives the application."""
-    for host, ident in former.holders.items():
+    # An application that has started without its only holder has given that one up.
+    for host, ident in former.holders.items() if len(former.holders) > 1 else ():
         # A rollback says nothing about the inventory.
         is_wanted = host in fleet.targets and (fleet.is_rollback or former.application in fleet.wanted(host))
         if is_wanted and ident not in present:
