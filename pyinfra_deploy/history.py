@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from pyinfra_deploy._numbers import number_of, revision_of
 from pyinfra_deploy.revision import Build, Record
 
 # A host keeps so many packages that have served, and remembers so many other deploys.
@@ -44,12 +45,13 @@ class Release:
     @property
     def number(self) -> str:
         """The version without the revision that only the rpm has."""
-        return self.version.removesuffix("-1")
+        return number_of(self.version)
 
     @property
     def build(self) -> Build:
         """What a revision calls it."""
-        return Build(name=self.name, number=self.number, digests={self.family: self.digest} if self.digest else {})
+        digests = {self.family: self.digest} if self.digest else {}
+        return Build(name=self.name, number=self.number, digests=digests | revision_of(self.version))
 
     @property
     def has_served(self) -> bool:
@@ -58,9 +60,7 @@ class Release:
 
     def is_same(self, other: Release | None) -> bool:
         """Return whether another one is the same build; the digests of a deb and an rpm cannot be compared."""
-        if other is None or (self.name, self.number) != (other.name, other.number):
-            return False
-        return self.family != other.family or self.digest == other.digest or not (self.digest and other.digest)
+        return other is not None and self.number == other.number and self.build.is_same(other.build)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,6 +10,7 @@ from typing import Annotated
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, ValidationError
 
+from pyinfra_deploy._numbers import number_of
 from pyinfra_deploy.script import printable
 
 Text = Annotated[str, AfterValidator(printable)]
@@ -26,8 +27,8 @@ class Build(Recorded):
     """The deb and the rpm of one version. The digest of a package in a repository is unknown."""
 
     name: Text
-    number: Text
-    digests: dict[Text, Text] = {}  # by family
+    number: Annotated[Text, AfterValidator(number_of)]  # release 0.7.0 has stored it with an rpm's revision
+    digests: dict[Text, Text] = {}  # by family; the key "revision" may have that of the rpm
 
     def is_same(self, other: Build | None) -> bool:
         """Return whether nothing tells another one from this one."""

@@ -27,7 +27,7 @@ from consul_docker_host.fleet.outcome import as_json, summary
 from consul_docker_host.fleet.planning.placement import multiplied_data
 from consul_docker_host.fleet.planning.plan import NO_LEADER, Plan
 from consul_docker_host.fleet.planning.risks import Verdict
-from consul_docker_host.fleet.reports.closing import INTERRUPTED, closing_lines, rollback_command
+from consul_docker_host.fleet.reports.closing import INTERRUPTED, closing_lines, command_line, rollback_command
 from consul_docker_host.fleet.reports.failures import EarlyFailures
 from consul_docker_host.fleet.reports.left import left_lines
 from consul_docker_host.fleet.reports.plan_report import plan_as_json, risk_lines
@@ -82,8 +82,7 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
         for line in multiplied_data(everyone) if is_deploy else ():
             show_line(line)
         keys = GossipKeys(hosts=hosts, everyone=everyone, asked=asked, tell=show_step, say=show_line)
-        kind: Callable[..., Rollout] = partial(Rollback, version=asked.to) if asked.action == "rollback" else Rollout
-        rollout = kind(
+        rollout = _kind_of(asked)(
             hosts=hosts,
             everyone=everyone,
             secure_servers=secure_servers(hosts, everyone),
@@ -108,6 +107,13 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
         has_removed = is_removal and not asked.dry and not rollout.stopped.startswith(INTERRUPTED)
         left = left_lines(hosts, rollout.outcomes()) if has_removed else ()
     return report(asked, rollout, messages, left, has_former=recorder.has_former)
+
+
+def _kind_of(asked: Asked) -> Callable[..., Rollout]:
+    def command_for(version: str, limit: str) -> str:
+        return command_line(replace(asked, to=version, limit=limit or asked.limit), asked.allow)
+
+    return partial(Rollback, version=asked.to, _command_for=command_for) if asked.action == "rollback" else Rollout
 
 
 def _with_early_failures(asked: Asked, rollout: Rollout, recorder: Recorder) -> Tell:

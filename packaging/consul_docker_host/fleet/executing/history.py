@@ -17,10 +17,12 @@ from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.fleet.clusters.lock import deployer
+from consul_docker_host.fleet.executing.preparation import package_of_host, send
 from consul_docker_host.fleet.executing.rollout import Rollout
 from consul_docker_host.fleet.observing.new_package import new_package
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning import revisions
+from consul_docker_host.fleet.planning.former_release import own_copy
 from consul_docker_host.fleet.planning.next_record import NextRecord
 from consul_docker_host.fleet.planning.next_revision import Attempt, histories_of
 from consul_docker_host.fleet.ssh.session import (
@@ -31,6 +33,7 @@ from consul_docker_host.fleet.ssh.session import (
     silent,
 )
 from pyinfra_deploy import operations, releases
+from pyinfra_deploy._numbers import revision_of
 from pyinfra_deploy.content import content_digest
 from pyinfra_deploy.data import FLEET, Hosts, package_name, with_defaults
 from pyinfra_deploy.history import History, Release, Result
@@ -73,7 +76,7 @@ class Recorder:
         keepers = self._keepers(rollout)
         self._give_ids(keepers)
         self.on_hosts(keepers, partial(self._note_begin, rollout))
-        self._note_former()
+        self._note_former(rollout)
 
     def _give_ids(self, hosts: Hosts) -> None:
         """Write the new IDs before any record names them: a holder without its ID looks like a replacement."""
@@ -84,12 +87,23 @@ class Recorder:
     def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
         history = self._records.histories[host.name]
         self._write_record(opened, host, history)
-        if INSTALL not in rollout.fleet.steps(host.name):
+        has_served = any(_has_accepted(history, each.previous) for each, _ in self._begun)
+        if INSTALL in rollout.fleet.steps(host.name):
+            release = self.new_release(history.family)
+            if not release.is_same(history.installed):
+                write(opened, host, with_next(history, release, has_served=has_served), rollout.uploaded.get(host.name))
+        elif host.name in rollout.hosts and host.name in self._records.revisions:
+            self._keep_installed(opened, host, history, has_served=has_served)
+
+    def _keep_installed(self, opened: Session, host: Host, history: History, *, has_served: bool) -> None:
+        """Give the package file to a host that has got this build from apt or an image, so that it can return to it."""
+        if history.installed is None or own_copy(history, history.installed, has_repository=False):
             return
-        release = self.new_release(history.family)
-        if not release.is_same(history.installed):
-            has_served = any(_has_accepted(history, each.previous) for each, _ in self._begun)
-            write(opened, host, with_next(history, release, has_served=has_served), rollout.uploaded.get(host.name))
+        package = package_of_host()
+        if package and (release := self.new_release(history.family)).is_same(history.installed):
+            uploaded = send(opened, host, package.path)
+            write(opened, host, with_next(history, release, has_served=has_served), uploaded)
+            _store(opened, host, StringCommand("rm", "-f", uploaded), "")
 
     def new_release(self, family: str) -> Release:
         """Return the current host's entry for this deploy."""
@@ -134,7 +148,7 @@ class Recorder:
         lost = {name for name, each in outcomes.items() if each.step == "connect"}
         hosts = {name: data for name, data in self._keepers(rollout).items() if name not in lost}
         self.on_hosts(hosts, partial(self._note_end, outcomes, has_stopped=has_stopped))
-        self._note_former()
+        self._note_former(rollout)
 
     def _note_end(self, outcomes: Mapping[str, Outcome], opened: Session, host: Host, *, has_stopped: bool) -> None:
         history = releases.read_history(host_data())
@@ -151,10 +165,17 @@ class Recorder:
         """Put these revisions into the records of their hosts."""
         self._records.revisions = {name: revision for attempt, revision in found for name in attempt.histories}
 
-    def _note_former(self) -> None:
+    def _note_former(self, rollout: Rollout) -> None:
         """Note what the hosts know now. Before they do, a rollback would take the last good release back."""
-        found = self._records.revisions.values()
-        self.has_former = any(not each.is_accepted and revisions.goal_of(each) for each in found)
+        self.has_former = any(self._can_return(name, data) for name, data in rollout.all_hosts.items())
+
+    def _can_return(self, host: str, data: Mapping[str, Any]) -> bool:
+        """Return whether a rollback would undo the deploy, and a host can install the version to which it leads."""
+        revision = self._records.revisions.get(host)
+        if revision is None or revision.is_accepted or not (goal := revisions.goal_of(revision)):
+            return False
+        own = (each for each in self._records.histories[host].releases if goal.is_same(each.build))
+        return any(each.file or data.get("cdh_repository_url") for each in own)
 
     def _keepers(self, rollout: Rollout) -> Hosts:
         everyone = rollout.all_hosts
@@ -186,7 +207,8 @@ def _new_build(given: Mapping[str, Any], families: Iterable[str]) -> Build | Non
     data = with_defaults(given)
     name = package_name(data)
     if data["cdh_repository_url"]:
-        return Build(name=name, number=str(data["cdh_version"]).removesuffix("-1"))
+        version = str(data["cdh_version"])
+        return Build(name=name, number=version, digests=revision_of(version))
     versions = []
     digests = {}
     for family in sorted(families):
@@ -195,7 +217,7 @@ def _new_build(given: Mapping[str, Any], families: Iterable[str]) -> Build | Non
             # The hosts that need a damaged package have been refused.
             with suppress(ValueError):
                 digests[family] = content_digest(path, family)
-    return Build(name=name, number=versions[0].removesuffix("-1"), digests=digests) if versions else None
+    return Build(name=name, number=versions[0], digests=digests) if versions else None
 
 
 def _has_news(attempt: Attempt) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -12,12 +12,14 @@ from typing import Any
 from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
+from consul_docker_host.core.invocation import command
 from consul_docker_host.fleet.executing.rollout import HaltError, Rollout
 from consul_docker_host.fleet.observing.host_removals import with_rollback_removals
 from consul_docker_host.fleet.observing.host_state import HostState, chosen_applications
 from consul_docker_host.fleet.observing.kept_package import KEPT_PACKAGE, add_kept_packages
 from consul_docker_host.fleet.outcome import NOT_KEPT, Outcome, State
 from consul_docker_host.fleet.planning import former_release
+from consul_docker_host.fleet.planning._choice import Choice, CommandFor
 from consul_docker_host.fleet.planning.hosts import Observed, PackageChange
 from consul_docker_host.fleet.planning.plan import Plan
 from consul_docker_host.fleet.planning.revisions import SOURCE, by_package
@@ -45,6 +47,7 @@ class Rollback(Rollout):
     """A rollout to the release of ``version``, or else to the former one. It reads no local package and no secret."""
 
     version: str = ""
+    _command_for: CommandFor = lambda version, _limit: f"{command()} deploy.rollback --to {version}"
     histories: dict[str, History] = field(init=False, default_factory=dict)
     lacking: dict[str, Release] = field(init=False, default_factory=dict)
     _settings: dict[str, str] = field(init=False, default_factory=dict)
@@ -98,19 +101,24 @@ class Rollback(Rollout):
         return faults
 
     @contextmanager
-    def _refusing(self) -> Iterator[None]:
+    def _refusing(self, offers: Iterable[str] = ()) -> Iterator[None]:
+        """Turn a NoWayBackError into the plan's refusal, with a further line of advice for each offer."""
         try:
             yield
         except NoWayBackError as error:
-            self.plan = Plan(refusal=error.refusal)
+            remedy = "\n  ".join((error.refusal.remedy, *offers))
+            self.plan = Plan(refusal=error.refusal._replace(remedy=remedy))
             raise HaltError(error.refusal.reason) from None
 
     def choose(self) -> Release:
         """Choose the release for the hosts of each package, and return the first; stop if there is none."""
         groups = (group for group in by_package(self.all_hosts) if self.hosts.keys() & set(group))
         packages = [{name: self.histories[name] for name in group if name in self.histories} for group in groups]
-        with self._refusing():
+        choice = Choice(hosts=self.hosts, command_for=self._command_for)
+        with self._refusing(choice.offers(packages)):
             self._goals = goals_of(packages, self.version)
+            for goal in () if self.version else self._goals:
+                choice.require_packages(goal)
         return self._goals[0].release()
 
     def _aim_at(self, goal: Goal) -> None:

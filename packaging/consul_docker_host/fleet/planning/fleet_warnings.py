@@ -9,6 +9,7 @@ from consul_docker_host.fleet.planning.hosts import Fleet, Names, is_known
 from consul_docker_host.fleet.planning.revisions import by_package
 from consul_docker_host.fleet.planning.risks import grouped, listed
 from consul_docker_host.fleet.planning.schedule import count_of
+from pyinfra_deploy._numbers import number_of
 from pyinfra_deploy.data import APPLICATIONS, Hosts, package_name
 from pyinfra_deploy.script import printable
 from pyinfra_deploy.versions import version_key
@@ -76,8 +77,10 @@ def differing_versions(
 ) -> Iterator[FleetWarning]:
     """Yield a warning for each group of hosts that are to have the same package, and have different versions."""
     for group in by_package(everyone):
-        # Only the rpm has this revision.
-        numbers = {host: versions[host].removesuffix("-1") for host in group if versions.get(host)}
+        numbers = {host: number_of(versions[host]) for host in group if versions.get(host)}
+        if len(set(numbers.values())) == 1:
+            # The rpm hosts may still differ in their revision.
+            numbers = {host: versions[host] for host, number in numbers.items() if versions[host] != number}
         if len(set(numbers.values())) > 1:
             yield _version_warning(package_name(everyone[group[0]]), numbers, left_out)
 

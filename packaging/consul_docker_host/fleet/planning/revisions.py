@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from consul_docker_host.fleet.planning.former_release import Histories, good_releases, last_deploy
 from pyinfra_deploy.data import Hosts, package_name
-from pyinfra_deploy.history import KEPT_PACKAGES, History
+from pyinfra_deploy.history import KEPT_PACKAGES, History, Release, Result
 from pyinfra_deploy.revision import Accepted, Build, Revision
 from pyinfra_deploy.versions import version_key
 
@@ -68,15 +68,11 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
     last = last_deploy(histories)
     if last is None:
         return None
-    good = [each.build for each in good_releases(histories)]
+    proven = (each for each in good_releases(histories) if entry_of(head, each.build) or _reached_all(each, histories))
+    good = [each.build for each in proven]
     earlier = [each for each in good if not each.is_same(last.build)]
-    is_good = len(earlier) < len(good)
-    installed = [each.installed for each in histories.values() if each.installed]
-    is_canary = last.has_served and bool(last.who) and not all(map(last.is_same, installed))
-    is_accepted = is_good and last.has_served and not is_canary
-    builds = earlier if is_canary else good
-    if is_accepted or last.is_rollback:
-        builds = [*earlier, last.build]
+    is_accepted = len(earlier) < len(good) and last.result is Result.SERVED
+    builds = [*earlier, last.build] if is_accepted or last.is_rollback else good
     return Revision(
         **(head.model_dump(include={"number", "id", "ancestors"}) if head else {}),
         build=last.build,
@@ -87,6 +83,20 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
         accepted=tuple(entry_of(head, each) or Accepted(build=each) for each in builds[-KEPT_PACKAGES:]),
         shipped=None if last.applications is None or last.is_rollback else tuple(last.applications),
     )
+
+
+def _reached_all(release: Release, histories: Histories) -> bool:
+    """Return whether a deploy has seen a release serve, and each host of that time has had it.
+
+    That is not so for a canary, or for a package that somebody has installed by hand.
+    """
+    hosts = (each for each in histories.values() if each.releases and each.releases[0].time <= release.time)
+    return release.result is Result.SERVED and all(_has_had(each, release) for each in hosts)
+
+
+def _has_had(history: History, release: Release) -> bool:
+    served = (each for each in history.releases if each.has_served)
+    return any(map(release.is_same, (history.installed, *served)))
 
 
 def _last(builds: Iterable[Build]) -> Build | None:

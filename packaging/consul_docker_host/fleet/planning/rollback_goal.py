@@ -9,8 +9,10 @@ from consul_docker_host.fleet.planning import former_release, revisions
 from consul_docker_host.fleet.planning.former_release import Histories
 from consul_docker_host.fleet.planning.plan import Refusal
 from consul_docker_host.fleet.planning.risks import listed
+from pyinfra_deploy._numbers import revision_of
 from pyinfra_deploy.history import Release, Result
 from pyinfra_deploy.revision import Accepted, Build, Revision
+from pyinfra_deploy.versions import version_key
 
 REBUILD = "build the former version from its commit, and deploy it with --allow {}:downgrade"
 
@@ -60,8 +62,8 @@ def goals_of(packages: Sequence[Histories], version: str) -> list[Goal]:
         return goals
     last = former_release.last_deploy(everyone)
     what = f"version {version}" if version else "an earlier version that has served"
-    remedy = "; or ".join(filter(None, (choice_among(everyone), REBUILD.format(last.name) if last else "")))
-    raise NoWayBackError(f"{what} is not in the record of {listed(list(everyone))}", remedy or "deploy first")
+    remedy = REBUILD.format(last.name) if last else "deploy first"
+    raise NoWayBackError(f"{what} is not in the record of {listed(list(everyone))}", remedy)
 
 
 def _named(packages: Sequence[Histories], version: str) -> Iterator[Goal]:
@@ -70,6 +72,8 @@ def _named(packages: Sequence[Histories], version: str) -> Iterator[Goal]:
         release = former_release.named_release(histories, version)
         if revision and release:
             accepted = [each.build for each in revision.accepted if each.build.number == release.number]
+            if revision_of(version):
+                accepted = [each for each in accepted if each.is_same(release.build)]
             build = accepted[-1] if accepted else release.build
             yield Goal(build=build, revision=revision, histories=histories, is_guessed=is_guessed)
 
@@ -80,10 +84,12 @@ def _former(packages: Sequence[Histories]) -> Iterator[Goal]:
     for histories, (revision, is_guessed, conflict) in found:
         if conflict:
             reason = f"the records of {' and '.join(conflict)} conflict, because each has missed a deploy to the other"
-            raise NoWayBackError(reason, choice_among(histories) or "choose the version with --to")
+            raise NoWayBackError(reason, REBUILD.format(revision.build.name) if revision else "deploy first")
         if revision and (revision.since == last_time or not revision.is_accepted or _is_last(revision, found)):
             _require_new_package(revision)
             if build := revisions.goal_of(revision):
+                if is_guessed:
+                    _require_earlier(build, revision.build)
                 yield Goal(build=build, revision=revision, histories=histories, is_guessed=is_guessed)
 
 
@@ -100,10 +106,14 @@ def _require_new_package(revision: Revision) -> None:
             f"{revision.build.number} has served, and the last deploy, which has not succeeded, has brought no other"
             f" version; a rollback does not undo what it has changed: {listed(suspects)}"
         )
-        remedy = "correct that, and deploy again"
-        if revision.target and not revision.target.is_same(revision.build):
-            remedy += f"; or to go back all the same, add: --to {revision.target.number}"
-        raise NoWayBackError(reason, remedy)
+        raise NoWayBackError(reason, "correct that, and deploy again")
+
+
+def _require_earlier(goal: Build, last: Build) -> None:
+    """Refuse to undo a downgrade that no deploy has recorded, because somebody may have begun to roll back by hand."""
+    if version_key(goal.number) > version_key(last.number):
+        reason = f"{last.number} was installed after {goal.number}, and the record does not say why"
+        raise NoWayBackError(reason, f"deploy again to give all hosts {goal.number}")
 
 
 def choice_among(histories: Histories) -> str:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from consul_docker_host.core.invocation import command
-from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.outcome import NOT_KEPT, Outcome, State
 from consul_docker_host.fleet.planning.fleet_warnings import warning_lines
 from consul_docker_host.fleet.planning.plan import NO_LEADER, Fallback, Plan
 from consul_docker_host.fleet.planning.risks import Verdict, listed
@@ -36,7 +36,8 @@ def closing_lines(
     title = "dry run" if asked.dry else asked.action
     # Those of a removal are of use only before it.
     warnings = () if asked.action == "remove" else warning_lines(plan.warnings)
-    lines = [*warnings, f"{title} {result}: {counts}", f"next: {next_step(asked, plan, result)}"]
+    step = _step_without_package(asked, plan, outcomes, result) or next_step(asked, plan, result)
+    lines = [*warnings, f"{title} {result}: {counts}", f"next: {step}"]
     if plan.fallback and not plan.refusal:
         lines.append(f"  {_fallback_step(asked, plan.fallback)}")
     if has_former and not is_ok and asked.action == "deploy":
@@ -74,6 +75,19 @@ def next_step(asked: Asked, plan: Plan, result: str) -> str:
     if result == "failed":
         return f"correct the cause; to continue with the hosts that still differ, run: {again}"
     return after_success(asked, plan, again)
+
+
+def _step_without_package(asked: Asked, plan: Plan, outcomes: Sequence[Outcome], result: str) -> str:
+    """Return the next step of a rollback that would fail again, because hosts lack the package; else nothing."""
+    lacking = [each for each in outcomes if each.reason.startswith(NOT_KEPT)]
+    if not lacking or result == INTERRUPTED:
+        return ""
+    rebuild = f"for {listed([each.host for each in lacking])}, {lacking[0].advice}"
+    others = [each for each in outcomes if each not in lacking]
+    if not plan.refusal and not plan.with_verdict(Verdict.REFUSED) and all(each.is_good for each in others):
+        return rebuild
+    limited = replace(asked, limit=",".join(each.host for each in others))
+    return f"{next_step(limited, plan, result)}\n  {rebuild}"
 
 
 def _fallback_step(asked: Asked, fallback: Fallback) -> str:

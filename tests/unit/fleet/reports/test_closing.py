@@ -25,7 +25,6 @@ print(drive.deploy(drive.Asked(**asked | options), hosts, ("1",), hosts))
 """
 AGAIN = "./inv deploy --inventory 'my fleet.py'"
 CONTINUE = f"to continue with the hosts that still differ, run: {AGAIN}"
-GO_BACK = "  or to go back to the former version, run: ./inv deploy.rollback --inventory 'my fleet.py'"
 NEWER = {"installed.sh": ["deb", "0.2.0"]}
 OLDER = {"installed.sh": ["deb", "0.0.9"]}
 BROKEN = {"healthy.py": {"success": False, "stderr": "dns: no answer\ndns: no answer"}}
@@ -55,7 +54,7 @@ def deploy(tmp_path, answers, options=None, *, is_interrupted=False, **data):
             BROKEN | OLDER,
             {},
             "deploy failed: 1 unhealthy, 1 not tried, 1 unchanged",
-            [f"next: correct the cause; {CONTINUE}", GO_BACK],
+            [f"next: correct the cause; {CONTINUE}"],
             "1",
         ),
     ],
@@ -71,7 +70,7 @@ def test_a_deploy_begins_with_its_plan_and_ends_with_counts(tmp_path, answers, o
 def test_an_interrupted_deploy_does_so_too(tmp_path):
     lines = deploy(tmp_path, OLDER, is_interrupted=True)
     counts = "deploy interrupted: 1 interrupted, 1 not tried, 1 unchanged"
-    assert lines[-4:] == [counts, f"next: {CONTINUE}", GO_BACK, "130"]
+    assert lines[-3:] == [counts, f"next: {CONTINUE}", "130"]
 
 
 @pytest.mark.slow

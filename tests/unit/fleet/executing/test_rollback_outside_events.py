@@ -1,0 +1,154 @@
+"""The rollback after packages were installed by hand, and on hosts whose rpm has another revision."""
+
+from dataclasses import replace
+
+import pytest
+
+from pyinfra_deploy.history import Release, Result
+from pyinfra_deploy.revision import Build
+from tests.support.simulation.events import LAST_RELEASE
+from tests.support.simulation.fleet import SimulatedFleet
+from tests.support.simulation.host import UPLOADS
+from tests.unit.fleet.executing.test_rollback_histories import ends, refused, release, rolled_back
+
+ROLLBACK = "run: cdh deploy.rollback --inventory fleet.py"
+ALL = "s1,a,b"
+BY_LAST_RELEASE_TOO = pytest.mark.parametrize(
+    "old", [False, pytest.param(LAST_RELEASE, marks=pytest.mark.needs("history"))]
+)
+
+
+def served_twice(directory, **options):
+    """Return a fleet on which 1.0.0 and then 1.1.0 have served."""
+    fleet = SimulatedFleet(directory, **options)
+    ends(0, fleet.deploy())
+    release(fleet)
+    return fleet
+
+
+def hotfix(fleet, hosts, fails_on=""):
+    fleet.release(fails_on=fails_on)
+    fleet.install_by_hand(hosts)
+
+
+@pytest.fixture
+def fleet(tmp_path):
+    return served_twice(tmp_path)
+
+
+@pytest.mark.parametrize("hosts", ["a", "b", "s1", "a,b"])
+@pytest.mark.parametrize("fails_on", ["a", "b", ""])
+def test_a_hotfix_on_some_hosts_has_not_served_on_the_fleet(fleet, hosts, fails_on):
+    hotfix(fleet, hosts)
+    release(fleet, 1 if fails_on else 0, fails_on)
+    assert rolled_back(fleet) == "1.1.0"
+
+
+@pytest.mark.parametrize("hosts", ["a", ALL])
+def test_a_rollback_undoes_a_hotfix(fleet, hosts):
+    hotfix(fleet, hosts)
+    assert rolled_back(fleet) == "1.1.0"
+
+
+def test_a_hotfix_that_has_failed_on_all_hosts_is_not_chosen(fleet):
+    hotfix(fleet, ALL, fails_on="*")
+    release(fleet, 1, "b")
+    assert rolled_back(fleet) == "1.1.0"
+
+
+def test_a_hotfix_on_all_hosts_is_not_dropped_unasked(fleet):
+    hotfix(fleet, ALL)
+    assert "deploy.rollback" not in release(fleet, 1, "b")
+    text = refused(fleet)
+    assert "the former version is 1.2.0, but s1, a, b cannot install it" in text
+    assert "have kept: 1.0.0, 1.1.0, 1.3.0\n" in text
+    assert text.endswith(f"to return to 1.1.0, {ROLLBACK} --to 1.1.0\n")
+    assert rolled_back(fleet, to="1.1.0") == "1.1.0"
+
+
+@pytest.mark.parametrize("hosts", ["a", ALL])
+def test_a_deploy_of_the_hotfix_lets_its_hosts_keep_the_package(fleet, hosts):
+    hotfix(fleet, hosts)
+    ends(0, fleet.deploy())
+    assert not fleet.hosts["a"].files_in(UPLOADS)
+    assert f"or to go back to the former version, {ROLLBACK}\n" in release(fleet, 1, "b")
+    assert rolled_back(fleet) == "1.2.0"
+
+
+@pytest.mark.needs("history")
+def test_a_hotfix_that_the_last_release_has_recorded_as_served_is_not_chosen(fleet):
+    hotfix(fleet, "a")
+    release(fleet, 1, "b", old=LAST_RELEASE)
+    assert refused(fleet).endswith(f"{ROLLBACK} --to 1.1.0\n")
+
+
+@pytest.mark.needs("history")
+def test_an_earlier_canary_of_a_release_without_a_record_is_not_chosen(fleet):
+    release(fleet, limit="a", old=True)
+    release(fleet, 1, "a", old=True)
+    assert rolled_back(fleet) == "1.1.0"
+
+
+def test_a_downgrade_by_hand_is_not_undone_unasked(fleet):
+    fleet.check_out()
+    fleet.install_by_hand("a")
+    text = refused(fleet)
+    assert "1.0.0 was installed after 1.1.0" in text
+    assert text.endswith(f"{ROLLBACK} --to 1.0.0\n")
+
+
+def test_the_offered_version_is_none_that_was_rolled_back(fleet):
+    assert rolled_back(fleet) == "1.0.0"
+    release(fleet)
+    assert refused(fleet, to="0.9.0").endswith(f"{ROLLBACK} --to 1.0.0\n")
+
+
+def test_a_host_that_has_missed_the_former_version_leads_to_a_question(fleet):
+    fleet.host_down("b")
+    release(fleet, limit="s1,a", allow=("shop",))
+    fleet.host_up("b")
+    release(fleet, 1, "b")
+    text = refused(fleet)
+    assert f"to return only s1, a to 1.2.0, {ROLLBACK} --to 1.2.0;" in text
+    assert f"to return to 1.1.0, {ROLLBACK} --to 1.1.0\n" in text
+
+
+def test_a_rollback_that_lacks_a_package_does_not_advise_itself(fleet):
+    fleet.add_host("c")
+    release(fleet)
+    text = ends(1, fleet.rollback())
+    assert fleet.versions() == {"s1": "1.1.0", "a": "1.1.0", "b": "1.1.0", "c": "1.2.0"}
+    assert "next: for c, build the former version from its commit" in text
+    assert ROLLBACK not in text
+
+
+@BY_LAST_RELEASE_TOO
+@pytest.mark.parametrize("rpm", ["b", ALL])
+def test_the_revision_of_the_rpm_is_no_part_of_a_version(tmp_path, rpm, old):
+    fleet = served_twice(tmp_path, rpm=rpm, old=old)
+    fleet.old = False
+    assert fleet.hosts["b"].package_version == "1.1.0-2.el9"
+    assert "warning" not in release(fleet)
+    assert rolled_back(fleet) == "1.1.0"
+    assert rolled_back(fleet, to="1.0.0") == "1.0.0"
+    assert rolled_back(fleet, to="1.1.0-2.el9") == "1.1.0"
+
+
+def test_a_new_revision_of_the_same_version_can_be_rolled_back(tmp_path):
+    fleet = served_twice(tmp_path, rpm=ALL)
+    fleet.project.build = replace(fleet.project.build, revision="3")
+    assert "1.1.0-2.el9 on s1, b; 1.1.0-3 on a" in ends(0, fleet.deploy(limit="a"))
+    ends(0, fleet.deploy())
+    for options, version in (
+        ({}, "1.1.0-2.el9"),
+        ({"to": "1.1.0-3"}, "1.1.0-3"),
+        ({"to": "1.1.0-2.el9"}, "1.1.0-2.el9"),
+    ):
+        ends(0, fleet.rollback(**options))
+        assert {host.package_version for host in fleet.hosts.values()} == {version}
+
+
+def test_two_revisions_in_a_repository_are_two_builds():
+    first = Release(name="acme", version="1.0.0-1", family="rpm", time="", result=Result.SERVED)
+    assert not first.is_same(replace(first, version="1.0.0-2"))
+    assert first.build.is_same(Build(name="acme", number="1.0.0"))
