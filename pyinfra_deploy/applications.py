@@ -17,7 +17,7 @@ from pyinfra_deploy.steps import CHOOSE, COMPOSE
 # The state of each application before the steps, by which `cdh deploy` plans its waves.
 STATES = "consul_docker_host_applications"
 # The host's latest check, whose warnings about applications and data `cdh deploy` shows.
-LAST_CHECK = "consul_docker_host_check"
+LAST_CHECK = operations._LAST_CHECK
 
 
 def note_states() -> None:

@@ -13,6 +13,7 @@ from pyinfra.context import host
 
 from pyinfra_deploy import (
     _consul_key,
+    _spared,
     application_secrets,
     applications,
     cluster,
@@ -161,7 +162,7 @@ def wait_until_healthy(data: dict[str, Any]) -> None:
     """Add the last step of a deploy."""
     health = operations.healthy(
         patience=data["cdh_patience"],
-        may_break=tuple(data["cdh_may_break"]),
+        may_break=(*data["cdh_may_break"], *_spared.spared_lines()),
         must_be_ok=must_be_ok(data),
         name=WAIT,
     )

@@ -19,7 +19,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import host_code, script
+from pyinfra_deploy import _drift, host_code, script
 from pyinfra_deploy.additions import SUBJECTS, Kind
 from pyinfra_deploy.check_report import FINE, lines_of
 from pyinfra_deploy.comparison import known
@@ -77,6 +77,7 @@ WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
 # What differs on a host, by its subject; kept with the host, because an operation is evaluated several times.
 SHOWN_DIGITS = 12
 DIFFERENCES = "consul_docker_host_differences"
+_LAST_CHECK = "consul_docker_host_check"
 _health_checks: WeakSet[OperationMeta] = WeakSet()
 Commands = Generator[StringCommand | FileUploadCommand, None, None]
 
@@ -111,7 +112,9 @@ def is_fine(check: Mapping[str, Any] | None, may_break: Iterable[str], must_be_o
     if not check:
         return False
     # An item may have several lines, such as one for each application.
-    bad = {item["name"] for item in check["links"] if item["state"] not in FINE} - set(may_break)
+    spared = set(may_break)
+    lines = (item for item in check["links"] if f"{item.get('code')}:{item.get('application')}" not in spared)
+    bad = {item["name"] for item in lines if item["state"] not in FINE} - spared
     states = {item["name"]: item["state"] for item in check["links"]}
     # While an agent leaves its cluster, the check lacks the item "joined".
     return bool(states) and not bad and all(states.get(name) == "ok" for name in must_be_ok)
@@ -208,7 +211,7 @@ def install_local(
     have = installed(manager, package_name)
     if have.version == version:
         yield from installing_missing(have.family, extra)
-        if has_other_content(have, content_digest(Path(package), have.family), package_name):
+        if _has_lost_files(have) or has_other_content(have, content_digest(Path(package), have.family), package_name):
             yield from installing_file(package, have.family, options=("--reinstall",))
         return
     note_new_version(have, version, package_name)
@@ -233,6 +236,14 @@ def has_other_content(have: Installed, digest: str, package_name: str = NAME) ->
         return False
     note_difference("package", f"{have.version} -> {have.version} with other content")
     return True
+
+
+def _has_lost_files(have: Installed) -> bool:
+    """Return whether the check before the steps has missed files of the installed package, and report it."""
+    has_lost = _drift.has_lost_files(host.connector_data.get(_LAST_CHECK))
+    if has_lost:
+        note_difference("package", f"{have.version} -> {have.version} to restore its deleted files")
+    return has_lost
 
 
 def _note_missing(family: str, extra: tuple[str, ...]) -> list[str]:
@@ -326,7 +337,9 @@ def install_version(
         # A published version never changes, but the host's package may have come from a file or another repository.
         refresh = ("refresh",) if host.state.is_executing and host_changed() else ()
         digest = known(Content, offered=(have.family, have.version, *refresh), package=package_name).get(have.family)
-        if not digest:
+        if _has_lost_files(have):
+            yield installing(have.family, "--reinstall", name)
+        elif not digest:
             host.noop(f"{package_name} {version} is installed; it cannot be downloaded to compare its content")
         elif has_other_content(have, digest, package_name):
             yield installing(have.family, "--reinstall", name)

@@ -1,6 +1,6 @@
 """healthy.py TIMEOUT MAY MUST [PULL]: waits at most TIMEOUT seconds until the host's own check finds nothing broken.
 
-    MAY    names of items that may be broken, or be starting or stopping, a JSON list
+    MAY    names of items that may be broken, or be starting or stopping, a JSON list; CODE:APPLICATION is one line
     MUST   names of items where a warning is not enough, a JSON list
     PULL   for up to so many seconds, the time in which an application's unit is at work does not count:
            it gets images, creates containers, or waits for a job or a dependency
@@ -84,6 +84,10 @@ def run_check() -> str:
     return output_of("consul-docker-host", "check", "--json", seconds=CHECK_SECONDS)
 
 
+def _may_break(item: dict[str, str], may: list[str]) -> bool:
+    return item["name"] in may or f"{item.get('code')}:{item.get('application')}" in may
+
+
 def bad_items(may: list[str], must: list[str], check: str | None = None) -> list[Bad]:
     """Return each item of this report, or of a new one, that is not in the required state."""
     check = run_check() if check is None else check
@@ -94,7 +98,7 @@ def bad_items(may: list[str], must: list[str], check: str | None = None) -> list
         bad = [
             Bad(item["name"], str(item["text"]), item["remedy"], item["state"], item.get("code"))
             for item in links
-            if (item["state"] not in {"ok", "warn"} and item["name"] not in may)
+            if (item["state"] not in {"ok", "warn"} and not _may_break(item, may))
             or (item["state"] != "ok" and item["name"] in must)
         ]
         # While an agent leaves its cluster, the check has no such link.

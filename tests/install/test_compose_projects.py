@@ -184,10 +184,10 @@ def test_the_former_version_repairs_it(site):
     assert (site.page(), site.in_dns()) == ("two", True)
 
 
-def test_a_dead_container_is_broken_and_the_remedy_works(site):
+def test_a_stopped_container_is_broken_and_the_remedy_works(site):
     site.host.run("docker stop shop-db-1")
     found = site.wait_for("broken", "shop-db-1 has stopped")
-    site.host.run(found["remedy"].partition("after a fix: ")[2])
+    site.host.run(found["remedy"])
     site.wait_for("ok")
 
 

@@ -9,7 +9,7 @@ from enum import StrEnum
 from typing import Any
 
 from consul_docker_host.core.report import table
-from pyinfra_deploy import host_code
+from pyinfra_deploy import _drift, host_code
 from pyinfra_deploy.script import printable
 
 
@@ -123,7 +123,8 @@ def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
     return tuple(
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())
-        if (item["name"] in WARNING_ITEMS or item.get("code") in postponed) and item["state"] == "warn"
+        if ((item["name"] in WARNING_ITEMS or item.get("code") in postponed) and item["state"] == "warn")
+        or item.get("code") in _drift.stopped_codes()
     )
 
 

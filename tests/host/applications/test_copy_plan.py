@@ -111,11 +111,11 @@ def test_a_saved_copy_is_never_overwritten(host):
     assert copied(host) == {"d/a": "2", "d/a.saved": "own 1", "d/a.saved.2": "own 2"}
 
 
-def test_a_file_that_was_edited_on_the_host_is_reported(host):
+def test_a_file_that_was_edited_on_the_host_is_kept(host):
     update(host, {"compose.yaml": "1"})
     write(host, {"compose.yaml": "edited"})
-    (text,) = update(host, {"compose.yaml": "1"})
-    assert text.endswith("compose.yaml, which was changed on this host")
+    update(host, {"compose.yaml": "1"})
+    assert copied(host) == {"compose.yaml": "edited"}
 
 
 def test_the_empty_directory_that_docker_made_for_a_missing_mount_makes_way(host):

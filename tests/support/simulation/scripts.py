@@ -280,10 +280,11 @@ class Scripts:
         if not self.host.build:
             raise ScriptError("check: gives no answer -> consul-docker-host check")
         check = check_of(self.host, self.cluster)
+        spared = set(json.loads(may))
         bad = [
             f"{line['name']}: {line['text']} -> {line['remedy']}"
             for line in check["links"]
-            if (line["state"] == "broken" and line["name"] not in json.loads(may))
+            if (line["state"] == "broken" and spared.isdisjoint({line["name"], "{code}:{application}".format(**line)}))
             or (line["state"] != "ok" and line["name"] in json.loads(must))
         ]
         self.world.now += int(seconds) if bad else 1

@@ -22,6 +22,7 @@ from consul_docker_host.fleet.observing.observation import Observer, has_other_p
 from consul_docker_host.fleet.observing.server_watch import ServerWatch, view_of
 from consul_docker_host.fleet.observing.witness import confirmed
 from consul_docker_host.fleet.outcome import Outcome, State, bad_names
+from consul_docker_host.fleet.planning import _drift
 from consul_docker_host.fleet.planning.fleet_warnings import (
     differing_versions,
     found_versions,
@@ -39,6 +40,7 @@ from consul_docker_host.fleet.planning.schedule import Kind, Wave, after, count_
 from consul_docker_host.fleet.planning.waves import is_sound
 from consul_docker_host.fleet.reports.plan_report import plan_lines, risk_lines
 from consul_docker_host.fleet.ssh.session import NODE, Tell, ask, node_of, run_steps, silent
+from pyinfra_deploy._spared import sparing
 from pyinfra_deploy.data import APPLICATIONS, Hosts
 from pyinfra_deploy.operations import MAY_REMOVE, ONLY_APPLICATIONS, UPLOADED
 from pyinfra_deploy.steps import APPLY, INSTALL, JOIN
@@ -135,7 +137,7 @@ class Rollout:
         if self.dry and not self.stopped:
             versions |= planned_versions(self.fleet)
         differing = differing_versions(self.all_hosts, versions, self.plan.left_out)
-        self.plan = replace(self.plan, warnings=(*self.plan.warnings, *differing))
+        self.plan = replace(self.plan, warnings=(*_drift.lasting(self.plan.warnings, self.done), *differing))
 
     def observe(self, names: Sequence[str]) -> dict[str, Observed]:
         """Return the state of these hosts, and how each differs from the inventory; change none."""
@@ -189,7 +191,8 @@ class Rollout:
             self.plan = plan_with_risks(self.fleet, found.observed, self.sizes)
         else:
             plan = make_plan(self.fleet, self.sizes, self.allowed)
-            self.plan = replace(plan, warnings=inventory_warnings(self.fleet, self.all_hosts))
+            warnings = (*inventory_warnings(self.fleet, self.all_hosts), *_drift.drift_warnings(self.fleet))
+            self.plan = replace(plan, warnings=warnings)
         self.pending = list(self.plan.waves)
         for line in plan_lines(self.plan):
             self.show_plan(line)
@@ -283,9 +286,10 @@ class Rollout:
         self.fresh_until = 0.0
         chosen = {name: data | self._known_by_plan(name) for name, data in chosen.items()}
         joining = {name: data for name, data in chosen.items() if JOIN in self.fleet.steps(name)}
+        steps = sparing(self.steps, {name: seen._drift for name, seen in self.fleet.observed.items()})
         with invited(joining, self.secure_servers, self.say) as with_tokens:
             outcomes = run_steps(
-                {**chosen, **with_tokens}, self.steps, dry=self.dry, tell=self.tell_step, checks=self.checks
+                {**chosen, **with_tokens}, steps, dry=self.dry, tell=self.tell_step, checks=self.checks
             )
         if self.dry or self.is_removal:
             return list(outcomes)

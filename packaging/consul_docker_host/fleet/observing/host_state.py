@@ -14,6 +14,7 @@ from consul_docker_host.fleet.observing.new_package import APPLICATIONS, NewPack
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning.hosts import Names, Observed, PackageChange
 from pyinfra_deploy import _consul_key, application_secrets, host_code, operations
+from pyinfra_deploy._drift import drift_of
 from pyinfra_deploy.additions import SUBJECTS, Addition, Kind, Needs
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
@@ -75,6 +76,7 @@ class HostState:
             history=read_history(self.data),
             is_unread=self.is_unread,
             is_outdated=bool(operations.outdated_applications(self.check)),
+            _drift=drift_of(self.check, self.data["cdh_may_break"]),
             agent=known(Itself),
             sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
         )

@@ -11,6 +11,7 @@ from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning.placement import Application, order_of
 from consul_docker_host.fleet.planning.quorum import View
 from consul_docker_host.fleet.planning.waves import datacenter_of
+from pyinfra_deploy._drift import Drift
 from pyinfra_deploy.additions import COMPOSE, DOCKER, Needs
 from pyinfra_deploy.check_report import FINE
 from pyinfra_deploy.data import PROTECT, applications_of, must_be_ok, with_defaults
@@ -95,6 +96,7 @@ class Observed:
     upgrades_unmanaged_server: bool = False  # its running server gets a new Consul before the host has our package
     sees_leader: bool = False
     is_outdated: bool = False  # an application still runs with former files or secrets
+    _drift: tuple[Drift, ...] = ()  # the applications that somebody has stopped or edited there
     agent: Mapping[str, Any] = field(default_factory=dict)  # the fact Itself
     is_unread: bool = False  # it has the package, but has not told what its applications have
     is_postponed: bool = False  # a server that is done, but for applications that start or stop in a later wave

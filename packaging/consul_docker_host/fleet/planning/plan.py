@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from consul_docker_host.fleet.outcome import State, bad_names
+from consul_docker_host.fleet.planning._drift import stopped_risks
 from consul_docker_host.fleet.planning.fleet_warnings import FleetWarning
 from consul_docker_host.fleet.planning.hosts import Fleet, Names, PackageChange, RemovedPackage
 from consul_docker_host.fleet.planning.quorum import FEWEST, leaderless_servers, quorum_of, why_none_to_spare
@@ -102,7 +103,7 @@ def make_plan(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str] = ())
     return Plan(
         waves=waves,
         changes=tuple(changes_of(fleet, waves)),
-        risks={risk: risk.verdict(fleet, allowed) for risk in risks_of(fleet, waves)},
+        risks={risk: risk.verdict(fleet, allowed) for risk in (*stopped_risks(fleet), *risks_of(fleet, waves))},
         unknown=tuple(unknown_things(fleet)),
         refusal=refusal,
         left_out=tuple(name for name, target in fleet.targets.items() if not target.is_chosen),
@@ -129,7 +130,7 @@ def fallback_of(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str]) ->
         part = _limited(fleet, hosts, is_leaderless=is_leaderless)
         may_succeed = all(_may_succeed(part, name, is_leaderless=is_leaderless) for name in part.changing)
         if part.changing and may_succeed and not any(refusals(part)):
-            risks = risks_of(part, tuple(waves_of(part, sizes)))
+            risks = (*stopped_risks(part), *risks_of(part, tuple(waves_of(part, sizes))))
             refused = tuple(risk for risk in risks if risk.verdict(part, allowed) is Verdict.REFUSED)
             return Fallback(hosts=tuple(hosts), risks=refused, is_leaderless=is_leaderless)
     return None

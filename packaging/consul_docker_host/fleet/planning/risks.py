@@ -31,12 +31,20 @@ class Code(StrEnum):
     ONLY_COPY_STOPS = "only-copy-stops"
     DOWNGRADE = "downgrade"
     LAST_INSTANCE = "last-instance"
+    _STOPPED_STARTS = "stopped-starts"
+    _STAYS_STOPPED = "stays-stopped"
     OTHER_PACKAGE = "other-package"
     PROGRAM_REMOVED = "program-removed"
 
 
 # No script relies on these by intent, so they stop a deploy also without cdh_protect.
-ALWAYS_REFUSED = (Code.DATA_LEFT_BEHIND, Code.OUTDATED_DATA, Code.SECRET_EMPTIED, Code.PROGRAM_REMOVED)
+ALWAYS_REFUSED = (
+    Code.DATA_LEFT_BEHIND,
+    Code.OUTDATED_DATA,
+    Code.SECRET_EMPTIED,
+    Code.PROGRAM_REMOVED,
+    Code._STAYS_STOPPED,
+)
 
 
 class Verdict(StrEnum):

@@ -28,17 +28,19 @@ from consul_docker_host.fleet.planning.risks import grouped, listed
 from consul_docker_host.fleet.reports import running
 from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.session import Session, ask, run_steps, silent
-from pyinfra_deploy import operations
+from pyinfra_deploy import _drift, host_code, operations
+from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.data import APPLICATIONS, NOT_SET, Hosts
 from pyinfra_deploy.facts import Check, Itself
 from pyinfra_deploy.host import consul_docker_host, host_data
 from pyinfra_deploy.plan_facts import RunningImages
 from pyinfra_deploy.releases import read_history
-from pyinfra_deploy.script import one_line
+from pyinfra_deploy.script import one_line, printable
 from pyinfra_deploy.steps import WAIT
 
 HEADERS = ("host", "version", "role", "datacenter", "consul", "joined", "health", "differs from the inventory")
 NOT_COMPARED = "not compared"
+_EDITED = "edited files"
 Row = Mapping[str, Any]
 
 
@@ -103,8 +105,10 @@ def _closing_lines(rows: Sequence[Row], compared: Mapping[str, Outcome]) -> Iter
     }
     if reasons := [f"{listed(at)} {'is' if len(at) == 1 else 'are'} {fault}" for fault, at in faults.items() if at]:
         yield f"status failed: {'; '.join(reasons)}"
-    if differing:
+    if any(set(row["drift"]) - {_EDITED, WAIT} for row in differing):
         yield "next: correct the inventory or this checkout, or deploy to change the hosts"
+    elif differing:
+        yield "next: move each edit that you need into the project, and follow the remedy in the host's warning"
 
 
 def compare(hosts: Hosts, usable: Hosts) -> dict[str, Outcome]:
@@ -130,10 +134,13 @@ def look(opened: Session, host: Host) -> dict[str, Any]:
     reason = f"{item['name']}: {item['text']} -> {item['remedy']}" if item else ""
     states = operations.application_states(check)
     history = read_history(host_data())
+    writable = host_code.codes._APPLICATION_WRITABLE
     found = {
         "health": one_line(state),
         "reason": one_line(reason),
         "warnings": warnings_of(check),
+        "edits": [each.text for each in _drift.drift_of(check) if not each.is_stopped],
+        "notes": [printable(each["text"]) for each in lines_of(check, "application") if each["code"] == writable],
         "applications": running.applications_as_json(states, opened.fact(host, RunningImages) if states else {}),
         "deploys": running.deploys_as_json(history),
         "history": history,
@@ -144,6 +151,8 @@ def look(opened: Session, host: Host) -> dict[str, Any]:
 def described(compared: Outcome, seen: Row, missing: Mapping[str, Sequence[str]] | None = None) -> dict[str, Any]:
     """Return a host's part of the report; ``missing`` has the local files by what is not compared without them."""
     is_compared = compared.is_good or has_other_consul(compared)
+    steps = list(compared.changed) or (["Consul's version"] if has_other_consul(compared) else [])
+    edits = seen.get("edits", ())
     return {
         "host": compared.host,
         "version": compared.before,
@@ -152,11 +161,12 @@ def described(compared: Outcome, seen: Row, missing: Mapping[str, Sequence[str]]
         "consul": one_line(str(seen.get("consul", ""))),
         "joined": bool(seen.get("joined")),
         "health": seen.get("health") or without_check(compared),
-        "drift": list(compared.changed) or (["Consul's version"] if has_other_consul(compared) else []),
-        "differences": list(compared.differences),
+        "drift": [*steps, _EDITED] if edits else steps,
+        "differences": [*compared.differences, *edits],
         "not_compared": list(missing or ()) if is_compared else [EVERYTHING],
         "kept": list(compared.kept),
         "warnings": [asdict(each) for each in seen.get("warnings", ())],
+        "notes": seen.get("notes", []),
         "reason": "\n".join(filter(None, (compared.reason, seen.get("reason")))),
         "applications": seen.get("applications", []),
         "deploys": seen.get("deploys", []),
@@ -200,3 +210,4 @@ def reason_lines(row: Row) -> Iterator[str]:
     yield from (f"{row['host']}: {line}" for line in row["reason"].splitlines() if line not in repeated)
     for each in warnings:
         yield from each.lines(row["host"])
+    yield from (f"{row['host']}: note: {text}" for text in row.get("notes", ()))

@@ -204,5 +204,6 @@ APPLICATION_REQUESTED = _named(APPLICATIONS_RUN, ".requested")  # the fingerprin
 APPLICATION_STEP = _named(APPLICATIONS_RUN, ".step")  # how far the unit has come, and what it waits for
 APPLICATION_ERROR = _named(APPLICATIONS_RUN, ".error")  # why its containers were not started, and the remedy
 APPLICATION_HELD = _named(APPLICATIONS_RUN, ".held")  # the services that the registrar keeps out of DNS
+_APPLICATION_DIGESTS = _named(APPLICATIONS_RUN, ".digests")  # spares `check` from reading unchanged files again
 # Beside the copy and beside the preview: the directory with the package's variables and the secrets as one file.
 APPLICATION_PRIVATE = ".private"

@@ -81,9 +81,6 @@ class CopyPlan:
                 self._report_database(database, "and does not use the package's copy")
         elif entry == former and os.path.isfile(path):
             self.listed[name] = entry
-            if not is_writable and not self.is_unchanged(name):
-                remedy = f"to restore the package's version: {self._move_away(path)} && {self._again}"
-                self.differences.append(Difference(f"uses {path}, which was changed on this host", remedy))
         elif is_writable and (former or FOUND).startswith(FOUND) and digest_of(path) == entry.split()[1]:
             self.listed[name] = f"{FOUND} {entry.split()[1]}"
         else:

@@ -6,7 +6,7 @@ import os
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from host_program.applications import env_file, memory, serving, variables
+from host_program.applications import _edits, env_file, memory, serving, variables
 from host_program.applications.compose import Config
 from host_program.applications.project import Application, Difference
 from host_program.containers.registrar import engine, held
@@ -17,6 +17,8 @@ NETWORK_FLAGS = {"internal": "Internal", "attachable": "Attachable", "enable_ipv
 POOL_KEYS = {"subnet": "Subnet", "gateway": "Gateway", "ip_range": "IPRange"}
 # How the kernel marks a mount whose file has been deleted or replaced: proc_pid_mountinfo(5).
 DELETED = "//deleted"
+# Releases up to 0.7.0 have stored an edit that their last update found, and that may have been undone since.
+_STORED_EDIT = ", which was changed on this host"
 
 
 def of_definitions(application: Application, config: Config, options: Collection[str]) -> Iterator[Difference]:
@@ -94,20 +96,29 @@ def current(application: Application, *, is_serving: bool = True) -> list[Differ
     """Return what the unit has found and is still so, then what has happened to the containers since."""
     stored, record = memory.read(application), application.record()
     found = [each for each in stored.differences if not each.path or os.path.lexists(each.path)]
+    found = [each for each in found if not each.text.endswith(_STORED_EDIT)]
     if variables.is_public(application):
         found.append(Difference(f"every user can read {application.secrets}", f"chmod 0600 {application.secrets}"))
     containers = serving.containers(application)
-    for container in containers:
-        name = serving.name_of(container)
-        for source in _replaced_sources(application, container):
-            text = f"{name} still has the former {source}, which was replaced after its start"
-            found.append(Difference(text, f"docker restart {name}"))
+    found += _of_files(application, containers)
     present = {serving.label(each, held.SERVICE) for each in containers}
     for name, service in record.services.items() if record and is_serving else ():
         if service.is_job and service.replicas and name not in {*present, *stored.finished_jobs}:
             text = f"the container of {name} is gone, so it is not known whether it has succeeded"
             found.append(Difference(text, f"to run it again: systemctl restart {application.unit}"))
     return found
+
+
+def _of_files(application: Application, containers: list[serving.Container]) -> Iterator[Difference]:
+    """Yield the edits of the package's files, and the other mounted files that a container has not got."""
+    replaced = {serving.name_of(each): _replaced_sources(application, each) for each in containers}
+    comparison = _edits.Comparison(application, containers, {path for paths in replaced.values() for path in paths})
+    yield from comparison.differences()
+    for name, sources in replaced.items():
+        # A restart would give the container the edit.
+        for source in (each for each in sources if not comparison.has_edit_in(each)):
+            text = f"{name} still has the former {source}, which was replaced after its start"
+            yield Difference(text, f"docker restart {name}")
 
 
 def _replaced_sources(application: Application, container: serving.Container) -> list[str]:

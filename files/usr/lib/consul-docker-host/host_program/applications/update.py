@@ -92,7 +92,8 @@ class Update:
 
     def _plan_copy(self) -> CopyPlan:
         writable = [each.source for each in self.mounts if each.is_writable and each.source.startswith("/")]
-        return CopyPlan(self.application, [*writable, *mounts.bound_directories(self.as_run)])
+        self.memory._writable = [*writable, *mounts.bound_directories(self.as_run)]
+        return CopyPlan(self.application, self.memory._writable)
 
     def _look_at_containers(self) -> None:
         self._containers = serving.containers(self.application)

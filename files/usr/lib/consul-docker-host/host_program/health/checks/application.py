@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.applications import project
+from host_program.applications.project import Difference
 from host_program.health import codes
 from host_program.health.finding import OK, Finding, broken, coded, ok, starting, warn, with_code
 from host_program.health.probes import Facts
-from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, Seen
+from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, Seen, _Stopped
 from host_program.settings import APPLY, SET
 
 CODES = {NOT_STARTED: codes.APPLICATION_NOT_STARTED, UNANSWERED: codes.APPLICATION_UNANSWERED}
@@ -21,9 +22,27 @@ def check(facts: Facts) -> Iterator[Finding]:
     for seen in facts.applications:
         finding = _evaluate(facts, seen)
         serves = "serves, but " if finding.state == OK else ""
-        lines = [warn(f"{serves}{each.text}", each.remedy) for each in seen.differences]
+        lines = sorted((_of_difference(each, serves) for each in seen.differences), key=lambda each: each.state != OK)
         for each in lines if lines and serves else (*lines, finding):
             yield coded(each._replace(text=f"{seen.name}: {each.text}"), with_code(each).code, seen.name)
+
+
+def _of_difference(difference: Difference, prefix: str) -> Finding:
+    from host_program.applications import _edits  # noqa: PLC0415 - most hosts have no application
+
+    text = f"{prefix}{difference.text}"
+    if isinstance(difference, _edits.PossibleEdit):
+        return coded(ok(f"{text}; {difference.remedy}"), codes._APPLICATION_WRITABLE)
+    kinds = {_edits.Edit: codes._APPLICATION_EDITED, _edits.LostFiles: codes._APPLICATION_FILES_LOST}
+    code = next((code for kind, code in kinds.items() if type(difference) is kind), "")
+    return coded(warn(text, difference.remedy), code)
+
+
+def _of_stopped(seen: Seen) -> Finding:
+    """Return the finding of a stopped application. A service that may exit with 0 leaves no fault."""
+    finding = broken(f"{seen.error}; {seen.fault}", seen.remedy) if seen.fault else warn(seen.error, seen.remedy)
+    is_due = seen.unit.is_stopped or not seen.is_current
+    return coded(finding, codes._APPLICATION_STOPPED_UNTIL_APPLY if is_due else codes._APPLICATION_STOPPED)
 
 
 def _evaluate(facts: Facts, seen: Seen) -> Finding:
@@ -32,6 +51,8 @@ def _evaluate(facts: Facts, seen: Seen) -> Finding:
         return warn("only root can check this", "sudo consul-docker-host check")
     if unit.is_masked:
         return broken(f"{unit.name} is masked", f"systemctl unmask {unit.name} && {APPLY}")
+    if isinstance(seen, _Stopped):
+        return _of_stopped(seen)
     if seen.error:
         is_former = not (seen.fault or seen.is_current)
         # While Compose is at work, some containers are stopped or missing.
