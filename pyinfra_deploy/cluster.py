@@ -38,7 +38,7 @@ class MembershipError(DeployError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Member:
-    """A host's membership; ``cluster`` is the digest of its CA certificate, and empty if the host has none."""
+    """A host's membership; ``cluster`` is the digest of its CA's public key, and empty if the host has none."""
 
     cluster: str = ""
     role: str = ""

@@ -7,6 +7,7 @@ from pyinfra_deploy import host_code, script
 from pyinfra_deploy.cluster import DIRECTORY, Entry, HostMember, Member, fault
 from pyinfra_deploy.data import DECIDED, DEFAULTS
 from pyinfra_deploy.operations import with_block
+from tests.support.authorities import authorities
 
 CLIENT = Member(cluster="ours", role="client", datacenter="dc1")
 OURS = Entry(servers=("a",), cluster="ours")
@@ -29,6 +30,15 @@ def test_the_deploy_knows_the_host_s_membership(tmp_path):
         (directory / name).write_text(text)
     found = read()
     assert (found.cluster[:8], found.role, found.datacenter, found.is_forming) == ("ca978112", "server", "eu", True)
+
+
+def test_a_host_stays_in_its_cluster_when_the_ca_is_extended(tmp_path):
+    digests = {}
+    for name, text in authorities(tmp_path).items():
+        (tmp_path / "ca.pem").write_text(text)
+        answer = run(["sh", "-c", script.command("member.sh", str(tmp_path))]).stdout
+        digests[name] = HostMember().process(answer.splitlines()).cluster
+    assert digests["first"] == digests["extended"] != digests["other"]
 
 
 @pytest.mark.parametrize(

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from host_program.cluster import activate, fetch, peers, pki, preconditions, store
 from host_program.cluster.join_token import JoinToken
-from host_program.consul.rendering.member import cluster_id
 from host_program.settings import Host, membership
 from host_program.settings.membership import Member
+from host_program.system._public_key import public_key
 from host_program.system.output import PROGRAM, Failure
 
 
@@ -39,7 +39,7 @@ def enrol(host: Host, token: JoinToken) -> Host:
 def require_same(host: Host, token: JoinToken) -> None:
     """Raise Failure unless the token is for the cluster and the role that this member has."""
     leave = f"this host is unchanged; to leave first: {PROGRAM} leave"
-    if cluster_id(token.ca) != cluster_id(store.read(host, membership.CA)):
+    if public_key(token.ca) != public_key(store.read(host, membership.CA)):
         raise Failure(f"this host is a member of another cluster than the token's; {leave}")
     if host.member and host.member.role != token.role:
         raise Failure(f"this host is a {host.member.role} of the cluster, and the token is for a {token.role}; {leave}")
