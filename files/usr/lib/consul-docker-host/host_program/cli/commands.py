@@ -185,7 +185,9 @@ BACKUP_DIR. Without a leader it saves what this server has.""",
         details="""
 On a server of the same cluster it replaces all data, after a confirmation.
 A host that is in no cluster becomes the only server, and the clients that still
-run come back. A damaged backup, or one of another cluster, changes nothing.""",
+run come back. A new host first stops the applications that keep data, or that
+the backup's server did not run, and sets APPLICATIONS to the others.
+A damaged backup, or one of another cluster, changes nothing.""",
     ),
     "recover": Command(
         target="cli.recover:main",

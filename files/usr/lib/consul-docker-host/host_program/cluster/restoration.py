@@ -7,6 +7,8 @@ from collections.abc import Callable
 from functools import partial
 
 from host_program.cluster import (
+    _expired_ca,
+    _new_server,
     acl,
     activate,
     archive,
@@ -29,6 +31,7 @@ from host_program.consul.config import effective
 from host_program.consul.credentials import MANAGEMENT
 from host_program.settings import SET, Host, membership
 from host_program.settings.membership import Member
+from host_program.system._public_key import public_key
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten
 from host_program.system.threads import Future
@@ -68,11 +71,15 @@ def restore(host: Host, backup: Backup, confirm: Callable[[str], None]) -> None:
 def _require_same(host: Host, backup: Backup) -> None:
     if not snapshot.is_server(host):
         raise Failure(f"this host is a client, and {UNCHANGED}; run this on a server, or first: {PROGRAM} leave")
-    own = backups.identity(host), effective.read(host).get("datacenter")
-    if own != (backup.manifest.cluster, backup.manifest.datacenter):
+    saved = backup.manifest
+    # The manifest's ID is that of the CA's certificate, which changes when the CA is extended.
+    own_ca = store.read(host, membership.CA) if host.member else ""
+    has_same_ca = public_key(own_ca) == public_key(_saved(backup, membership.CA))
+    if not has_same_ca or effective.read(host).get("datacenter") != saved.datacenter:
         raise Failure(
-            f"{backup.path} is of another cluster than this host's, and {UNCHANGED}; to give this one up here:"
-            f" {PROGRAM} leave"
+            f"{backup.path} is of another cluster than this host's, and {UNCHANGED}; {saved.node} in"
+            f" {saved.datacenter} made it at {saved.created}, so check the file and the host; only to give up this"
+            f" host's cluster and its data: {PROGRAM} leave"
         )
 
 
@@ -98,8 +105,10 @@ def _install_membership(host: Host, backup: Backup) -> Host:
     if missing := [name for name, text in files.items() if not text]:
         raise Failure(f"{backup.path} lacks {archive.MEMBERSHIP}/{missing[0]}; {UNCHANGED}")
     preconditions.require_free(host, member)
+    files[membership.CA] = _expired_ca.extend_if_expired(host, files[membership.CA], files[membership.CA_KEY])
     certificate = pki.server_certificate(host, member.datacenter, files[membership.CA], files[membership.CA_KEY])
     own = {membership.RECORD: f"{member.record}\n", membership.FORMING: "", membership.CERTIFICATE: certificate}
+    host = _new_server.limit_applications(host, backup)
     return store.create(host, files | own)
 
 
@@ -117,6 +126,7 @@ def _install_settings(host: Host, backup: Backup) -> Host:
     if values["ACL"] != "off" and MANAGEMENT not in secrets and not subcommands.token(()):
         raise Failure(f"{backup.path} has no management token, and {UNCHANGED}; set CONSUL_HTTP_TOKEN to the cluster's")
     values.update(dict.fromkeys(host.built_in.secrets, ""), ROLE="server", BOOTSTRAP_EXPECT="1", RETRY_JOIN="")
+    host = _new_server.limit_applications(host, backup)
     os.makedirs(host.path(local.RESTORED), exist_ok=True)
     for key, content in secrets.items():
         values[key] = f"{local.RESTORED}/{key.lower().removesuffix('_file')}"
@@ -230,6 +240,7 @@ def _report(host: Host, backup: Backup) -> None:
     address = agent.read("agent/self").text("Member", "Addr")
     add = f"{PROGRAM} token --server" if host.member else f"ROLE=server and RETRY_JOIN={address}"
     say(f"This host is the only server, with the data of {backup.manifest.created}. Add others with {add}.")
+    _new_server.report_applications(host, backup)
     if names := missing():
         say(f"These clients are not back: {shorten(', '.join(names))}.")
         if host.member:
