@@ -23,13 +23,14 @@ class Stored:
     variables: dict[str, str] = field(default_factory=dict)  # the installed package's variables, as an env file
     index: list[dict[str, Any]] = field(default_factory=list)  # that of the installed package
     built_in: dict[str, Any] = field(default_factory=dict)  # the settings that the installed package was built with
+    _past: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)  # its secrets, as salted digests
 
 
 class StoredApplications(FactBase[Stored]):
     """The answer of scripts/applications.py."""
 
     def command(self) -> str:
-        """Compare on the host, so that no digest of a secret is printed."""
+        """Compare on the host, so that no digest of a secret is printed without a salt."""
         env_file = (script.HOST_PROGRAM / "applications/env_file.py").read_text(encoding="utf-8")
         return script.command("if-python.sh", script.text_of("applications.py"), env_file)
 

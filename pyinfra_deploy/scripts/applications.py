@@ -1,7 +1,7 @@
 """applications.py ENV_FILE: prints as JSON what the host's applications have; ENV_FILE is the source of env_file.py.
 
 Standard input has, by application, the SHA-256 of each variable in the secrets file that it is to get. The answer has
-neither a secret nor a digest of one. It reads only Docker and files, so that it works with every release.
+no secret, and only salted digests. It reads only Docker and files, so that it works with every release.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -21,6 +22,7 @@ ROOT = os.environ.get("CONSUL_DOCKER_HOST_ROOT", "")
 SHIPPED = Path(f"{ROOT}/usr/share/consul-docker-host/applications")
 STATE = Path(f"{ROOT}/var/lib/consul-docker-host-applications")
 SECRETS = Path(f"{ROOT}/etc/consul-docker-host/applications")
+PAST = Path(f"{ROOT}/var/lib/consul-docker-host-secrets")
 BUILT_IN = Path(f"{ROOT}/usr/lib/consul-docker-host/defaults.json")
 PROJECT = "com.docker.compose.project"
 DOCKER_SECONDS = 30.0
@@ -136,6 +138,25 @@ def compare_secrets(env_file: ModuleType, name: str, wanted: dict[str, str]) -> 
     }
 
 
+def past_secrets(env_file: ModuleType, name: str) -> dict[str, Any]:
+    """Return an application's file of former secrets, its salt, and the salted digest and time of each present one."""
+    text = read(PAST / f"{name}.json")
+    found = re.search(r'"salt": ?"([0-9a-f]{32})"', text)
+    salt = found[1] if found else os.urandom(16).hex()
+
+    def describe(content: bytes, path: Path) -> tuple[str, int]:
+        digest = hashlib.sha256(content).hexdigest()
+        return hashlib.sha256(f"{salt}{digest}".encode()).hexdigest(), int(path.stat().st_mtime)
+
+    own = SECRETS / f"{name}.env"
+    held = {
+        each.name: describe(each.value.encode(errors="surrogateescape"), own) for each in env_file.entries(read(own))
+    }
+    files = {line: Path(ROOT + line) for line in read(STATE / f"{name}.watched").splitlines()}
+    held.update({line: describe(path.read_bytes(), path) for line, path in files.items() if path.is_file()})
+    return {"text": text, "salt": salt, "held": held}
+
+
 def main(source: str) -> None:
     """Print the answer."""
     env_file = sys.modules["env_file"] = ModuleType("env_file")
@@ -143,6 +164,7 @@ def main(source: str) -> None:
     wanted = json.load(sys.stdin)
     index = json.loads(read(SHIPPED / "index.json") or "[]")
     storage = Storage({each["name"]: each["data"] for each in index})
+    with_secrets = (*SECRETS.glob("*.env"), *STATE.glob("*.watched"), *PAST.glob("*.json"))
     answer = {
         "started": sorted(path.stem for path in STATE.glob("*.started")),
         "data": {name: data for name in sorted(storage.projects()) if (data := storage.data_of(name))},
@@ -151,6 +173,7 @@ def main(source: str) -> None:
         "variables": {path.stem: read(path) for path in SHIPPED.glob("*.variables")},
         "index": index,
         "built_in": json.loads(read(BUILT_IN) or "{}"),
+        "_past": {name: past_secrets(env_file, name) for name in {path.stem for path in with_secrets}},
     }
     json.dump(answer, sys.stdout)
 

@@ -41,7 +41,7 @@ MADE = re.compile(
     r"/etc/default/consul-docker-host|/etc/apt/.*|/usr/share/keyrings/.*|/var/lib/node_exporter/.*"
     r"|/(run|var/lib|var/cache)/consul-docker-host(/.*)?|/etc/consul-docker-host/secrets"
     r"|/etc/consul-docker-host/(cluster.*|left-TIME|restored)|/var/backups/consul-docker-host.*"
-    r"|/var/lib/consul-docker-host-(applications/.*|releases|data-id)|/etc/consul-docker-host/applications/.*"
+    r"|/var/lib/consul-docker-host-(applications/.*|releases|secrets|data-id)|/etc/consul-docker-host/applications/.*"
     r"|/var/lib/prometheus/.*|/usr/share/consul-docker-host/policies/NAME\.hcl"
     r"|/etc/systemd/system/consul\.service\.d/51-consul-docker-host-sandbox\.conf"
 )

@@ -12,6 +12,7 @@ from tests.support.simulation.project import MISTYPED
 SETTINGS = "/etc/default/consul-docker-host"
 SECRETS = "/etc/consul-docker-host/applications/"
 RECORDS = "/var/lib/consul-docker-host-releases/"
+PAST_SECRETS = "/var/lib/consul-docker-host-secrets/"
 UPLOADS = "/var/cache/consul-docker-host/"
 # In ``disturbed``, this stands for the agent.
 CONSUL = "consul"
@@ -35,6 +36,7 @@ class Host:
     family: str = DEB
     is_up: bool = True
     files: dict[str, bytes] = field(default_factory=dict)
+    written_at: dict[str, int] = field(default_factory=dict)  # the times of the files for root alone
     unapplied: set[str] = field(default_factory=set)  # the files that were written since the last `apply`
     build: Build | None = None
     had: tuple[Build, ...] = ()  # all that were installed since the last removal

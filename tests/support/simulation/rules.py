@@ -129,7 +129,7 @@ def ok_means_as_the_inventory_says(run: Run, context: Context) -> Violations:
         yield from (f"{name} differs" for name in run.chosen if not _is_as_wanted(run.after[name], context.project))
 
 
-# Not yet a rule: add @rule, and its name to FAULTS_AFTER_OUTSIDE_EVENTS, once the deploy notices this.
+@rule
 def replaced_secret_returns_only_if_allowed(run: Run, context: Context) -> Violations:
     for name in run.after if run.does("deploy") else ():
         for value in new_values(run, name):

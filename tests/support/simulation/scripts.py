@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import PurePath
 
 from tests.support.simulation.agent import Agent
 from tests.support.simulation.builds import PACKAGE, RPM, sha256
 from tests.support.simulation.check import check_of
 from tests.support.simulation.cluster import Cluster
-from tests.support.simulation.host import RECORDS, SECRETS, Host
+from tests.support.simulation.host import PAST_SECRETS, RECORDS, SECRETS, Host
 from tests.support.simulation.world import World
 
 # An interruption before any other script leaves the hosts as one before the next of these does.
@@ -85,6 +87,7 @@ class Scripts:
     def private_write_sh(self, path, _owner):
         digest, _, content = self.stdin.partition(b"\n")
         self.host.write(path, _verified(content, digest.decode()))
+        self.host.written_at[path] = int(self.world.now)
 
     def private_state_sh(self):
         wanted = map(str.split, self.stdin.decode().splitlines())
@@ -301,7 +304,20 @@ class Scripts:
             "index": host.build.index if host.build else [],
             "built_in": host.build.built_in if host.build else {},
         }
+        if "_past" in self.text_of("applications.py"):
+            paths = (*host.files_in(SECRETS), *host.files_in(PAST_SECRETS))
+            answer["_past"] = {name: self._past_secrets(name) for name in {PurePath(path).stem for path in paths}}
         return json.dumps(answer)
+
+    def _past_secrets(self, name):
+        text = self.host.read(f"{PAST_SECRETS}{name}.json")
+        found = re.search(r'"salt": ?"([0-9a-f]{32})"', text)
+        salt = found[1] if found else sha256(f"{self.host.name} {name} {self.world.now}".encode())[:32]
+        path = f"{SECRETS}{name}.env"
+        digests = {key: sha256(value.encode()) for key, value in self.host.variables(path).items()}
+        time = self.host.written_at.get(path, 0)
+        held = {key: (sha256(f"{salt}{digest}".encode()), time) for key, digest in digests.items()}
+        return {"text": text, "salt": salt, "held": held}
 
     def _compare_secrets(self, name, wanted):
         values = self.host.variables(f"{SECRETS}{name}.env")

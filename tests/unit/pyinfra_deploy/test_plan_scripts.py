@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import socketserver
 import tempfile
 import threading
@@ -13,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.run import run
+from pyinfra_deploy._past_secrets import PATH, Past, past_in
 from pyinfra_deploy.plan_facts import FileDigests, MissingImages, StoredApplications
 from tests.unit.kit import fake_program, path_with
 
@@ -113,6 +115,28 @@ def test_secrets_are_compared_by_name_and_neither_a_value_nor_its_digest_is_prin
     )
     assert stored.secrets == {"db": {"changed": ["GONE", "NEW", "OTHER"], "filled": ["GONE", "OTHER", "SAME"]}}
     assert [text for text in ("made", sha256(b"made-up").hexdigest()[:12]) if text in root.printed] == []
+
+
+def test_the_present_secrets_are_told_with_the_salt_of_the_former_ones(root):
+    past = Past(salt="5" * 32)
+    root.write(PATH.format("db")[1:], past.model_dump_json())
+    os.utime(root.write(f"{SECRETS}/db.env", "KEY='made up'\n"), (0, 7))
+    os.utime(root.write("etc/db/tls.key", "key\n"), (0, 8))
+    root.write(f"{STATE}/db.watched", "/etc/db/tls.key\n/etc/db/missing\n/etc/db\n")
+    held = {
+        "KEY": [past.salted(sha256(b"made up").hexdigest()), 7],
+        "/etc/db/tls.key": [past.salted(sha256(b"key\n").hexdigest()), 8],
+    }
+    assert root.ask(StoredApplications, {})._past == {
+        "db": {"text": past.model_dump_json(), "salt": past.salt, "held": held}
+    }
+
+
+def test_a_damaged_file_of_former_secrets_gets_a_new_salt(root):
+    root.write(PATH.format("db")[1:]).write_bytes(b'\xff{"salt":""}')
+    first, second = (root.ask(StoredApplications, {})._past["db"] for _ in range(2))
+    assert first["salt"] != second["salt"]
+    assert past_in(first["text"], first["salt"]) == Past(salt=first["salt"])
 
 
 DOCKER = """case "$*" in

@@ -17,6 +17,7 @@ from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.fleet.clusters.lock import deployer
+from consul_docker_host.fleet.executing._secret_record import SecretRecord
 from consul_docker_host.fleet.executing.preparation import package_of_host, send
 from consul_docker_host.fleet.executing.rollout import Rollout
 from consul_docker_host.fleet.observing.new_package import new_package
@@ -54,6 +55,7 @@ class Recorder:
     time: str = field(init=False, default="")
     _begun: list[tuple[Attempt, Revision]] = field(init=False, default_factory=list)
     _records: NextRecord = field(init=False, repr=False, compare=False)
+    _secrets: SecretRecord = field(init=False, repr=False, compare=False)
 
     def is_due(self, rollout: Rollout) -> bool:
         """Return whether the hosts' record differs from what it would be after this deploy."""
@@ -77,6 +79,8 @@ class Recorder:
         self._give_ids(keepers)
         self.on_hosts(keepers, partial(self._note_begin, rollout))
         self._note_former(rollout)
+        self._secrets = SecretRecord(rollout)
+        self._secrets.begin()
 
     def _give_ids(self, hosts: Hosts) -> None:
         """Write the new IDs before any record names them: a holder without its ID looks like a replacement."""
@@ -149,6 +153,7 @@ class Recorder:
         hosts = {name: data for name, data in self._keepers(rollout).items() if name not in lost}
         self.on_hosts(hosts, partial(self._note_end, outcomes, has_stopped=has_stopped))
         self._note_former(rollout)
+        self._secrets.finish()
 
     def _note_end(self, outcomes: Mapping[str, Outcome], opened: Session, host: Host, *, has_stopped: bool) -> None:
         history = releases.read_history(host_data())

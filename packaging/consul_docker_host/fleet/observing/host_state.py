@@ -10,6 +10,7 @@ from typing import Any
 
 from pyinfra.context import host
 
+from consul_docker_host.fleet.observing._host_secrets import found_secrets, with_wanted
 from consul_docker_host.fleet.observing.new_package import APPLICATIONS, NewPackage, application_at, new_package
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning.hosts import Names, Observed, PackageChange
@@ -79,6 +80,7 @@ class HostState:
             _drift=drift_of(self.check, self.data["cdh_may_break"]),
             agent=known(Itself),
             sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
+            _secret_values=found_secrets(self.data, self.stored, self.check),
         )
 
     def _required(self) -> dict[str, Names] | None:
@@ -91,8 +93,9 @@ class HostState:
         files = self.changed_files()
         variables = {name: self.changed_variables(name) for name in self.stored.started}
         secrets = {name: self.stored.secrets.get(name, {}).get("changed") for name in self.stored.started}
+        found = self.as_found()
         return replace(
-            self.as_found(),
+            found,
             restarts=None if files is None else self.restarts(files),
             variables={name: names for name, names in variables.items() if names},
             secrets={name: tuple(map(one_line, names)) for name, names in secrets.items() if names},
@@ -104,6 +107,7 @@ class HostState:
             keeps_settings=self._keeps_host_settings(),
             keeps_consul=self.keeps_consul(files),
             upgrades_unmanaged_server=self._upgrades_unmanaged_server(),
+            _secret_values=with_wanted(found, self.data, self.secrets, self.differences),
         )
 
     def _needs(self) -> Needs:

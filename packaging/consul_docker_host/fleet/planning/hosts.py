@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import Any
 
 from consul_docker_host.fleet.outcome import Outcome, State
+from consul_docker_host.fleet.planning._secret_values import Secrets
 from consul_docker_host.fleet.planning.placement import Application, order_of
 from consul_docker_host.fleet.planning.quorum import View
 from consul_docker_host.fleet.planning.waves import datacenter_of
@@ -100,6 +101,7 @@ class Observed:
     agent: Mapping[str, Any] = field(default_factory=dict)  # the fact Itself
     is_unread: bool = False  # it has the package, but has not told what its applications have
     is_postponed: bool = False  # a server that is done, but for applications that start or stop in a later wave
+    _secret_values: Mapping[str, Secrets] = field(default_factory=dict)
 
     @property
     def is_known(self) -> bool:

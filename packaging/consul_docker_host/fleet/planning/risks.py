@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from enum import StrEnum
 from typing import TypeVar
 
+from consul_docker_host.fleet.planning._replaced_secrets import Memory
 from consul_docker_host.fleet.planning.holders import id_of, is_spread, recalled, without_data
 from consul_docker_host.fleet.planning.hosts import Fleet, Names, is_known
 from consul_docker_host.fleet.planning.instances import Instances
@@ -35,6 +37,7 @@ class Code(StrEnum):
     _STAYS_STOPPED = "stays-stopped"
     OTHER_PACKAGE = "other-package"
     PROGRAM_REMOVED = "program-removed"
+    OUTDATED_SECRET = "outdated-secret"  # noqa: S105 - a name
 
 
 # No script relies on these by intent, so they stop a deploy also without cdh_protect.
@@ -84,6 +87,7 @@ def risks_of(fleet: Fleet, waves: Sequence[Wave]) -> Iterator[Risk]:
         for name in sorted({name for host in hosts for name in fleet.starting(host) | fleet.stopping(host)}):
             yield from _wrong_data(fleet, datacenter, name) or filter(None, [only_copy_stops(fleet, hosts, name)])
     yield from emptied_secrets(fleet)
+    yield from _outdated_secrets(fleet)
     if not fleet.is_rollback:
         yield from downgrades(fleet)
     yield from removed_by_other_package(fleet)
@@ -184,6 +188,20 @@ def emptied_secrets(fleet: Fleet) -> Iterator[Risk]:
             hosts=hosts,
             text=f"{name} needs {', '.join(names)}, whose value on {listed(hosts)} would be replaced by an empty one",
             remedy="write the value into its file of cdh_application_secrets",
+        )
+
+
+def _outdated_secrets(fleet: Fleet) -> Iterator[Risk]:
+    """Yield a risk for each secret that would go back to a value that a serving one has replaced."""
+    for (application, name, replacement), hosts in grouped(Memory(fleet).returning()):
+        who = replacement.who or f"an earlier cdh or an edit on {replacement.host}"
+        time = f"{datetime.fromtimestamp(replacement.time, UTC):%Y-%m-%d %H:%M:%S} UTC"
+        yield Risk(
+            code=Code.OUTDATED_SECRET,
+            subject=application,
+            hosts=hosts,
+            text=f"{name} of {application} would go back on {listed(hosts)} to a value that {who} replaced at {time}",
+            remedy="get the current value from your team, and write it into your local file",
         )
 
 
