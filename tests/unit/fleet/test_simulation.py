@@ -22,6 +22,7 @@ FAULTS_OF_OLD_ROLLBACK = (
     "rollback_refuses_what_cannot_start",
 )
 FAULTS_AFTER_OUTSIDE_EVENTS = (
+    "replaced_secret_returns_only_if_allowed",
     "rollback_chooses_version_that_has_served",
     "rollback_chooses_what_hosts_can_install",
     "rollback_does_not_advise_what_has_failed",
