@@ -26,6 +26,8 @@ LOOK_SECONDS = 5.0
 # Programs that have run for so long have shown more than a second look would.
 STEADY_SECONDS = 5.0
 WORKING = "application-working"
+# No wait gives a host the secrets of a rotation. But a server that has just started may not know its token yet.
+_MISSED_ROTATION, _MISSED_SECONDS = "missed-rotation", 15.0
 # Releases up to 0.5 have no codes, and begin that line with these words.
 AT_WORK = re.compile(r"([a-z0-9_-]+: )(its unit .*)", re.DOTALL)
 UNITS = (
@@ -153,6 +155,7 @@ def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
     end = begin + int(timeout)
     latest = end + int(pull)
     former, failed = "", set()
+    had_secrets = begin
     announced = reasons = ""
     while True:
         before = running_programs()
@@ -165,6 +168,10 @@ def main(timeout: str, may: str, must: str, pull: str = "0") -> int:
             # A unit repeats a failed start without end, so a further attempt only stops the clock.
             end = min(end + now - last if working <= failed else now + int(timeout), latest)
         last = now
+        if all(each.code != _MISSED_ROTATION for each in bad):
+            had_secrets = now
+        elif now - had_secrets >= _MISSED_SECONDS:
+            end = now
         is_well = not bad and not is_restarting and not has_restart() and running_programs() == before
         if is_well and (before == former or is_steady(before, now)):
             sys.stdout.buffer.write(check.encode())

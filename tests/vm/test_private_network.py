@@ -64,7 +64,7 @@ def resolves(guest, name, address):
 def test_consul_waits_for_the_link_and_takes_no_other_address(guests):
     for guest, place in zip(guests, ("on wg0", "in 10.99.0.0/16"), strict=True):
         guest.wait_until("journalctl -u consul | grep 'Consul is not started: this host has no IPv4'", 120)
-        assert [each["text"] for each in found(guest, "consul")] == [
+        assert [each["text"].partition(" (HOST_")[0] for each in found(guest, "consul")] == [
             f"waits: this host has no IPv4 address {place} yet"
         ]
         assert guest.output("ss -Hltun 'sport = :8301'") == ""

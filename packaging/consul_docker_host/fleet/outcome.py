@@ -118,12 +118,12 @@ class HostWarning:
 
 
 def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
-    """Return the warnings of a host's check about applications, their data, services, disks and postponed steps."""
-    postponed = (host_code._postponed.POSTPONED, host_code._postponed.DUE)
+    """Return the warnings of a host's check about applications, data, services, disks, settings and postponed steps."""
+    codes = (host_code._postponed.POSTPONED, host_code._postponed.DUE, host_code.codes._UNFIT_SETTING)
     return tuple(
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())
-        if ((item["name"] in WARNING_ITEMS or item.get("code") in postponed) and item["state"] == "warn")
+        if ((item["name"] in WARNING_ITEMS or item.get("code") in codes) and item["state"] == "warn")
         or item.get("code") in _drift.stopped_codes()
     )
 

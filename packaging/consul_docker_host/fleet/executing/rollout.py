@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import reduce
 from typing import Any
 
+from consul_docker_host.fleet.clusters import _missed_rotation
 from consul_docker_host.fleet.clusters.cluster import NoTokenError, invited
 from consul_docker_host.fleet.executing.preparation import prepare_hosts
 from consul_docker_host.fleet.executing.set_up import find_extra_packages, install_programs
@@ -146,7 +147,8 @@ class Rollout:
         hosts = {name: self.hosts[name] for name in names}
         outcomes = run_steps(hosts, observer.steps, dry=True, tell=silent, checks=self.checks)
         self.tell("", "")
-        return {outcome.host: observer.observed(outcome) for outcome in outcomes}
+        marked = outcomes if self.is_removal else _missed_rotation.mark_hosts(outcomes, self.checks, self.all_hosts)
+        return {outcome.host: observer.observed(outcome) for outcome in marked}
 
     def read_state(self) -> Observed:
         """Return the state of the host whose steps have just been compared."""
@@ -294,7 +296,7 @@ class Rollout:
         if self.dry or self.is_removal:
             return list(outcomes)
         ready = [name for name, outcome in self.done.items() if outcome.is_good]
-        return confirmed(outcomes, self.hosts, ready, self.tell)
+        return confirmed(_missed_rotation.add_commands(outcomes, self.all_hosts), self.hosts, ready, self.tell)
 
     def _known_by_plan(self, name: str) -> dict[str, Any]:
         """Return the data by which a host's steps learn what the plan has decided."""

@@ -12,6 +12,7 @@ from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.core.report import say, table
+from consul_docker_host.fleet.clusters import _missed_rotation
 from consul_docker_host.fleet.observing.comparable import EVERYTHING, comparable
 from consul_docker_host.fleet.observing.members import inventory_warnings
 from consul_docker_host.fleet.observing.observation import with_other_hosts
@@ -25,7 +26,7 @@ from consul_docker_host.fleet.planning.fleet_warnings import (
 from consul_docker_host.fleet.planning.hosts import Fleet, Observed, target_of
 from consul_docker_host.fleet.planning.placement import names_on
 from consul_docker_host.fleet.planning.risks import grouped, listed
-from consul_docker_host.fleet.reports import running
+from consul_docker_host.fleet.reports import _inventory_keys, running
 from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.session import Session, ask, run_steps, silent
 from pyinfra_deploy import _drift, host_code, operations
@@ -67,6 +68,8 @@ def report_status(hosts: Hosts, *, as_json: bool, everyone: Hosts | None = None)
         *running.differing_image_lines(rows),
         *kept_files(list(compared.values())),
         *(line for row in rows for line in reason_lines(row)),
+        *_missed_rotation.status_lines(rows, {**(everyone or {}), **hosts}),
+        *_inventory_keys.lines_of_status(rows, hosts),
         *root_shell_lines(advised),
         *warning_lines(warnings),
         *closing,

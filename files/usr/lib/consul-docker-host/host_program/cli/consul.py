@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from host_program import restarts, state
-from host_program.consul import advertise, credentials, private_network, running, secret_files
+from host_program.consul import advertise, credentials, running, secret_files
 from host_program.consul.config import effective
 from host_program.consul.rendering import autojoin, reserved_ports, storage
 from host_program.consul.rendering.render import plan
@@ -70,7 +70,7 @@ def render(host: Host, arguments: list[str]) -> int:
 def _refusal(host: Host, config: effective.Effective) -> str:
     """Return why Consul must not start, with the remedy; systemd tries again every 2 s."""
     if advertise.is_awaited(host, config.config.text("bind_addr")):
-        return "; ".join(private_network.absence(host))
+        return "; ".join(advertise._describe_absence(host))
     copied = identity.settle(host, config)
     return copied and f"{copied}; {identity.remedy()}"
 

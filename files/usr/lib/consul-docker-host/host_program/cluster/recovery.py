@@ -15,6 +15,7 @@ from host_program.cluster import activate, local, manage, peers, preconditions, 
 from host_program.consul import quorum
 from host_program.consul.client import Client
 from host_program.consul.config import effective
+from host_program.consul.outage import _other_servers
 from host_program.settings import Host
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten
@@ -34,7 +35,8 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
         raise Failure(f"{directory}/raft does not exist, and nothing is changed; use {PROGRAM} restore")
     confirm(
         f"This server becomes the only one. The others ({', '.join(lost) or 'none'}) must be lost for good, and"
-        " writes that only they have received are lost with them."
+        " writes that only they have received are lost with them. If only the network to them is down, they may still"
+        f" have a leader: find that out first, with {PROGRAM} check on each of them."
     )
     # After its restart the agent no longer knows them, and the clients would try to reach them for days.
     for member in agent.items("agent/members"):
@@ -68,6 +70,11 @@ def _lost_servers(agent: Client, own: str) -> list[str]:
     known = [str(each) for each in agent.items("status/peers")]
     if not known:
         raise Failure(f"this server has never been in a cluster, so there is nothing to recover; see {PROGRAM} check")
+    if leading := _other_servers.find_leading(agent.host, effective.read(agent.host)):
+        raise Failure(
+            f"the server {leading[0]} has a leader, so there is nothing to recover; {PROGRAM} check reports why this"
+            " server has none"
+        )
     others = sorted(set(known) - {own})
     # Its log may differ from this one's.
     if running := [each for each in others if quorum.is_listening(each)]:

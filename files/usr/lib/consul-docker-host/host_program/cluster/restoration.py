@@ -55,8 +55,9 @@ def restore(host: Host, backup: Backup, confirm: Callable[[str], None]) -> None:
         snapshot.describe(snapshot.own_api(host))
         if not snapshot.has_leader(host):
             raise Failure(
-                f"the cluster has no leader, and {UNCHANGED}; first run {PROGRAM} recover, or to start again from the"
-                f" backup alone: {PROGRAM} leave"
+                f"this server knows no leader, and {UNCHANGED}; restore on a server that has one, as {PROGRAM} check"
+                f" shows there; if none has, first run {PROGRAM} recover, or to start again from the backup alone:"
+                f" {PROGRAM} leave"
             )
         if host.member and rotation_record.read(host):
             raise Failure(f"a rotation is under way, and {UNCHANGED}; first run: {PROGRAM} rotate --finish")

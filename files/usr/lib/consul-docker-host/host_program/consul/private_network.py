@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 from host_program.settings import SET, Host
 from host_program.settings.values import NOT_A_NETWORK
+from host_program.system.output import shorten
 
 # Interfaces of container engines and virtual machines: no other host reaches their addresses.
 INNER = re.compile(r"(?:docker|br-[0-9a-f]{12}|veth|podman|cni|flannel|cali|virbr|lxc|lxd|incus|nomad|dummy|lo$)")
@@ -43,6 +44,16 @@ def absence(host: Host) -> tuple[str, str]:
     place = " ".join((*([f"on {interface}"] if interface else []), *([f"in {network}"] if network else [])))
     other = "HOST_INTERFACE=NAME" if interface else "HOST_IP=NETWORK"
     return f"this host has no IPv4 address {place} yet", f"bring that interface up; or: {SET} {other}"
+
+
+def _describe(host: Host, addresses: Iterable[tuple[str, str]]) -> str:
+    """Return those of the addresses at which other hosts may reach this one, with their interfaces."""
+    shown = [
+        f"{address} on {name}"
+        for name, address in addresses
+        if not INNER.match(name) and address != host.built_in.address and not address.startswith("fe80:")
+    ]
+    return shorten(", ".join(shown)) or "none"
 
 
 def is_mistaken(host: Host) -> bool:

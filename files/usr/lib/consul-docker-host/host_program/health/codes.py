@@ -12,3 +12,7 @@ _APPLICATION_EDITED = "application-edited"
 _APPLICATION_FILES_LOST = "application-files-lost"
 _APPLICATION_WRITABLE = "application-writable-file"
 PROXY_GETS_NAMES = "proxy-gets-names"
+_MISSED_ROTATION = "missed-rotation"
+_UNFIT_SETTING = "unfit-setting"
+# The lines of a failed wait have no codes, so there the deploy looks for these words.
+_MISSED_ROTATION_TEXT = "this host has missed a rotation of the cluster's secrets"

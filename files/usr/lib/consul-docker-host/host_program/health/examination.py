@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from host_program.health import _logged
+from host_program.health import _logged, _missed_rotation
 from host_program.health.checks import Line, walk
 from host_program.health.finding import BROKEN, OK, is_timeout, timed_out
 from host_program.health.probes import Facts, gather
@@ -40,6 +40,6 @@ def _probe(host: Host) -> tuple[Facts, tuple[Line, ...]]:
         Line(item, timed_out(f"cannot be checked: {late[item]}")._replace(state=finding.state))
         if item in late and finding.state != OK
         else Line(item, finding)
-        for item, finding in walk(facts)
+        for item, finding in _missed_rotation.explain(facts, walk(facts))
     )
     return facts, tuple(dict.fromkeys(lines))

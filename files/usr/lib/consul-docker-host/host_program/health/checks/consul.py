@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from host_program.consul import access, advertise, private_api, private_network, releases, version
+from host_program.consul import _own_address, access, advertise, private_api, releases, version
 from host_program.consul.admin import blocked_units, subcommands
 from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
@@ -38,7 +38,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     name = facts.host.built_in.consul_unit
     # After each try to start without its address, the unit is stopping for a moment.
     if _is_address_missing(facts):
-        reason, remedy = private_network.absence(facts.host)
+        reason, remedy = advertise._describe_absence(facts.host)
         yield broken(
             f"reaches no other host: {reason}" if facts.consul.agent.advertised else f"waits: {reason}", remedy
         )
@@ -60,6 +60,10 @@ def check(facts: Facts) -> Iterator[Finding]:
 def _is_address_missing(facts: Facts) -> bool:
     is_cut_off = bool(facts.consul.lost_address) or not facts.consul.agent.advertised
     return is_cut_off and advertise.is_awaited(facts.host, facts.consul.effective.config.text("bind_addr"))
+
+
+def _find_address_fault(facts: Facts) -> tuple[str, str] | None:
+    return _own_address.find_fault(facts.host, facts.consul.effective.config.text("bind_addr"))
 
 
 def _blocked_commands(facts: Facts) -> Iterator[Finding]:
@@ -118,8 +122,10 @@ def _running(facts: Facts) -> Finding:
         return _foreign(facts, facts.consul.foreign[0])
     if not facts.consul.has_command:
         return warn("is running, but would fail to restart: there is no consul command", INSTALL)
-    if reason := facts.consul.invalid:
-        return warn(f"is running, but would fail to restart: {reason}", SET_ADDRESS if _lacks_address(reason) else FIX)
+    invalid = facts.consul.invalid
+    reason, remedy = _find_address_fault(facts) or (invalid, SET_ADDRESS if _lacks_address(invalid) else FIX)
+    if reason:
+        return warn(f"is running, but would fail to restart: {reason}", remedy)
     if facts.consul.waiting:
         return _waits_for_restart(facts.consul.waiting)
     running = facts.consul.agent.version
@@ -222,9 +228,15 @@ def _silent(facts: Facts) -> Finding:
             f"{name} does not start without {consul.wanted_file}",
             f"echo 'data_dir = \"/opt/consul\"' >{consul.wanted_file} && systemctl start {name}",
         )
-    if consul.invalid:
-        return _invalid(consul.invalid)
-    return _waiting(facts) or _away(facts) or _unsigned(facts) or _program(facts)
+    return _unstartable(facts) or _waiting(facts) or _away(facts) or _unsigned(facts) or _program(facts)
+
+
+def _unstartable(facts: Facts) -> Finding | None:
+    """Return the setting or the file with which Consul cannot start."""
+    if fault := _find_address_fault(facts):
+        reason, remedy = fault
+        return broken(f"cannot start: {reason}", remedy)
+    return _invalid(facts.consul.invalid) if facts.consul.invalid else None
 
 
 def _unsigned(facts: Facts) -> Finding | None:
@@ -308,7 +320,8 @@ def _waiting(facts: Facts) -> Finding | None:
     if not facts.docker.is_answering:
         return broken("waits for Docker", 'fix "docker" first')
     if facts.consul.has_image is False:
-        return broken(f"its image is not on this host: {image}", f"docker pull {image} && systemctl restart {name}")
+        text = f"its image is not on this host: {image}, which CONSUL_IMAGE= names"
+        return broken(text, f"docker pull {image} && systemctl restart {name}")
     return None
 
 

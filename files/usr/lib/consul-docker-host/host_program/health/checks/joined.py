@@ -10,7 +10,7 @@ from host_program.consul.stored import data
 from host_program.health.checks import consul, reasons
 from host_program.health.checks.servers import counted
 from host_program.health.finding import STARTING, Finding, broken, ok, starting, warn
-from host_program.health.probes import Facts, join
+from host_program.health.probes import Facts, _isolation_of, join
 from host_program.health.probes.consul import is_server
 from host_program.health.probes.join import JoinError
 from host_program.settings import SET, UNSET, Host
@@ -22,7 +22,11 @@ FORMING_SECONDS = 300
 CLIENT_SECONDS = 60
 NOT_JOINED = "not joined with the configured join token"
 TAKE = reasons.TAKE
-RECOVER = "start the servers that are down; if they are gone for good, on a remaining one: consul-docker-host recover"
+# A host that is cut off sees the same as one whose servers are down.
+RECOVER = (
+    "first run consul-docker-host check on the other servers: if one has a leader, repair this host's network to it;"
+    " else start the servers that are down; if they are gone for good, on a remaining one: consul-docker-host recover"
+)
 # A server that answers now shows that these causes are over.
 PASSING = {join.DOWN, join.ADDRESS, join.NAME, join.ANSWERS}
 
@@ -84,7 +88,9 @@ def _unfinished(facts: Facts) -> Finding | None:
 def _without_quorum(facts: Facts, seconds: float = FORMING_SECONDS) -> Finding | None:
     """Return the finding that too few servers of an existing cluster run; one that is forming has no Raft peers."""
     servers = facts.servers
-    if servers.alive < servers.quorum and servers.peers:
+    if leading := _isolation_of(facts).leading:
+        finding = _cut_off(facts, leading[0])
+    elif servers.alive < servers.quorum and servers.peers:
         finding = broken(f"no quorum: a leader needs {servers.quorum} servers; {counted(servers)}", RECOVER)
     elif servers.peers > 1 and not servers.is_visible:
         finding = broken(f"no quorum: the {servers.peers} servers have no leader", RECOVER)
@@ -93,6 +99,17 @@ def _without_quorum(facts: Facts, seconds: float = FORMING_SECONDS) -> Finding |
     # After a power cut the servers start one after the other.
     is_early = not servers.failed and facts.consul_unit.is_younger_than(seconds)
     return finding._replace(state=STARTING) if is_early else finding
+
+
+def _cut_off(facts: Facts, leading: str) -> Finding:
+    """Return the finding that the cluster works without this host."""
+    config, unit = facts.consul.effective.config, facts.host.built_in.consul_unit
+    rpc, gossip = config.number("ports.server", 8300), config.number("ports.serf_lan", 8301)
+    return broken(
+        f"this host has no leader, although {leading} answers and has one",
+        f"open TCP port {rpc}, and TCP and UDP port {gossip}, in both directions between this host and the servers;"
+        f" if they are open: systemctl restart {unit}",
+    )
 
 
 def _server(facts: Facts) -> Finding:

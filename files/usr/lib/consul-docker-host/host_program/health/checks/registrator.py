@@ -165,7 +165,8 @@ def _missing(facts: Facts) -> Finding:
     if unit.is_masked or unit.is_stopped or facts.docker.has_registrator_image:
         return _stopped(facts)
     return broken(
-        f"its image is not on this host: {image}", f"docker pull {image} && systemctl restart {systemd.REGISTRATOR}"
+        f"its image is not on this host: {image}, which REGISTRATOR_IMAGE= names",
+        f"docker pull {image} && systemctl restart {systemd.REGISTRATOR}",
     )
 
 

@@ -6,7 +6,8 @@ import os
 from collections.abc import Iterator
 
 from host_program.consul.config.effective import KEYS, assignment
-from host_program.health.finding import Finding, broken, ok, warn
+from host_program.health import _unfit_settings, codes
+from host_program.health.finding import Finding, broken, coded, ok, warn
 from host_program.health.probes import Facts
 from host_program.settings import APPLY, FILE, SET, UNSET, Problem
 from host_program.system.output import shorten
@@ -21,9 +22,12 @@ def check(facts: Facts) -> Iterator[Finding]:
     if not facts.settings_file.is_readable:
         yield warn(f"only root can read {FILE}", "sudo consul-docker-host check")
         return
+    unfit = [coded(warn(*each), codes._UNFIT_SETTING) for each in _unfit_settings.find(facts.host)]
+    yield from unfit
     if not facts.settings_file.problems:
         without_effect = _without_effect(facts) or _without_role(facts)
-        yield from [without_effect] if without_effect else list(_outranked(facts)) or [ok(f"{FILE} is valid")]
+        warnings = [without_effect] if without_effect else list(_outranked(facts))
+        yield from warnings if warnings or unfit else [ok(f"{FILE} is valid")]
     unprotected = {problem: key for key, problem in facts.settings_file.unprotected}
     for problem in facts.settings_file.problems:
         key = unprotected.get(problem)

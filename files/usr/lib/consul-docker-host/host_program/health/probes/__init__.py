@@ -12,6 +12,7 @@ from host_program.consul.rendering import upstream_fallback
 from host_program.consul.stored import data
 from host_program.firewall.trace.result import Firewall
 from host_program.health.probes import (
+    _isolation,
     _services,
     applications,
     backup,
@@ -125,14 +126,21 @@ class Facts(NamedTuple):
 
 
 class _AllFacts(Facts):
-    """The facts with those about the host's services. It remains a tuple with the fields of Facts."""
+    """The facts with those about the host's services and its isolation. It remains a tuple with the fields of Facts."""
 
     services: _services.Services
+    isolation: _isolation.Isolation
 
-    def _with_services(self, services: _services.Services) -> Facts:
-        """Return these facts with those about the services."""
+    def _with_more(self, services: _services.Services, isolation: _isolation.Isolation) -> Facts:
+        """Return these facts with those that are no fields of the tuple."""
         self.services = services
+        self.isolation = isolation
         return self
+
+
+def _isolation_of(facts: Facts) -> _isolation.Isolation:
+    """Return what is known of the cluster apart from this host's own view."""
+    return getattr(facts, "isolation", _isolation.Isolation())
 
 
 def gather(host: Host) -> Facts:
@@ -174,6 +182,7 @@ def gather(host: Host) -> Facts:
         lambda: consul.look(host, agent=agent, replies=replies, unit=unit, is_root=is_root, effective_config=config)
     )
     outage_future = Future(lambda: _probe_outage(host, consul_future.get(), servers_future.get()))
+    isolation_future = Future(lambda: _isolation.look(host, consul_future.get(), servers_future.get(), unit))
     port = consul.dns_port(host, dns)
     cache_future = Future(lambda: cache.look(host, agent, unit, port) if has_cache and reply else Cache())
     # A name that nobody answers is not looked up elsewhere.
@@ -183,8 +192,7 @@ def gather(host: Host) -> Facts:
     resolver_future = Future(lambda: names.look_at_resolver(host, name, *replies, dnsmasq.reply))
 
     holders, listening = holders_future.get()
-    has_usual_port = consul.has_usual_port(host, http)
-    if not has_usual_port:
+    if not (has_usual_port := consul.has_usual_port(host, http)):
         holders.pop(host.built_in.http_port, None)
     has_dns = _has_dns(dnsmasq, holders)
     engine = docker_future.get()
@@ -225,7 +233,7 @@ def gather(host: Host) -> Facts:
         cache=cache_future.get(),
         left_data=applications.look_at_left_data(host, is_root=is_root),
         full_disks=disk.look(host, engine.engine, data.directory(host, config)),
-    )._with_services(services_future.get())
+    )._with_more(services_future.get(), isolation_future.get())
 
 
 def _probe_outage(host: Host, found: Consul, known: Servers) -> Outage | None:

@@ -1,0 +1,31 @@
+"""Name a rotation that this host has missed, in place of the remedies for its symptoms."""
+
+from __future__ import annotations
+
+from host_program.health import codes
+from host_program.health.checks import Line, reasons
+from host_program.health.finding import OK, broken, coded
+from host_program.health.probes import Facts, _isolation_of
+
+# These items cannot work without the cluster's gossip key and tokens.
+DEPENDENT = {"api", "joined", "servers", "backup", "dns", "dnsmasq", "registrator", "services", "container"}
+
+
+def explain(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line, ...]:
+    """Return the lines; after a missed rotation the item "consul" names it, and dependent items refer to that."""
+    isolation = _isolation_of(facts)
+    if isolation.is_token_retired:
+        sign = "the servers refuse its token"
+    elif isolation.other_key:
+        sign = f"{isolation.other_key} has a leader, and another gossip key"
+    else:
+        return lines
+    finding = broken(f"{codes._MISSED_ROTATION_TEXT}, or was expelled: {sign}", reasons.new_token(facts.host))
+    cause = Line("consul", coded(finding, codes._MISSED_ROTATION))
+    return tuple(dict.fromkeys(cause if line.item == "consul" else _refer_to_cause(line) for line in lines))
+
+
+def _refer_to_cause(line: Line) -> Line:
+    if line.item not in DEPENDENT or line.finding.state == OK:
+        return line
+    return Line(line.item, line.finding._replace(remedy='fix "consul" first'))
