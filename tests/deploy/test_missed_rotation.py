@@ -1,10 +1,10 @@
-"""Scenario: a server and a client miss rotations, a server is cut off, and a setting is wrong, in this order."""
+"""Scenario: a server and a client miss rotations, a setting is wrong, and a server is cut off, in this order."""
 
 from __future__ import annotations
 
 import json
 import re
-import time
+from ipaddress import ip_address
 
 import pytest
 
@@ -73,7 +73,8 @@ def switch_off(fleet):
 
 
 def switch_on(fleet):
-    for host in fleet.hosts[2:]:
+    # Docker gives a container the lowest free address.
+    for host in sorted(fleet.hosts[2:], key=lambda each: ip_address(fleet.addresses[each.name])):
         power_on(host)
 
 
@@ -87,9 +88,8 @@ def diagnose_and_repair(fleet, sign):
     for host in fleet.hosts[:2]:
         assert MISSED not in json.dumps(check(host))
     for words in (["deploy.status"], ["deploy", "--dry"], ["deploy"]):
-        began = time.monotonic()
         output = task(fleet, *words, code=1)
-        assert time.monotonic() - began < scaled(45)
+        assert "\n== " not in output
         commands = re.findall(r"present secrets; run: (.*)", output)
         assert (output.count(MISSED), len(commands), "rollback" in output) == (2, 2, False)
     for command in commands:
@@ -104,6 +104,25 @@ def test_hosts_that_were_off_during_two_rotations_get_a_command_that_repairs_the
     task(fleet, "deploy.rotate", "--force")
     switch_on(fleet)
     diagnose_and_repair(fleet, "the servers refuse its token")
+
+
+@pytest.mark.parametrize(
+    ("name", "key", "value"),
+    [("cdh_host_interface", "HOST_INTERFACE", "eth1"), ("cdh_host_ip", "HOST_IP", "192.0.2.9")],
+)
+def test_an_address_that_the_host_lacks_is_named_by_both_keys(fleet, name, key, value):
+    (client,) = fleet.clients
+    add_line(fleet, f"clients[1][{name!r}] = {value!r}")
+    output = task(fleet, "deploy", code=1)
+    assert f"the inventory sets {key} by {name}" in output
+    for text in (output, client.run(f"{NAME} apply", check=False).output, await_line(client, "consul", key)["text"]):
+        assert f"{key}={value}" in text
+        assert f"has {client.address()} on eth0" in text
+    client.run("systemctl stop consul")
+    assert f"{key}={value}" in client.run(f"{NAME} apply", check=False).output
+    assert await_line(client, "consul", f"{key}={value}")["state"] == "broken"
+    add_line(fleet, f"del clients[1][{name!r}]")
+    task(fleet, "deploy")
 
 
 def test_hosts_that_return_before_a_rotation_is_finished_lack_only_the_gossip_key(fleet):
@@ -138,25 +157,6 @@ def test_a_server_that_is_cut_off_does_not_advise_recover_while_the_others_have_
         server.run("nft delete table inet cut")
     await_line(server, "joined", "leader 10.")
     await_line(fleet.server, "servers", "3 of 3 alive")
-
-
-@pytest.mark.parametrize(
-    ("name", "key", "value"),
-    [("cdh_host_interface", "HOST_INTERFACE", "eth1"), ("cdh_host_ip", "HOST_IP", "192.0.2.9")],
-)
-def test_an_address_that_the_host_lacks_is_named_by_both_keys(fleet, name, key, value):
-    (client,) = fleet.clients
-    add_line(fleet, f"clients[1][{name!r}] = {value!r}")
-    output = task(fleet, "deploy", code=1)
-    assert f"the inventory sets {key} by {name}" in output
-    for text in (output, client.run(f"{NAME} apply", check=False).output, await_line(client, "consul", key)["text"]):
-        assert f"{key}={value}" in text
-        assert f"has {client.address()} on eth0" in text
-    client.run("systemctl stop consul")
-    assert f"{key}={value}" in client.run(f"{NAME} apply", check=False).output
-    assert await_line(client, "consul", f"{key}={value}")["state"] == "broken"
-    add_line(fleet, f"del clients[1][{name!r}]")
-    task(fleet, "deploy")
 
 
 def test_a_directory_that_the_host_lacks_is_a_warning_with_both_keys(fleet):

@@ -8,7 +8,9 @@ from host_program.health.finding import OK, broken, coded
 from host_program.health.probes import Facts, _isolation_of
 
 # These items cannot work without the cluster's gossip key and tokens.
-DEPENDENT = {"api", "joined", "servers", "backup", "dns", "dnsmasq", "registrator", "services", "container"}
+DEPENDENT = {"api", "backup", "dns", "dnsmasq", "registrator", "services", "container"}
+# These would describe the cluster as this host sees it, with servers that are down although they work.
+MISLEADING = {"joined", "servers"}
 
 
 def explain(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line, ...]:
@@ -22,7 +24,8 @@ def explain(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line, ...]:
         return lines
     finding = broken(f"{codes._MISSED_ROTATION_TEXT}, or was expelled: {sign}", reasons.new_token(facts.host))
     cause = Line("consul", coded(finding, codes._MISSED_ROTATION))
-    return tuple(dict.fromkeys(cause if line.item == "consul" else _refer_to_cause(line) for line in lines))
+    kept = (line for line in lines if line.item not in MISLEADING)
+    return tuple(dict.fromkeys(cause if line.item == "consul" else _refer_to_cause(line) for line in kept))
 
 
 def _refer_to_cause(line: Line) -> Line:
