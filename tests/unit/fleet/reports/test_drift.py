@@ -7,11 +7,12 @@ import json
 import pytest
 
 from tests.unit.fleet.kit import with_drive
-from tests.unit.fleet.reports.test_closing import DEPLOY, GO_BACK, OLDER
+from tests.unit.fleet.reports.test_closing import BROKEN, DEPLOY, OLDER
 from tests.unit.fleet.ssh.test_session import as_it_should_be, fake
 
 pytestmark = pytest.mark.slow
 
+WITH_FORMER = f"drive.Recorder._can_return = lambda *_: True\n{DEPLOY}"
 MISSED = "this host has missed a rotation of the cluster's secrets, or was expelled: the servers refuse its token"
 LINE = {"name": "consul", "state": "broken", "text": MISSED, "remedy": "", "code": "missed-rotation", "application": ""}
 
@@ -21,7 +22,7 @@ def deploy(tmp_path, answers, options=None, **data):
         "@fake/a": fake(tmp_path, as_it_should_be() | OLDER),
         "@fake/b": fake(tmp_path, as_it_should_be() | OLDER | answers, **data),
     }
-    return with_drive(DEPLOY, json.dumps([hosts, options or {}, False])).splitlines()
+    return with_drive(WITH_FORMER, json.dumps([hosts, options or {}, False])).splitlines()
 
 
 @pytest.mark.parametrize(
@@ -38,7 +39,11 @@ def test_a_missed_rotation_has_its_command_and_no_rollback(tmp_path, answers, op
     (place,) = (number for number, line in enumerate(lines) if line.startswith("@fake/b: unhealthy at"))
     assert "@fake/b has missed a rotation" in lines[place]
     assert lines[place + 1].endswith("consul-docker-host token | ssh @fake/b consul-docker-host join -")
-    assert (GO_BACK in lines, lines[-1]) == (False, "1")
+    assert ("deploy.rollback" in lines[-2], lines[-1]) == (False, "1")
+
+
+def test_another_fault_still_has_its_rollback(tmp_path):
+    assert "deploy.rollback" in deploy(tmp_path, BROKEN)[-2]
 
 
 @pytest.mark.parametrize(("data", "count"), [({"cdh_host_interface": "eth1"}, 1), ({}, 0)])
