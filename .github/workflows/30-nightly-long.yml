@@ -87,8 +87,11 @@ jobs:
           day=$(($(date +%s) / 86400))
           # A job of a release keeps its shard, also when it is repeated on another day.
           [ -z "$ALL" ] || day=0
+          # A new seed of the simulation may find an old fault, which must not stop a release by chance.
+          [ -n "$ALL" ] || export CONSUL_DOCKER_HOST_TEST_SEED=new
           shard=$(((2 * day + TURN) % 12 + 1))
-          sudo --preserve-env=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL ./inv test --strict --long --shard "$shard/12"
+          kept=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL,CONSUL_DOCKER_HOST_TEST_SEED
+          sudo --preserve-env="$kept" ./inv test --strict --long --shard "$shard/12"
         env:
           ALL: ${{ inputs.all && 'yes' || '' }}
           TURN: ${{ matrix.turn }}

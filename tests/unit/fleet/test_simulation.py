@@ -15,6 +15,7 @@ from tests.support.simulation.scripts import Scripts
 from tests.support.simulation.search import Search
 
 SEED = "CONSUL_DOCKER_HOST_TEST_SEED"
+KNOWN_SEEDS = ("31337", "90417")
 FAULTS_OF_OLD_ROLLBACK = (
     "rollback_selects_only_shipped_applications",
     "rollback_avoids_failed_release",
@@ -43,8 +44,9 @@ def test_short_simulation_breaks_no_rule(tmp_path):
 @pytest.mark.long
 @pytest.mark.needs("history")
 @pytest.mark.timeout(1800)
-def test_long_simulation_breaks_no_rule(tmp_path, capsys):
-    seed = int(os.environ.get(SEED) or secrets.randbelow(1_000_000))
+@pytest.mark.parametrize("chosen", os.environ.get(SEED, "").split() or KNOWN_SEEDS)
+def test_long_simulation_breaks_no_rule(tmp_path, capsys, chosen):
+    seed = secrets.randbelow(1_000_000) if chosen == "new" else int(chosen)
     with capsys.disabled():
         # A worker of xdist has no standard output.
         print(f"{SEED}={seed}", file=sys.stderr)

@@ -3,12 +3,15 @@
 import re
 
 import pytest
+import yaml
 
+from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, write_text
 from consul_docker_host.maintainers.runner.goals import LONG_SHARDS, complaint
 from consul_docker_host.maintainers.runner.suites import EVERYTHING
 from consul_docker_host.maintainers.runner.times import times_file, times_text
 
+SEED = "CONSUL_DOCKER_HOST_TEST_SEED"
 WORKFLOW = """
 on: [{event}]
 jobs:
@@ -80,3 +83,11 @@ def test_a_pull_request_starts_at_most_20_jobs(tmp_path, event, shards, is_refus
 def test_the_nights_rotate_through_all_long_shards():
     text = (ROOT / ".github/workflows/30-nightly-long.yml").read_text()
     assert re.findall(r"% (\d+) \+ 1|--shard \S+/(\d+)", text) == [(str(LONG_SHARDS), ""), ("", str(LONG_SHARDS))]
+
+
+@pytest.mark.parametrize(("is_release", "seed"), [("yes", ""), ("", "new")])
+def test_only_the_nights_draw_a_new_seed(is_release, seed):
+    workflow = yaml.safe_load((ROOT / ".github/workflows/30-nightly-long.yml").read_text())
+    (script,) = [step["run"] for step in workflow["jobs"]["long"]["steps"] if "--shard" in step.get("run", "")]
+    sudo = f"sudo() {{ case $1 in *{SEED}*) printenv {SEED} || : ;; esac; }}; unset {SEED}"
+    assert run(["sh", "-c", f"{sudo}\n{script}"], env={"ALL": is_release, "TURN": "0"}).stdout.strip() == seed
