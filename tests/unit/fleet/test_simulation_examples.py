@@ -86,3 +86,14 @@ def test_an_interrupted_deploy_without_a_leader_continues_once_the_server_is_bac
     assert "next: bring the servers back" in refused.stderr
     fleet.host_up("s1")
     assert fleet.deploy(limit="a").code == 0
+
+
+@pytest.mark.parametrize("new", ["s1", "c"])
+def test_an_application_that_cannot_be_updated_serves_until_it_has_moved(tmp_path, new):
+    fleet = JudgedFleet(tmp_path)
+    fleet.add_host("c", "")
+    fleet.deploy()
+    fleet.rename_variable("shop", "PAY_KEY")
+    fleet.install_by_hand("a,b")
+    fleet.move_application("shop", new)
+    assert fleet.deploy().report["plan"]["waves"][0]["hosts"][0]["host"] == new

@@ -80,12 +80,16 @@ class Instances:
         return Harm.FEWER if others else Harm.OUTAGE
 
     def in_order(self, hosts: Iterable[str]) -> list[str]:
-        """Return the hosts with a failing application first, and those that give one up last."""
-        return sorted(hosts, key=lambda host: (not self.failing[host], self.affected[host] != self.wanted[host]))
+        """Return the hosts that must repair an application first, and those that give one up last."""
+        return sorted(hosts, key=lambda host: (not self._to_repair(host), self.affected[host] != self.wanted[host]))
+
+    def _to_repair(self, host: str) -> set[Application]:
+        """Return the failing applications that stay on a host. One that leaves may still serve with former files."""
+        return self.failing[host] & self.wanted[host]
 
     def relies_on(self, host: str, others: Iterable[str]) -> bool:
         """Return whether an application that fails on a host may be served by one of the others."""
-        return any(self.failing[host] & (self.affected[other] - self.failing[other]) for other in others)
+        return any(self._to_repair(host) & (self.affected[other] - self.failing[other]) for other in others)
 
     def waits_for(self, host: str, other: str) -> bool:
         """Return whether another host is to run an application that a host lacks, and that precedes one of its own.
