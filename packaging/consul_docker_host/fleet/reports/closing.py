@@ -37,7 +37,9 @@ def closing_lines(
     title = "dry run" if asked.dry else asked.action
     # Those of a removal are of use only before it.
     warnings = () if asked.action == "remove" else warning_lines(plan.warnings)
-    step = _step_without_package(asked, plan, outcomes, result) or next_step(asked, plan, result)
+    lacking = [each for each in outcomes if each.reason.startswith(NOT_KEPT) and result != INTERRUPTED]
+    plan = _without_hosts(plan, [each.host for each in lacking])
+    step = _step_without_package(asked, plan, outcomes, lacking) if lacking else next_step(asked, plan, result)
     lines = [*warnings, f"{title} {result}: {counts}", f"next: {step}"]
     if plan.fallback and not plan.refusal:
         lines.append(f"  {_fallback_step(asked, plan.fallback)}")
@@ -78,17 +80,23 @@ def next_step(asked: Asked, plan: Plan, result: str) -> str:
     return after_success(asked, plan, again)
 
 
-def _step_without_package(asked: Asked, plan: Plan, outcomes: Sequence[Outcome], result: str) -> str:
-    """Return the next step of a rollback that would fail again, because hosts lack the package; else nothing."""
-    lacking = [each for each in outcomes if each.reason.startswith(NOT_KEPT)]
-    if not lacking or result == INTERRUPTED:
-        return ""
+def _without_hosts(plan: Plan, hosts: Sequence[str]) -> Plan:
+    """Return a plan whose fallback leaves these hosts out."""
+    if plan.fallback is None:
+        return plan
+    others = tuple(name for name in plan.fallback.hosts if name not in hosts)
+    return replace(plan, fallback=replace(plan.fallback, hosts=others) if others else None)
+
+
+def _step_without_package(asked: Asked, plan: Plan, outcomes: Sequence[Outcome], lacking: Sequence[Outcome]) -> str:
+    """Return the next step of a rollback that would fail again on the hosts that lack the package."""
     rebuild = f"for {listed([each.host for each in lacking])}, {lacking[0].advice}"
     others = [each for each in outcomes if each not in lacking]
-    if not plan.refusal and not plan.with_verdict(Verdict.REFUSED) and all(each.is_good for each in others):
+    is_refused = plan.refusal or plan.with_verdict(Verdict.REFUSED)
+    if not others or (not is_refused and all(each.is_good for each in others)):
         return rebuild
     limited = replace(asked, limit=",".join(each.host for each in others))
-    return f"{next_step(limited, plan, result)}\n  {rebuild}"
+    return f"{next_step(limited, plan, 'failed')}\n  {rebuild}"
 
 
 def _fallback_step(asked: Asked, fallback: Fallback) -> str:
