@@ -85,7 +85,7 @@ class Build:
 
     @cached_property
     def rpm_header(self) -> bytes:
-        return write_rpm_header(f"{self.version_for(RPM)}\n{self.sha256sums}")
+        return write_rpm_header(f"Version: {self.version}\nRelease: {self.revision}\n{self.sha256sums}")
 
     @cached_property
     def packages(self) -> dict[str, bytes]:

@@ -78,8 +78,7 @@ class Host:
 
     def has_kept(self, version: str) -> bool:
         """Return whether it has the package file of a version."""
-        kept = self.files_in(RECORDS).values()
-        return any(each.version == version and each.packages[self.family] in kept for each in self.had)
+        return any(f"Version: {version}\n".encode() in each for each in self.files_in(RECORDS).values())
 
     def install(self, build: Build, now: float) -> None:
         """Unpack a package; ``configure_pending`` completes the installation."""

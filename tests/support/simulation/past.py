@@ -94,7 +94,9 @@ class Past:
         self.good = ""
         self.has_failed_by_secret = False
         is_seen = not run.command.old and run.answering == set(run.after)
-        self.returning_to = run.target if is_seen and run.installed_on else ""
+        # Whoever has tried a version that never served, and has seen it fail, wants the next rollback to leave it.
+        has_failed_trial = run.result.code == 1 and run.target not in self.served
+        self.returning_to = run.target if is_seen and run.installed_on and not has_failed_trial else ""
         for name in run.installed_on:
             if order_of(left := run.before[name].version) > order_of(run.target):
                 self.abandoned[left] = {name} if run.command.old else run.answering
