@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.support.simulation.database import DATABASE
 from tests.support.simulation.events import CACHE
-from tests.support.simulation.host import Host
+from tests.support.simulation.host import SECRETS, Host
 from tests.support.simulation.past import Past, order_of
 from tests.support.simulation.project import MISTYPED, Project
 from tests.support.simulation.run import Run
@@ -19,6 +19,7 @@ def is_ordinary(run: Run, project: Project, past: Past) -> bool:
     return (
         _works(project)
         and not _is_outdated(run, project, past)
+        and not any(_has_mistyped_file(host, project) for host in run.before.values())
         and all(map(_is_healthy, run.before.values()))
         and all(_stays(name, run, project, past) for name in names)
     )
@@ -36,6 +37,12 @@ def _is_outdated(run: Run, project: Project, past: Past) -> bool:
     is_older = any(order_of(host.version) > order_of(project.build.version) for host in hosts)
     has_older_consul = any(order_of(host.consul) > order_of(project.consul) for host in hosts)
     return is_older or has_older_consul or past.secrets.may_be_outdated(project)
+
+
+def _has_mistyped_file(host: Host, project: Project) -> bool:
+    """Return whether a former application of that name has left a wrong env file, which counts as the host's own."""
+    unmanaged = (name for name in project.placement[host.name] if name not in project.secrets)
+    return any(MISTYPED in host.read(f"{SECRETS}{name}.env") for name in unmanaged)
 
 
 def _is_healthy(host: Host) -> bool:

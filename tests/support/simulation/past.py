@@ -78,7 +78,9 @@ class Past:
                 self.failed[host.version] = run.answering if run.command.keeps_record else {name}
 
     def _note_good(self, run: Run) -> None:
-        is_seen = run.command.keeps_record and run.answering == set(run.after)
+        # After an event outside of its record, 0.7.0 may record a version as served that was only on some hosts.
+        is_reliable = not (run.command.old and self.has_colleague)
+        is_seen = is_reliable and run.answering == set(run.after)
         changed = {what for _, what in run.changes() if not any(what in host.shipped for host in run.after.values())}
         is_secret = bool(changed) and all(what.startswith(SECRETS) for what in changed)
         was_good = bool(self.good) and served_version(run.before) == self.good
