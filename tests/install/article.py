@@ -30,6 +30,7 @@ def set_up(host, servers):
     """Start Consul and dnsmasq on a host; ``servers`` are all hosts with that role."""
     config = {
         "client_addr": ADDRESS,
+        "disable_update_check": True,
         "bind_addr": '{{ GetInterfaceIP "eth0" }}',
         "retry_join": [each.address() for each in servers],
         **({"server": True, "bootstrap_expect": len(servers)} if host in servers else {}),

@@ -8,44 +8,35 @@ from __future__ import annotations
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from datetime import datetime
 from functools import partial
 from types import SimpleNamespace
 
 import pytest
-import yaml
 
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.testbed.images import put_file
 from consul_docker_host.testbed.lab import power_on
-from tests.install import article
 from tests.install.article import PEER
 from tests.install.traffic_kit import (
-    COMPOSE,
     NAMES,
     ORDINARY,
     QUIET_SECONDS,
-    SLOW,
-    TAGS,
     TARGETS,
     UP,
     WITH_ORDINARY,
-    Site,
-    bare_hosts,
     failed_of,
 )
-from tests.install.traffic_outages import LONGEST, OUTAGES
-from tests.support import members
-from tests.support.containers import application
+from tests.install.traffic_outages import LONGEST, boot_without_servers
+from tests.install.traffic_sites import own_site, peer_site
 from tests.support.containers.application import load_application, reboot
 from tests.support.containers.upstream import running_upstream
-from tests.support.documented import written_file
 from tests.support.figures import OWN, counted, tabulate, tell
 
 pytestmark = pytest.mark.timeout(7200)
 KILLED, POWER = "a container is killed", "a host loses power"
 UPDATE = "`compose up -d` without a drain"
+OUTAGE = "a client has booted during 3 minutes without servers"
 
 
 def drained_reboot(site):
@@ -137,22 +128,14 @@ def measure(site, chosen, rounds):
     return sent, failed, wrong
 
 
-def time_outages(network, who, site):
+def time_outage(network, who, site):
     site.start()
-    for outage, happen in OUTAGES.items():
-        site.delays[outage] = [happen(site, network)]
-        say(f"{who}: {outage}: DNS is right after {as_seconds(site.delays[outage])}")
+    site.delays[OUTAGE] = [boot_without_servers(site, network)]
+    say(f"{who}: {OUTAGE}: DNS is right after {as_seconds(site.delays[OUTAGE])}")
 
 
 def as_seconds(delays):
     return f"{max(delays):.1f} s" if max(delays) < LONGEST else f"{LONGEST} s or more"
-
-
-def guide_compose():
-    """Return the Compose file with all of Traefik's labels in the guide as its tags."""
-    labels = yaml.safe_load(written_file(application.GUIDE, "shop/compose.yaml"))["services"]["web"]["labels"]
-    tags = (f"{name}={str(value).replace('True', 'true')}" for name, value in labels.items() if "traefik." in name)
-    return COMPOSE.replace(TAGS, ",".join(tags))
 
 
 @pytest.fixture
@@ -160,29 +143,6 @@ def two_upstreams(engine, lab, base, distribution, upstream):
     """Give two name servers, so that dnsmasq keeps their order, as it does at most sites."""
     with running_upstream(engine, lab.network, base, distribution.family) as second:
         yield SimpleNamespace(resolv_conf=f"{upstream.resolv_conf}nameserver {second.address}\n")
-
-
-@contextmanager
-def own_site(lab, upstream, settled, installer):
-    with (
-        members.fresh_hosts(lab, application.settled_with(lab, "docker", installer), upstream, *NAMES[:3]) as first,
-        members.fresh_hosts(lab, settled, upstream, *NAMES[3:]) as others,
-    ):
-        site = Site(*first, *others, compose=guide_compose() + SLOW, targets=WITH_ORDINARY)
-        members.form(site.servers, [site.client, site.consumer])
-        yield site
-
-
-@contextmanager
-def peer_site(lab, ready, installer, registrator):
-    with bare_hosts(lab, ready, installer, article.RESOLV_CONF) as hosts:
-        drain, undrain = f"{article.MAINT} -enable && sleep 5", f"{article.MAINT} -disable"
-        site = Site(*hosts, drain=drain, undrain=undrain, compose=COMPOSE + SLOW, targets=WITH_ORDINARY)
-        for name in NAMES:
-            article.set_up(getattr(site, name), site.servers)
-        for host in (site.client, site.server):
-            article.start_registrator(host, registrator)
-        yield site
 
 
 def report(results, delays, names):
@@ -208,7 +168,7 @@ def report(results, delays, names):
             ("answered by a wrong service, in all events", f"{wrong.total():,}", "0"),
             (f"{KILLED}: out of DNS after", f"{max(delays[who][KILLED]):.2f} s", "<= 0.5 s"),
             (f"{POWER}: out of DNS after", f"{max(delays[who][POWER]):.1f} s", "<= 10 s"),
-            *((f"{outage}: DNS is right after", as_seconds(delays[who][outage]), "<= 30 s") for outage in OUTAGES),
+            (f"{OUTAGE}: DNS is right after", as_seconds(delays[who][OUTAGE]), "<= 30 s"),
         )
         for what, value, goal in figures:
             tell(what + whose, value, goal if is_own else "")
@@ -222,8 +182,8 @@ def test_failed_requests(request, rounds, lab, installer):
     with own_site(lab, fixture("two_upstreams"), fixture("settled"), installer) as own:
         with peer_site(lab, fixture("ready"), installer, fixture("registrator")) as peer:
             # The hosts are idle in an outage, so both set-ups wait together.
-            with stage("outages"), ThreadPoolExecutor(2) as pool:
-                list(pool.map(partial(time_outages, lab.network), (OWN, PEER), (own, peer)))
+            with stage("outage"), ThreadPoolExecutor(2) as pool:
+                list(pool.map(partial(time_outage, lab.network), (OWN, PEER), (own, peer)))
             with stage(PEER):
                 results[PEER] = measure(peer, without_package, rounds)
         with stage(OWN):

@@ -35,21 +35,23 @@ def moment(host, condition):
     return float(host.output(f"timeout {LONGEST + 30} sh /root/until.sh; date +%s.%N", seconds=2 * LONGEST))
 
 
-def cut_network(site, _):
+def cut_network(site, seconds):
     """Drop the consumer's packets. Meanwhile one service ends and another starts, and it looks up both."""
     start = "docker run --detach --rm --publish 80 --name {0} --env SERVICE_NAME={0} app"
     old, new = (f"{name}-{int(time.time())}" for name in ("old", "new"))
     site.client.run(start.format(old))
     site.consumer.wait_until(resolves(old), 60)
     site.consumer.run(CUT)
-    end = time.monotonic() + SECONDS
+    end = time.monotonic() + seconds
     site.client.run(f"docker rm --force {old} && {start.format(new)}")
-    while time.monotonic() < end:
+    # A pair of look-ups takes up to 2 s, and must not decide when the outage ends.
+    while time.monotonic() < end - 5:
         site.consumer.run(f"{resolves(old)}; {resolves(new)}; sleep 2")
+    time.sleep(max(end - time.monotonic(), 0))
     begin = float(site.consumer.output("nft delete table inet cut && date +%s.%N"))
-    seconds = moment(site.consumer, f"{resolves(new)} && {is_gone(old)}") - begin
+    delay = moment(site.consumer, f"{resolves(new)} && {is_gone(old)}") - begin
     site.client.run(f"docker rm --force {new}")
-    return min(seconds, LONGEST)
+    return min(delay, LONGEST)
 
 
 def boot_without_servers(site, network):
@@ -73,9 +75,3 @@ def boot_without_servers(site, network):
 
         leader = min(pool.map(start, site.servers))
         return min(max(right.result() - leader, 0.0), LONGEST)
-
-
-OUTAGES = {
-    "a client's network returns after 3 minutes": cut_network,
-    "a client has booted during 3 minutes without servers": boot_without_servers,
-}

@@ -131,6 +131,7 @@ GROUPS = {
     "bench.host": "test",
     "bench.image": "image",
     "bench.install": "test",
+    "bench.outage": "test",
     "bench.own": "test",
     "bench.registrar": "test",
     "bench.services": "test",

@@ -115,6 +115,11 @@ def bench_traffic(*, rounds: str = "1", registrator: str = "") -> None:
     _figures("traffic", "install", "install/bench_traffic.py", rounds=rounds, options=options, needs=("clients",))
 
 
+def _bench_outage(*, rounds: str = "5") -> None:
+    """Benchmark how soon a client's DNS is right after a network outage, against the article's set-up."""
+    _figures("outage", "install", "install/bench_outage.py", rounds=rounds, options=("--distro=debian-13",))
+
+
 def bench_boot(*, rounds: str = "9", registrator: str = "") -> None:
     """Benchmark how soon after power-on another host reaches a container, against the article's set-up."""
     options = ("--distro=debian-13", *_registrator_option(registrator))
