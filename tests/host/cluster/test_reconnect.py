@@ -1,5 +1,6 @@
 """When the watch notes an outage, and when the upkeep restarts a client or lets it bypass its cache."""
 
+import itertools
 import os
 import time
 from pathlib import Path
@@ -8,7 +9,7 @@ import pytest
 
 from host_program import state
 from host_program.cluster import reconnect, store
-from host_program.consul.outage import cache, lookout, servers
+from host_program.consul.outage import _rejoin, cache, lookout, servers
 from host_program.consul.rendering import autojoin, render
 from host_program.consul.restarting import restart_checks
 from host_program.settings import FILE, membership
@@ -27,6 +28,8 @@ class World:
         self.host, self.now, self.started, self.active = host, 1000.0, 1.0, "active"
         self.leader, self.reachable, self.cloud, self.mistake, self.is_gossip_open = None, [], [], "", True
         self.actions, self.strange = [], []
+        # The leader that the agent has after a join; empty if that does not help, None if it refuses to join.
+        self.after_join = None
         patch.setattr(time, "monotonic", lambda: self.now)
         patch.setattr(time, "sleep", self._sleep)
         patch.setattr(systemd, "show", self._show)
@@ -35,10 +38,18 @@ class World:
         patch.setattr(lookout, "leader", lambda _: self.leader)
         patch.setattr(lookout, "run", lambda *_: self.actions.append("upkeep"))
         patch.setattr(cache, "_reload", lambda _: self.actions.append("reload"))
+        patch.setattr(_rejoin, "join", self._join)
         patch.setattr(servers, "probe", self._probe)
         patch.setattr(servers, "accepts_gossip", lambda *_: self.is_gossip_open)
         patch.setattr(autojoin, "ask_again", lambda _, entries: self.cloud if CLOUD in entries else [])
         patch.setattr(restart_checks, "require_safe", self._validate)
+
+    def _join(self, _host, _config, address):
+        if self.after_join is None:
+            return False
+        self.actions.append(f"join {address}")
+        self.leader = self.after_join or None
+        return True
 
     def _probe(self, _, address):
         return servers.Reply(address in self.reachable, "the moon is down" if address in self.strange else "")
@@ -132,6 +143,69 @@ def test_each_return_of_a_leader_gets_one_restart(world):
     assert world.upkeep() == []
     world.reachable = [LEADER]
     assert world.upkeep() == ["restart"]
+
+
+def test_a_client_joins_a_server_with_a_leader_and_needs_no_restart(world):
+    world.reachable, world.after_join = [LEADER], LEADER
+    assert world.upkeep() == [f"join {LEADER}", "reload"]
+    assert world.now - 1000 < 0.5
+    assert cache.is_bypassed(world.host)
+    assert not state.CONSUL_OUTAGE.exists(world.host)
+
+
+def test_a_join_that_does_not_help_is_tried_once_before_the_restart(world):
+    world.reachable, world.after_join = [LEADER], ""
+    assert world.upkeep() == [f"join {LEADER}", "restart"]
+    assert world.started - 1000 <= reconnect.GRACE[1]
+
+
+def test_no_server_is_joined_unless_it_is_known_to_have_a_leader(world):
+    world.after_join = LEADER
+    assert world.upkeep() == []
+    world.strange = [LEADER]
+    assert world.upkeep() == ["restart"]
+
+
+def test_an_agent_that_has_found_the_leader_during_a_probe_does_not_join(world, monkeypatch):
+    def survey(*_):
+        world.leader = LEADER
+        return servers.Survey([LEADER], {})
+
+    monkeypatch.setattr(servers, "survey", survey)
+    world.after_join = LEADER
+    assert world.upkeep() == ["reload"]
+
+
+@pytest.mark.parametrize("seconds", [0.1, 1.2, 2.1])
+def test_an_agent_that_finds_the_leader_itself_is_noticed_at_once(world, monkeypatch, seconds):
+    world.reachable = [LEADER]
+    monkeypatch.setattr(lookout, "leader", lambda _: LEADER if world.now >= 1000 + seconds else None)
+    assert world.upkeep() == ["reload"]
+    assert world.now - 1000 - seconds < 0.5
+
+
+@pytest.mark.parametrize(
+    ("seconds", "period"),
+    [
+        pytest.param(0.0, 2.0, id="refused"),
+        pytest.param(servers.CONNECT_SECONDS, 2.0, id="cut off"),
+        pytest.param(7.0, 9.0, id="held for want of a leader"),
+    ],
+)
+def test_probes_leave_no_gap_while_the_network_is_cut_and_spare_servers_that_answer(
+    world, monkeypatch, seconds, period
+):
+    begins = []
+
+    def survey(*_):
+        begins.append(world.now)
+        world.now += seconds
+        return servers.Survey([], {})
+
+    monkeypatch.setattr(servers, "survey", survey)
+    world.upkeep()
+    assert len(begins) > 2 * reconnect.PROBES
+    assert all(period <= later - earlier < period + 0.1 for earlier, later in itertools.pairwise(begins))
 
 
 def test_an_unknown_answer_gets_one_late_restart_and_leaves_that_for_a_leader(world, capsys):

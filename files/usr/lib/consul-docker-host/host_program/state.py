@@ -122,6 +122,7 @@ CONSUL_OUTAGE = _runtime(
     "consul-outage", "consul"
 )  # the client has lost its servers; whether it was restarted for that
 CACHE_BYPASS = _runtime("consul.d/transient-cache.json", "consul")  # no part of a rendering: turns the DNS cache off
+_RECOVERY_TOKEN = _runtime("consul.d/transient-token.json", "consul")  # no part of one either: lets the client rejoin
 LAST_ACCESS = _runtime("access", "consul")  # the last valid CONSUL_ACCESS
 API_MOVED = _runtime("api-moved", "consul")  # why the API has no plain HTTP at the usual port
 CLOUD_SERVERS = _runtime("cloud-servers", "consul")  # the servers that the cloud has named

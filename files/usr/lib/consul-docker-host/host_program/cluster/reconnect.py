@@ -1,8 +1,8 @@
 """Bring a client back once a leader is reachable, sooner than Consul's back-offs do; the watch has noted the outage.
 
-An agent that finds its servers by itself only bypasses its cache for a while. One that does not is restarted: it waits
-up to 12 minutes between requests for a certificate, tries a lost member every 30 s, and never resolves RETRY_JOIN
-again after it has joined. The API's endpoint for joining is blocked, or needs a token that only a server can verify.
+An agent that has not found its servers by itself is asked to join one. Either way it then bypasses its cache for a
+while. If the endpoint for joining is blocked or does not help, the agent is restarted: it waits up to 12 minutes
+between requests for a certificate, and never resolves RETRY_JOIN again after it has joined.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from host_program.consul import account
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
-from host_program.consul.outage import cache, lookout, servers
+from host_program.consul.outage import _rejoin, cache, lookout, servers
 from host_program.consul.rendering import autojoin
 from host_program.consul.restarting import restart_checks
 from host_program.settings import APPLY, Host, load_host, membership
@@ -24,6 +24,10 @@ from host_program.system import changes, process, systemd
 from host_program.system.output import Failure, say, warn
 
 PAUSE = 2.0
+# Once a leader is reachable, the agent is asked this often until it has a server, because its cache is stale till then.
+_POLL_SECONDS = 0.25
+# The pause before a step that is due at once.
+_MOMENT = 0.01
 # While no server has a leader, the agent is asked only after so many probes, because it logs each request that fails.
 PROBES = 4
 # After a restart that has not helped, the cause is one that an administrator has to remove.
@@ -69,6 +73,8 @@ class Search:
         self._refused = ""
         self._cloud: list[str] = []
         self._cloud_due = 0.0
+        self._probe_pause = PAUSE
+        self._has_tried_join = False
 
     def step(self, host: Host) -> float:
         """Do what is due, and return the seconds until the next step; 0 after the last one."""
@@ -96,18 +102,24 @@ class Search:
         found = self._find(host, config) if leader is None else None
         if not found or age < (START_SECONDS if self._was_gone else SLOW_START_SECONDS):
             self.due = 0.0
-            return PAUSE
-        return self._restart_when_due(host, config, found)
+            return self._probe_pause if leader is None and not found else PAUSE
+        if found.leading and not self._has_tried_join:
+            self._has_tried_join = True
+            _join(host, config, found.leading)
+        pause = self._restart_when_due(host, config, found)
+        return _wait_for_server(host, pause) if self.due else pause
 
     def _find(self, host: Host, config: Effective) -> servers.Survey | None:
         """Return the servers that have a leader, or may have one; None if there is none for some seconds."""
         for number in range(PROBES):
-            time.sleep(PAUSE if number else 0)
+            time.sleep(self._probe_pause if number else 0)
+            begin = time.monotonic()
             found, now = servers.survey(host, config, self._cloud), time.monotonic()
+            self._probe_pause = _pause_after_probe(now - begin)
             self._unknown_since = (self._unknown_since or now) if found.unknown else 0.0
             if found.leading or (found.unknown and now - self._unknown_since >= UNKNOWN_SECONDS):
                 return found
-            self._was_gone, self.due = True, 0.0
+            self._was_gone, self._has_tried_join, self.due = True, False, 0.0
         if not self._unknown_since:
             _note(host, "")
         if time.monotonic() >= self._cloud_due:
@@ -132,6 +144,30 @@ class Search:
             self._refused = files
             warn(str(failure))
         return PAUSE
+
+
+def _pause_after_probe(seconds: float) -> float:
+    """Return the pause after a probe that took so long.
+
+    One that could not connect is followed at once, so that the network's return is seen within the second after which
+    the kernel repeats a SYN. A server that has held the request for want of a leader gets the complete pause.
+    """
+    return PAUSE if seconds > 2 * servers.CONNECT_SECONDS else max(PAUSE - seconds, _MOMENT)
+
+
+def _join(host: Host, config: Effective, addresses: list[str]) -> None:
+    """Let the agent join one of these servers, unless it has found one meanwhile."""
+    address = random.choice(addresses)  # noqa: S311 - it spreads a fleet's joins
+    if lookout.leader(host) is None and _rejoin.join(host, config, address):
+        say(f"consul reached no server, and has joined {address} again")
+
+
+def _wait_for_server(host: Host, seconds: float) -> float:
+    """Wait at most so long until the agent has a server, and return the pause before the next step."""
+    end = time.monotonic() + seconds
+    while lookout.leader(host) is None and (left := end - time.monotonic()) > 0:
+        time.sleep(min(_POLL_SECONDS, left))
+    return _MOMENT
 
 
 def _restart(host: Host, config: Effective, found: servers.Survey) -> None:

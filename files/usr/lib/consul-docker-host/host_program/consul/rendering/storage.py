@@ -17,6 +17,7 @@ from host_program.system.output import Failure, warn
 
 SUBJECT = "consul"
 DIRECTORIES = (state.CONSUL_BELOW, state.CONSUL_ABOVE, state.CONSUL_TLS)
+_OF_OUTAGES = (state.CACHE_BYPASS, state._RECOVERY_TOKEN)
 MODE = 0o640
 # The marker file of a complete copy.
 SAVED_COMPLETE = f"{state.SAVED}/whole"
@@ -36,7 +37,7 @@ def read(host: Host, base: str) -> Stored:
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             entries = list(os.scandir(_below(host, base, directory)))
             stored.statuses[directory] = os.stat(_below(host, base, directory))
-            for entry in (each for each in entries if f"{directory}/{each.name}" != state.CACHE_BYPASS):
+            for entry in (each for each in entries if f"{directory}/{each.name}" not in _OF_OUTAGES):
                 stored.statuses[f"{directory}/{entry.name}"] = entry.stat(follow_symlinks=False)
                 stored.contents[f"{directory}/{entry.name}"] = read_bytes(entry.path) or b""
     return stored
