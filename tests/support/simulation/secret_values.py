@@ -24,7 +24,7 @@ class Secrets:
     """A deploy must stop at a value in ``replaced``, and may stop only at one in ``overwritten``."""
 
     replaced: dict[Value, set[str]] = field(default_factory=dict)  # with the hosts on which its successor has served
-    overwritten: set[Value] = field(default_factory=set)  # on some host, a correct value has followed it
+    overwritten: set[str] = field(default_factory=set)  # a correct value has followed it, under any variable's name
     _seen: set[Value] = field(default_factory=set)
 
     def forget(self, host: str) -> None:
@@ -36,8 +36,8 @@ class Secrets:
         for name, host in run.after.items():
             arrived = set(new_values(run, name))
             if any(MISTYPED not in each.text for each in arrived):
-                self.overwritten |= _values_on(run.before[name]) - _values_on(host)
-                self.overwritten |= {each for each in self._seen if _is_rival(each, arrived)}
+                former = _values_on(run.before[name]) | {each for each in self._seen if _is_rival(each, arrived)}
+                self.overwritten |= {each.text for each in former} - {each.text for each in _values_on(host)}
             self._seen |= _values_on(host)
             for value in arrived:
                 self.replaced.pop(value, None)
@@ -53,8 +53,7 @@ class Secrets:
 
     def may_be_outdated(self, project: Project) -> bool:
         """Return whether the checkout has a value at which a deploy may stop."""
-        values = (Value(name, *pair) for name, pairs in project.secrets.items() for pair in pairs.items())
-        return not self.overwritten.isdisjoint(values)
+        return any(text in self.overwritten for values in project.secrets.values() for text in values.values())
 
 
 def new_values(run: Run, host: str) -> Iterator[Value]:
