@@ -1,4 +1,4 @@
-"""Three histories of one fleet run on containers and on the simulation's fake hosts, which must agree.
+"""Histories of one fleet run on containers and on the simulation's fake hosts, which must agree.
 
 The hosts are three servers. Each history begins and ends with 1.0.0 on all hosts that are up.
 """
@@ -13,7 +13,7 @@ import pytest
 from tests.deploy.kit import pids
 from tests.support.containers.fleet import container_fleet
 from tests.support.simulation.builds import Application, Build
-from tests.support.simulation.events import Team
+from tests.support.simulation.events import LAST_RELEASE, Team
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import SECRETS
 from tests.support.simulation.project import Project
@@ -70,6 +70,13 @@ class BothFleets(Team):
         """Boot a host in both fleets."""
         self.real.host_up(host)
         self.fake.host_up(host)
+
+    def install_by_hand(self, hosts):
+        """Install the package with apt in both fleets."""
+        self.real.install_by_hand(hosts)
+        self.fake.install_by_hand(hosts)
+        self.state = self._state_of(self.real)
+        assert self._state_of(self.fake) == self.state
 
     def append(self, host, path, line):
         """Edit a file on a host, as an administrator does."""
@@ -168,11 +175,36 @@ def test_a_rollback_leaves_a_canary_and_a_cancelled_deploy_while_a_colleague_has
     assert "repository" not in done.text
 
 
+def test_a_hotfix_by_apt_is_a_version_to_return_to_only_after_its_deploy(fleet):
+    fleet.release()
+    fleet.install_by_hand("s1")
+    assert fleet.state == with_shop("1.7.0", "s1")
+    fleet.release(fails_on="s2")
+    assert fleet.deploy().code == 1
+    assert (fleet.rollback().code, fleet.state) == (0, AT_FIRST)
+
+    # The last release records the hotfix as served, although no host has kept it.
+    fleet.release()
+    fleet.install_by_hand("s1")
+    fleet.release()
+    assert (fleet.deploy(old=LAST_RELEASE).code, fleet.state) == (0, with_shop("1.10.0", *AT_FIRST))
+    assert f"--inventory fleet.py --to {FIRST}\n" in refusal(fleet, fleet.rollback)
+    assert (fleet.rollback(to=FIRST).code, fleet.state) == (0, AT_FIRST)
+
+    fleet.release()
+    fleet.install_by_hand("s1")
+    assert fleet.deploy().code == 0
+    fleet.release()
+    assert fleet.deploy().code == 0
+    assert (fleet.rollback().code, fleet.state) == (0, with_shop("1.11.0", *AT_FIRST))
+    assert (fleet.rollback(to=FIRST).code, fleet.state) == (0, AT_FIRST)
+
+
 def test_a_release_and_its_rollback_need_only_two_of_three_servers(fleet):
     fleet.host_down("s3")
     agents = [pids(host) for host in fleet.real.hosts.values()]
     fleet.release()
-    for command, version in ((fleet.deploy, "1.7.0"), (fleet.rollback, FIRST)):
+    for command, version in ((fleet.deploy, "1.13.0"), (fleet.rollback, FIRST)):
         refused = refusal(fleet, command)
         assert "to form a cluster" not in refused
         (offered,) = re.findall(r"--inventory fleet.py --limit (\S+)", refused)
