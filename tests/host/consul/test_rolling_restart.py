@@ -32,6 +32,7 @@ class Cluster:
     is_server: bool = True
     holder: str = KEY
     has_rights: bool = True
+    has_gossip: bool = True
     running: dict = field(default_factory=dict)
     free_at: float = 0
     elected_at: float = 0
@@ -54,6 +55,8 @@ class Cluster:
         """Answer as the agent."""
         if not self.has_rights and not path.startswith(("agent", "status")):
             return 403, b"Permission denied"
+        if not self.has_gossip and not path.startswith(("agent", "status")):
+            return 500, b"Raft leader not found in server lookup mapping"
         if self.restarts and self.now < self.knows_tokens_at:
             return 403, b"ACL not found"
         name, _, session = path.replace("?acquire=", "/").rpartition("/")
@@ -141,6 +144,12 @@ def test_an_upgrade_waits_longer_than_the_ttl_and_restarts_with_the_lock(host, s
     assert cluster.restarts == [(100, True)]
     assert list(cluster.expires.values()) == [-1], "one session, which is destroyed"
     assert not (host.root / state.CONSUL_RESTART[1:]).exists()
+
+
+def test_a_server_that_only_raft_reaches_is_restarted_without_the_lock_unless_another_is_down(host, start):
+    cluster = start(has_gossip=False, up_at=20)
+    apply(host, cluster)
+    assert cluster.restarts == [(20, False)]
 
 
 def test_the_lock_is_released_although_the_restarted_agent_refuses_its_token_at_first(host, start):

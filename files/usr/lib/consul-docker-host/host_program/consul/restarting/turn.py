@@ -107,6 +107,8 @@ class Turn:
             down = shorten(", ".join(each for each in others if each not in up))
             lacking = f"the server {down} is down" if down else f"it has only {len(self._peers)} servers"
             return ANOTHER if self._is_taken() else f"the cluster cannot do without this server, because {lacking}"
+        if self._has_lock and self.is_attended and self._is_outside_gossip(leader):
+            self._has_lock = False
         if self._has_lock:
             try:
                 return self._why_lock_waits(own, up, needed, is_leader=leader == own)
@@ -119,6 +121,13 @@ class Turn:
         return (
             "" if sorted(self._peers)[int(slot) % len(self._peers)] == own and seconds < SLOT_SECONDS / 3 else BY_CLOCK
         )
+
+    def _is_outside_gossip(self, leader: str) -> bool:
+        """Return whether only Raft reaches this server, as with a former gossip key; it then cannot ask the leader."""
+        members = self._ask("agent/members").value
+        alive = (each for each in members if each.get("Status") == api.ALIVE) if isinstance(members, list) else ()
+        # ACLs may hide the leader from the list.
+        return leader not in map(quorum.raft_address, alive) and self._ask("operator/autopilot/health").value is None
 
     def _why_lock_waits(self, own: str, up: list[str], needed: int, *, is_leader: bool) -> str:
         voters = [each for each in self._voters() if each["Address"] in up]
