@@ -53,10 +53,9 @@ class Cluster:
 
     def fetch(self, _, path, *, content=b"", **__):
         """Answer as the agent."""
-        if not self.has_rights and not path.startswith(("agent", "status")):
-            return 403, b"Permission denied"
-        if not self.has_gossip and not path.startswith(("agent", "status")):
-            return 500, b"Raft leader not found in server lookup mapping"
+        if not (self.has_rights and self.has_gossip) and not path.startswith(("agent", "status")):
+            unforwarded = 500, b"Raft leader not found in server lookup mapping"
+            return unforwarded if self.has_rights else (403, b"Permission denied")
         if self.restarts and self.now < self.knows_tokens_at:
             return 403, b"ACL not found"
         name, _, session = path.replace("?acquire=", "/").rpartition("/")
