@@ -82,7 +82,7 @@ def diagnose_and_repair(fleet, sign):
     """Assert that the hosts and the tasks name the rotation, and type the commands that the deploy prints."""
     for host, option in zip(fleet.hosts[2:], (" --server", ""), strict=True):
         line = await_line(host, "consul", MISSED)
-        assert sign in line["text"]
+        assert re.search(sign, line["text"])
         assert line["remedy"] == f"on a server: {NAME} token{option} | ssh HOST {NAME} join -"
         assert not re.search("recover|polic|force-leave", " ".join(each["remedy"] for each in check(host)))
     for host in fleet.hosts[:2]:
@@ -103,7 +103,8 @@ def test_hosts_that_were_off_during_two_rotations_get_a_command_that_repairs_the
     task(fleet, "deploy.rotate", "--force")
     task(fleet, "deploy.rotate", "--force")
     switch_on(fleet)
-    diagnose_and_repair(fleet, "the servers refuse its token")
+    # Until Raft reaches the server again, only gossip shows the rotation.
+    diagnose_and_repair(fleet, "the servers refuse its token|another gossip key")
 
 
 @pytest.mark.parametrize(

@@ -48,6 +48,17 @@ def test_a_server_whose_token_is_retired_is_told_of_the_rotation_and_of_no_polic
     assert {found[name]["remedy"] for name in ("api", "dns")} == {'fix "consul" first'}
 
 
+def test_a_restarted_server_without_a_leader_knows_no_token_and_has_missed_nothing(check, monkeypatch):
+    refusal = b"HTTP/1.0 403 X\r\nContent-Length: 13\r\n\r\nACL not found"
+    answer = network.answer_request
+    monkeypatch.setattr(
+        network, "answer_request", lambda data, sent: refusal if b"/agent/" in sent else answer(data, sent)
+    )
+    found = check(2, answers=(*NO_LEADER, *servers()), files=membership("server"))
+    assert found["consul"]["code"] != "missed-rotation"
+    assert found["joined"]["text"] == "no quorum: the 3 servers have no leader"
+
+
 def test_a_client_believes_the_cluster_and_not_a_server_that_is_cut_off_itself(check):
     line = '[ERROR] agent.auto_config: AutoEncrypt.Sign RPC failed: addr=10.0.0.%d:8300 error="%s"\n'
     log = line % (7, "Raft leader not found in server lookup mapping") + line % (6, "ACL not found")

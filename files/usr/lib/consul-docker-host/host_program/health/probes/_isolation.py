@@ -53,6 +53,9 @@ def _is_token_retired(host: Host, consul: Consul, servers: Servers) -> bool:
         return False
     if consul.unsigned:
         return _NO_SUCH_TOKEN in consul.unsigned.reason
+    # A restarted server applies its log only under a leader, and until then does not know the latest tokens.
+    if not consul.agent.leader:
+        return False
     # The only server has nobody who could give it other secrets.
     is_only_server = host.member.is_server and servers.peers <= 1
     return not is_only_server and _NO_SUCH_TOKEN in api._with_reason("", consul.agent.itself)
