@@ -26,6 +26,7 @@ LEADER_SECONDS = 120
 def recover(host: Host, confirm: Callable[[str], None]) -> None:
     """Copy Raft's data, and restart Consul with itself as the only peer."""
     preconditions.require_running(host)
+    _require_no_leader_elsewhere(host)
     agent = snapshot.own_api(host)
     itself = snapshot.describe(agent)
     own = quorum.raft_address(itself.pick("Member"))
@@ -61,6 +62,15 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
     )
 
 
+def _require_no_leader_elsewhere(host: Host) -> None:
+    """Raise Failure if the cluster works without this host. This needs no token, which such a host may not verify."""
+    if leading := _other_servers.find_leading(host, effective.read(host)):
+        raise Failure(
+            f"the server {leading[0]} has a leader, so there is nothing to recover; if this host has none,"
+            f" {PROGRAM} check reports why"
+        )
+
+
 def _lost_servers(agent: Client, own: str) -> list[str]:
     """Return the addresses of the other servers; raise Failure unless this one is the only survivor."""
     if not own:
@@ -70,11 +80,6 @@ def _lost_servers(agent: Client, own: str) -> list[str]:
     known = [str(each) for each in agent.items("status/peers")]
     if not known:
         raise Failure(f"this server has never been in a cluster, so there is nothing to recover; see {PROGRAM} check")
-    if leading := _other_servers.find_leading(agent.host, effective.read(agent.host)):
-        raise Failure(
-            f"the server {leading[0]} has a leader, so there is nothing to recover; {PROGRAM} check reports why this"
-            " server has none"
-        )
     others = sorted(set(known) - {own})
     # Its log may differ from this one's.
     if running := [each for each in others if quorum.is_listening(each)]:
