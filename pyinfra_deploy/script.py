@@ -66,6 +66,8 @@ def raise_unusable(output: list[str]) -> None:
 
 def printable(text: str) -> str:
     """Return a text as one line, each character that a terminal would obey replaced by a space."""
+    if text.isprintable():
+        return text
     return "".join(character if character.isprintable() else " " for character in text)
 
 
