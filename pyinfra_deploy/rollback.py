@@ -36,8 +36,9 @@ def rolled_back() -> None:
     done = _choose(data) if chooses else []
     if release:
         done.append(install_kept(release=release, manager=data["cdh_manager"], name=INSTALL))
-    # An interrupted rollback may have written its choice already.
-    if done or (chooses and not known(IsApplied, paths=paths)):
+    # An interrupted command may have written the choice, or installed the package, without applying it.
+    is_unapplied = chooses and not known(IsApplied, paths=paths)
+    if done or is_unapplied or operations.outdated_applications(known(Check)):
         operations.apply(paths=paths, after=tuple(done), name=APPLY)
     wait_until_healthy(data)
 

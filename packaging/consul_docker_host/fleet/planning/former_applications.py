@@ -24,6 +24,15 @@ def remembered(revision: Revision, fleet: Fleet, hosts: Collection[str]) -> Revi
     return revision.model_copy(update={"accepted": tuple(entries)})
 
 
+def _pin_all(revision: Revision) -> Revision:
+    """Return a revision by which no rollback moves an application, because an outdated record may miss its data."""
+    names = {name for entry in revision.accepted for placed in entry.placement.values() for name in placed}
+    entries = (
+        entry.model_copy(update={"pinned": tuple(sorted(names.union(entry.pinned)))}) for entry in revision.accepted
+    )
+    return revision.model_copy(update={"accepted": tuple(entries)})
+
+
 def _pinned_on(fleet: Fleet, host: str) -> Names:
     seen = fleet.observed[host]
     return *fleet.targets[host].with_data, *seen.data, *seen.secrets

@@ -152,3 +152,19 @@ def test_two_revisions_in_a_repository_are_two_builds():
     first = Release(name="acme", version="1.0.0-1", family="rpm", time="", result=Result.SERVED)
     assert not first.is_same(replace(first, version="1.0.0-2"))
     assert first.build.is_same(Build(name="acme", number="1.0.0"))
+
+
+def test_a_rollback_starts_the_containers_that_an_interrupted_deploy_has_not_replaced(fleet):
+    release(fleet, 130, interrupt="b apply.sh")
+    assert (fleet.versions()["b"], fleet.serving()["b"]) == ("1.2.0", {"shop": "1.1.0"})
+    assert "shop restarts" in fleet.rollback(to="1.2.0", dry=True).text
+    assert rolled_back(fleet, to="1.2.0") == "1.2.0"
+    assert fleet.serving()["b"] == {"shop": "1.2.0"}
+
+
+@pytest.mark.needs("history")
+def test_a_second_rollback_moves_no_application_that_the_first_has_left_for_want_of_a_record(fleet):
+    fleet.move_application("shop", "b,s1")
+    release(fleet, old=True)
+    assert "shop stays on b" in ends(0, fleet.rollback(limit="a,b"))
+    assert "plan: change nothing" in ends(0, fleet.rollback(limit="a,b"))
