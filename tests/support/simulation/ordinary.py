@@ -47,6 +47,7 @@ def _has_mistyped_file(host: Host, project: Project) -> bool:
 
 def _is_healthy(host: Host) -> bool:
     is_settled = not (host.is_partial or host.errors or host.unapplied)
+    is_settled &= all(name in host.shipped and each == host.wanted(name) for name, each in host.containers.items())
     return host.is_up and is_settled and host.serving() == set(host.selected()) == set(host.containers)
 
 

@@ -297,6 +297,10 @@ def offered_command_keeps_its_promise(run: Run, context: Context) -> Violations:
         yield "the offered version is refused"
     # Only a host that has the package can tell that its cluster has no leader.
     is_possible = context.cluster.leader or "has no leader" not in run.stopped
+    # Nothing tells whether settings that were written, but not applied, restart a server's Consul.
+    is_unsettled = any(host.role == "server" and (host.is_partial or host.unapplied) for host in run.before.values())
+    if is_unsettled and not context.cluster.is_healthy and "would cost the cluster its quorum" in run.stopped:
+        is_possible = False
     if promise.startswith("next: to continue") and run.is_refused and not run.refused_risks and is_possible:
         yield "the interrupted command does not continue"
 

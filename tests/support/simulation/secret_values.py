@@ -37,7 +37,8 @@ class Secrets:
             arrived = set(new_values(run, name))
             if any(MISTYPED not in each.text for each in arrived):
                 former = _values_on(run.before[name]) | {each for each in self._seen if _is_rival(each, arrived)}
-                self.overwritten |= {each.text for each in former} - {each.text for each in _values_on(host)}
+                staying = {(each.application, each.text) for each in _values_on(host)}
+                self.overwritten |= {each.text for each in former if (each.application, each.text) not in staying}
             self._seen |= _values_on(host)
             for value in arrived:
                 self.replaced.pop(value, None)

@@ -97,3 +97,33 @@ def test_an_application_that_cannot_be_updated_serves_until_it_has_moved(tmp_pat
     fleet.install_by_hand("a,b")
     fleet.move_application("shop", new)
     assert fleet.deploy().report["plan"]["waves"][0]["hosts"][0]["host"] == new
+
+
+def test_an_interrupted_server_with_unapplied_settings_waits_for_the_missing_server(tmp_path):
+    fleet = JudgedFleet(tmp_path, servers=3)
+    fleet.deploy()
+    fleet.host_down("s1")
+    fleet.add_application("wiki", "s2")
+    assert fleet.deploy(limit="s2", interrupt="s2 install.sh").code == 130
+    assert "would cost the cluster its quorum" in fleet.follow_advice(0).report["stopped"]
+    fleet.host_up("s1")
+    assert fleet.deploy(limit="s2").code == 0
+
+
+def test_a_secret_is_outdated_although_the_file_of_a_renamed_application_still_has_it(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.rename_application("shop", "wiki")
+    fleet.deploy()
+    fleet.change_secret("wiki")
+    fleet.deploy()
+    fleet.check_out(only_secrets=True)
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["outdated-secret"]
+
+
+def test_a_dry_run_names_the_container_that_an_interrupted_deploy_has_not_replaced(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.release()
+    fleet.deploy(interrupt="b apply.sh")
+    assert "shop: serves, but its files or secrets have changed" in fleet.deploy(dry=True).stdout
