@@ -29,6 +29,9 @@ class Past:
     database: Database = field(default_factory=Database)
     caches: set[str] = field(default_factory=set)  # the hosts that last ran the cache together
     names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
+    _left_behind: set[str] = field(
+        default_factory=set
+    )  # the versions after a rollback's target, until they serve again
 
     def forget(self, host: str) -> None:
         """Note that a host has lost its record."""
@@ -67,6 +70,7 @@ class Past:
         if version := served_version(hosts):
             self.served.setdefault(version, []).append(hosts)
             self.abandoned.pop(version, None)
+            self._left_behind.discard(version)
             if not any(_has_crashed(host) for host in hosts.values() if host.version == version):
                 self.failed.pop(version, None)
 
@@ -96,8 +100,9 @@ class Past:
         self.good = ""
         self.has_failed_by_secret = False
         is_seen = not run.command.old and run.answering == set(run.after)
-        # Whoever has tried a version that never served, and has seen it fail, wants the next rollback to leave it.
-        has_failed_trial = run.result.code == 1 and run.target not in self.served
+        # Whoever has tried a new or an abandoned version, and has seen it fail, wants the next rollback to leave it.
+        has_failed_trial = run.result.code == 1 and run.target not in self.served.keys() - self._left_behind
+        self._left_behind |= {each for each in self.served if order_of(each) > order_of(run.target)}
         self.returning_to = run.target if is_seen and run.installed_on and not has_failed_trial else ""
         for name in run.installed_on:
             if order_of(left := run.before[name].version) > order_of(run.target):

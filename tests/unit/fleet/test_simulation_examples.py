@@ -127,3 +127,37 @@ def test_a_dry_run_names_the_container_that_an_interrupted_deploy_has_not_replac
     fleet.release()
     fleet.deploy(interrupt="b apply.sh")
     assert "shop: serves, but its files or secrets have changed" in fleet.deploy(dry=True).stdout
+
+
+def test_a_rollback_does_not_take_back_a_database_host_that_was_given_up(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.release()
+    fleet.host_down("s1")
+    fleet.move_application("db", "b")
+    fleet.deploy()
+    fleet.follow_advice(0)
+    fleet.host_up("s1")
+    assert fleet.rollback().code == 0
+    fleet.add_host("c", "db")
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]
+
+
+def test_a_server_of_another_inventory_is_refused_although_the_own_client_has_no_record(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.add_staging()
+    fleet.staging.remove(limit="x")
+    assert "refused: t1 (" in fleet.staging_slips("deploy", "t1", "s1", limit="t1").report["stopped"]
+
+
+def test_a_rollback_leaves_an_abandoned_version_that_was_tried_again_and_has_failed(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.release()
+    fleet.deploy()
+    fleet.change_secret(mistyped=True)
+    fleet.deploy()
+    fleet.rollback(to="1.0.0")
+    assert fleet.rollback(to="1.1.0").code == 1
+    assert "rollback: to acme 1.0.0" in fleet.rollback().stdout

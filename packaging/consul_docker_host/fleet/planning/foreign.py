@@ -77,8 +77,10 @@ class Identities:
         """Return a member of the cluster that the inventory most likely means, if possible a server."""
         servers = {host for host in group if role_of(group[host]) == "server"}
 
-        def weight(hosts: Collection[str]) -> tuple[int, int, int]:
-            return sum(map(self.knows_inventory, hosts)), len(servers.intersection(hosts)), len(hosts)
+        def weight(hosts: Collection[str]) -> tuple[int, int, int, int]:
+            knowing = sum(map(self.knows_inventory, hosts))
+            may_be_ours = knowing > 0 or not any(self.found[host].record.inventory for host in hosts)
+            return knowing, may_be_ours, len(servers.intersection(hosts)), len(hosts)
 
         clusters = grouped((self.found[host].cluster.ca or self.found[host].cluster.peers, host) for host in group)
         members = max((hosts for _, hosts in clusters), key=weight)

@@ -51,7 +51,7 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
     name = former.application
     having = [host for host in ids if name in fleet.observed[host].data]
     # A host that was given up for dead may boot, and start its outdated copy.
-    current = [host for host in running if ids[host] not in former.outdated or name in fleet.wanted(host)]
+    current = [host for host in running if ids[host] not in former.outdated or _is_chosen_for(fleet, host, name)]
     if not current and not former.holders:
         current = [host for host in ids if name in fleet.starting(host)] or having
     holders = former.holders
@@ -70,6 +70,13 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
         "is_filled": any(host in having for host in current) if current else former.is_filled,
     }
     return former.model_copy(update=update)
+
+
+def _is_chosen_for(fleet: Fleet, host: str, name: str) -> bool:
+    """Return whether the user wants an application on a host. A rollback also keeps those that merely run there."""
+    if fleet.is_rollback:
+        return name in fleet.starting(host).union(fleet.targets[host].applications or ())
+    return name in fleet.wanted(host)
 
 
 def _may_be_older(holding: Holding, host: str) -> bool:
