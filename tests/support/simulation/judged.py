@@ -98,7 +98,7 @@ class JudgedFleet(SimulatedFleet):
         self.past.database.watch(self._own_hosts())
         run = self._watched(command)
         self._check(run, () if command.old else self.rules, promise)
-        self.past.note(run)
+        self.past.note(run, self.project)
         self.past.database.note(run, self._own_hosts(), self.project.hosts_of(DATABASE))
         if run.does("deploy") and run.result.code == 0 and self.project.fleet:
             self.past.names |= dict.fromkeys(run.chosen, self.project.fleet)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from tests.support.simulation.database import Database
 from tests.support.simulation.events import CACHE
 from tests.support.simulation.host import SECRETS, Host
+from tests.support.simulation.project import Project
 from tests.support.simulation.run import Run
 from tests.support.simulation.secret_values import Secrets
 
@@ -40,11 +41,11 @@ class Past:
         for knowing in (*self.failed.values(), *self.abandoned.values(), self.database.witnesses):
             knowing.discard(host)
 
-    def note(self, run: Run) -> None:
+    def note(self, run: Run, project: Project) -> None:
         """Learn from a command."""
         self.has_colleague |= not run.command.keeps_record
         if run.does("deploy"):
-            self.secrets.note(run)
+            self.secrets.note(run, project)
             self._note_serving(run.before)
             self._note_failures(run)
             self._note_serving(run.after)

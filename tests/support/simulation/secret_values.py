@@ -31,17 +31,21 @@ class Secrets:
         for witnesses in self.replaced.values():
             witnesses.discard(host)
 
-    def note(self, run: Run) -> None:
-        """Learn from a deploy."""
+    def note(self, run: Run, project: Project) -> None:
+        """Learn from a deploy. Its values count as the team's even if it stops before a host has them."""
         for name, host in run.after.items():
             arrived = set(new_values(run, name))
             if any(MISTYPED not in each.text for each in arrived):
-                former = _values_on(run.before[name]) | {each for each in self._seen if _is_rival(each, arrived)}
+                applications = {each.application for each in arrived}
+                former = _values_on(run.before[name]) | {
+                    each for each in self._seen if each.application in applications
+                }
                 staying = {(each.application, each.text) for each in _values_on(host)}
                 self.overwritten |= {each.text for each in former if (each.application, each.text) not in staying}
             self._seen |= _values_on(host)
             for value in arrived:
                 self.replaced.pop(value, None)
+        self._seen |= {Value(name, *pair) for name, values in project.secrets.items() for pair in values.items()}
         if run.result.code == 0 and not run.command.old:
             self._note_replacements(run)
 

@@ -161,3 +161,16 @@ def test_a_rollback_leaves_an_abandoned_version_that_was_tried_again_and_has_fai
     fleet.rollback(to="1.0.0")
     assert fleet.rollback(to="1.1.0").code == 1
     assert "rollback: to acme 1.0.0" in fleet.rollback().stdout
+
+
+def test_a_secret_is_outdated_although_its_deploy_has_stopped_before_any_host_got_it(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.release("db", fails_on="s1")
+    fleet.change_secret()
+    assert fleet.deploy().code == 1
+    fleet.release("db")
+    fleet.change_secret()
+    assert fleet.deploy().code == 0
+    fleet.check_out(only_secrets=True)
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["outdated-secret"]
