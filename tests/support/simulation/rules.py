@@ -207,8 +207,8 @@ def rollback_undoes_unfinished_release(run: Run, context: Context) -> Violations
     good = context.past.good
     versions = {host.version for host in run.before.values() if host.is_up and host.build}
     is_asked = run.command.action == "rollback" and not run.command.to and run.answering.issuperset(run.chosen)
-    # A host that has merely missed the last release does not make it an unfinished one.
-    has_later = any(order_of(each) > order_of(good) for each in versions)
+    # A host that has merely missed the last release, or a downgrade, does not make a release an unfinished one.
+    has_later = any(order_of(each) > order_of(good) for each in versions.difference(context.past.served))
     if is_asked and good in versions and has_later and run.target != good:
         yield f"it has chosen {run.target or 'nothing'}, not {good}"
 

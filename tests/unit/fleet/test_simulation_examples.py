@@ -174,3 +174,41 @@ def test_a_secret_is_outdated_although_its_deploy_has_stopped_before_any_host_go
     assert fleet.deploy().code == 0
     fleet.check_out(only_secrets=True)
     assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["outdated-secret"]
+
+
+def test_a_secret_whose_return_has_stopped_before_any_host_got_it_is_still_outdated(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.change_secret()
+    fleet.deploy()
+    fleet.check_out()
+    fleet.release("db", fails_on="s1")
+    assert fleet.deploy(allow=("shop:outdated-secret",)).code == 1
+    assert [each["code"] for each in fleet.deploy(limit="a").report["plan"]["risks"]] == ["outdated-secret"]
+
+
+def test_a_host_that_has_missed_a_downgrade_does_not_make_its_version_an_unfinished_release(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.add_host("c")
+    fleet.release()
+    fleet.deploy()
+    fleet.check_out()
+    assert fleet.deploy(allow=("acme:downgrade",)).code == 0
+    fleet.pull()
+    assert fleet.rollback().code == 0
+    assert set(fleet.versions().values()) == {"1.1.0"}
+
+
+def test_a_failed_client_is_repeated_before_a_server_gets_the_same_release(tmp_path):
+    fleet = JudgedFleet(tmp_path, servers=3)
+    fleet.deploy()
+    fleet.add_cache("b,s1,s3")
+    fleet.move_application("shop", "b,s1,s2")
+    fleet.deploy()
+    fleet.host_down("s1")
+    fleet.add_application("blog", "a,b,s1")
+    fleet.release("cache")
+    fleet.release("shop", fails_on="*")
+    assert fleet.deploy(limit="s2,s3,a,b").code == 1
+    assert fleet.serving()["s2"] == {"shop": "1.0.0"}

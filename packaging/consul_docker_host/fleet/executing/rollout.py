@@ -329,7 +329,7 @@ class Rollout:
             overtaken = self.give_up_order(outcomes, list(self.fleet.changing))
             if not overtaken:
                 raise HaltError(f"stopped at {wave.name}: {bad_names(failed)}")
-            self.fleet = replace(self.fleet, overtaken=tuple(overtaken))
+            self.fleet = replace(self.fleet, overtaken=tuple(overtaken), _repeated=tuple(each.host for each in failed))
         else:
             for outcome in failed:
                 self.fleet = self.fleet.with_failed(outcome)

@@ -57,6 +57,7 @@ class Memory:
         own = self._secrets[application][host]
         if own.wanted[name] == _EMPTY:
             return None
+        planned = []
         given = []
         later = []
         for witness, secrets in self._secrets[application].items():
@@ -64,10 +65,13 @@ class Memory:
             names = _names_of(name, past, secrets, own) if own.shares(secrets, name) else set()
             values = [each for each in past.values if each.name in names]
             digest = past.salted(own.wanted[name])
-            if times := [each.time for each in values if each.digest == digest]:
-                given += times
+            if entries := [each for each in values if each.digest == digest]:
+                is_held = any(each.digest == digest for each in secrets.held)
+                planned += [each.time for each in entries]
+                given += [each.time for each in entries if each.has_served or is_held]
                 later += [Replacement(each.time, each.who, witness) for each in values if each.has_served]
-        last = max(given, default=0)
+        # A deploy records its values before the first wave, and may stop before any host has them.
+        last = max(given, default=min(planned, default=0))
         return min((each for each in later if each.time > last), key=lambda each: each.time, default=None)
 
     def _has_failed_elsewhere(self, name: str, wanted: str, replacement: Replacement) -> bool:

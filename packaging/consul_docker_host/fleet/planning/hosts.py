@@ -124,6 +124,7 @@ class Fleet:
     has_begun: bool = False
     passed_waves: int = 0  # the waves of clients in which a host has succeeded
     overtaken: Names = ()  # these go first, and the order of cdh.toml no longer holds, because it has led to a failure
+    _repeated: Names = ()  # the failed hosts whose second turn follows those of ``overtaken``
 
     def steps(self, host: str) -> Names:
         """Return the steps that would change a host."""

@@ -67,6 +67,7 @@ def next_wave(fleet: Fleet, sizes: Sequence[str]) -> Wave | None:
     clients = [name for name in turns if not fleet.targets[name].is_server]
     wave = (
         clients_wave(fleet, sizes, [name for name in fleet.overtaken if name in (*postponed, *clients)])
+        or clients_wave(fleet, sizes, [name for name in fleet._repeated if name in (*postponed, *clients)])
         or repair_wave(fleet, servers, clients)
         or clients_wave(fleet, sizes, awaited_clients(fleet, servers, clients))
         or servers_wave(fleet, servers, turns)
