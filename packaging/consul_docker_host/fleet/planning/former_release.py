@@ -30,12 +30,22 @@ def former_release(histories: Histories) -> Release | None:
 
 def good_releases(histories: Histories) -> list[Release]:
     """Return each release that has served, unless it has failed or was rolled back afterwards; the best one last."""
+    return [each for each in _served_releases(histories) if not _is_disproved(each, histories)]
+
+
+def _served_releases(histories: Histories) -> list[Release]:
+    """Return one entry for each build that has served on a host, the best one last."""
     served = sorted((each for each in entries_of(histories) if each.has_served), key=_rank)
     distinct: list[Release] = []
     for each in reversed(served):
         if not any(map(each.is_same, distinct)):
             distinct.insert(0, each)
-    return [each for each in distinct if not any(_speaks_against(history, each) for history in histories.values())]
+    return distinct
+
+
+def _is_disproved(release: Release, histories: Histories) -> bool:
+    """Return whether a release has failed on a host, or was rolled back, since the time of its entry."""
+    return any(_speaks_against(history, release) for history in histories.values())
 
 
 def _speaks_against(history: History, release: Release) -> bool:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
-from consul_docker_host.fleet.planning.former_release import Histories, good_releases, last_deploy
+from consul_docker_host.fleet.planning.former_release import Histories, _is_disproved, _served_releases, last_deploy
 from pyinfra_deploy.data import Hosts, package_name
 from pyinfra_deploy.history import KEPT_PACKAGES, History, Release, Result
 from pyinfra_deploy.revision import Accepted, Build, Revision
@@ -68,8 +69,7 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
     last = last_deploy(histories)
     if last is None:
         return None
-    proven = (each for each in good_releases(histories) if entry_of(head, each.build) or _reached_all(each, histories))
-    good = [each.build for each in proven]
+    good = [each.build for each in _served_releases(histories) if _is_good(each, histories, head)]
     earlier = [each for each in good if not each.is_same(last.build)]
     is_accepted = len(earlier) < len(good) and last.result is Result.SERVED
     builds = [*earlier, last.build] if is_accepted or last.is_rollback else good
@@ -83,6 +83,13 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
         accepted=tuple(entry_of(head, each) or Accepted(build=each) for each in builds[-KEPT_PACKAGES:]),
         shipped=None if last.applications is None or last.is_rollback else tuple(last.applications),
     )
+
+
+def _is_good(release: Release, histories: Histories, head: Revision | None) -> bool:
+    """Return whether a rollback may choose a release. Only what has followed a revision can overrule its verdict."""
+    if head and entry_of(head, release.build):
+        return not _is_disproved(replace(release, time=max(release.time, head.time)), histories)
+    return _reached_all(release, histories) and not _is_disproved(release, histories)
 
 
 def _reached_all(release: Release, histories: Histories) -> bool:

@@ -168,3 +168,10 @@ def test_a_second_rollback_moves_no_application_that_the_first_has_left_for_want
     release(fleet, old=True)
     assert "shop stays on b" in ends(0, fleet.rollback(limit="a,b"))
     assert "plan: change nothing" in ends(0, fleet.rollback(limit="a,b"))
+
+
+def test_a_rollback_that_was_given_up_does_not_speak_against_a_version_that_a_deploy_has_confirmed(fleet):
+    ends(130, fleet.rollback(interrupt="a install.sh"))
+    ends(0, fleet.deploy())
+    hotfix(fleet, "a")
+    assert rolled_back(fleet) == "1.1.0"
