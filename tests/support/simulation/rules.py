@@ -268,7 +268,9 @@ def ok_means_rolled_back(run: Run, context: Context) -> Violations:
         return
     for host in (run.after[name] for name in run.chosen if run.after[name].build):
         running = {name: host.containers[name].application for name in host.serving()}
-        if host.version != run.target or running != {name: host.shipped[name] for name in host.selected()}:
+        # An interrupted deploy may have chosen to stop an application, which is not for a rollback to finish.
+        leaving = running.keys() & host.shipped.keys() if SETTINGS in host.unapplied else ()
+        if host.version != run.target or running != {name: host.shipped[name] for name in (*host.selected(), *leaving)}:
             yield f"{host.name} does not serve {run.target}"
         # Which applications the target has run on a host is known only from a record.
         earlier = [hosts.get(host.name) for hosts in context.past.served.get(run.target, ())]

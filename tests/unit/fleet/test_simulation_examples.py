@@ -212,3 +212,12 @@ def test_a_failed_client_is_repeated_before_a_server_gets_the_same_release(tmp_p
     fleet.release("shop", fails_on="*")
     assert fleet.deploy(limit="s2,s3,a,b").code == 1
     assert fleet.serving()["s2"] == {"shop": "1.0.0"}
+
+
+def test_a_rollback_to_the_present_version_does_not_finish_an_interrupted_move(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.move_application("shop", "b")
+    fleet.deploy(interrupt="a apply.sh")
+    assert fleet.rollback(to="1.0.0").code == 0
+    assert fleet.serving()["a"] == {"shop": "1.0.0"}
