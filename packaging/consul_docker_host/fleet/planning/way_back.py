@@ -33,11 +33,16 @@ class WayBack:
         names = self._selected(host)
         former = self.goal.entry.placement.get(host)
         if former is None:
-            names |= self._dropped(host).intersection(self.inventory[host])
+            names |= self._dropped(host).intersection((*self.inventory[host], *self._last_served_on(host)))
         else:
             undone = self._dropped(host) | self._movable
             names = names - undone | undone.intersection(former)
         return tuple(name for name in self.required if name in names)
+
+    def _last_served_on(self, host: str) -> Names:
+        """Return what a host ran under the last accepted build, which stands in for a build that the record lacks."""
+        accepted = self.goal.revision.accepted
+        return accepted[-1].placement.get(host, ()) if accepted else ()
 
     def keeps_selection(self, host: str) -> bool:
         """Return whether a host's setting leads to these applications; it would refuse a name that the build lacks."""

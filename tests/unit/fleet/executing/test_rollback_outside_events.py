@@ -175,3 +175,12 @@ def test_a_rollback_that_was_given_up_does_not_speak_against_a_version_that_a_de
     ends(0, fleet.deploy())
     hotfix(fleet, "a")
     assert rolled_back(fleet) == "1.1.0"
+
+
+def test_a_renamed_application_returns_with_a_version_that_a_rollback_had_abandoned(fleet):
+    assert rolled_back(fleet) == "1.0.0"
+    fleet.rename_application("shop", "wiki")
+    fleet.change_secret("wiki", mistyped=True)
+    ends(1, fleet.deploy())
+    assert rolled_back(fleet, to="1.1.0") == "1.1.0"
+    assert fleet.serving()["a"] == {"shop": "1.1.0"}
