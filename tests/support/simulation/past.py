@@ -102,7 +102,8 @@ class Past:
         self.has_failed_by_secret = False
         is_seen = not run.command.old and run.answering == set(run.after)
         # Whoever has tried a new or an abandoned version, and has seen it fail, wants the next rollback to leave it.
-        has_failed_trial = run.result.code == 1 and run.target not in self.served.keys() - self._left_behind
+        has_failed = run.result.code == 1 or any(each["state"] == "unhealthy" for each in run.result.report["hosts"])
+        has_failed_trial = has_failed and run.target not in self.served.keys() - self._left_behind
         self._left_behind |= {each for each in self.served if order_of(each) > order_of(run.target)}
         self.returning_to = run.target if is_seen and run.installed_on and not has_failed_trial else ""
         for name in run.installed_on:
