@@ -58,6 +58,6 @@ def _stays(name: str, run: Run, project: Project, past: Past) -> bool:
     if name == DATABASE:
         holders = {host.name for host in past.database.holders}
         return not holders or running == wanted == holders
-    if name == CACHE and past.caches:
+    if name == CACHE and (past.caches or running):
         return bool(running) and running <= wanted and (running == wanted or len(past.caches & wanted) > 1)
     return running <= wanted or not wanted
