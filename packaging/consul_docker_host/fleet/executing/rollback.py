@@ -19,7 +19,7 @@ from consul_docker_host.fleet.observing.host_state import HostState, chosen_appl
 from consul_docker_host.fleet.observing.kept_package import KEPT_PACKAGE, add_kept_packages
 from consul_docker_host.fleet.outcome import NOT_KEPT, Outcome, State
 from consul_docker_host.fleet.planning import former_release
-from consul_docker_host.fleet.planning._choice import Choice, CommandFor
+from consul_docker_host.fleet.planning._choice import Choice, CommandFor, require_served
 from consul_docker_host.fleet.planning.hosts import Observed, PackageChange
 from consul_docker_host.fleet.planning.plan import Plan
 from consul_docker_host.fleet.planning.revisions import SOURCE, by_package
@@ -118,6 +118,7 @@ class Rollback(Rollout):
         with self._refusing(choice.offers(packages)):
             self._goals = goals_of(packages, self.version)
             for goal in () if self.version else self._goals:
+                require_served(goal)
                 choice.require_packages(goal)
         return self._goals[0].release()
 

@@ -62,6 +62,19 @@ class Choice:
         return release.is_same(history.installed) or bool(own_copy(history, release, has_repository=has_repository))
 
 
+def require_served(goal: Goal) -> None:
+    """Refuse a package that only some hosts have got by hand; release 0.7.0 may have recorded it as accepted."""
+    number = goal.build.number
+    own = {
+        name: [each for each in history.releases if each.number == number] for name, history in goal.histories.items()
+    }
+    if any(each.who for entries in own.values() for each in entries):
+        return
+    if missing := [name for name, history in goal.histories.items() if not own[name] and _was_there(history, number)]:
+        reason = f"the record has {number} as the former version, but {listed(missing)} never had it"
+        raise NoWayBackError(reason, REBUILD.format(goal.build.name))
+
+
 def _is_later(history: History, number: str) -> bool:
     """Return whether a host has a later version, also if dpkg has not finished installing it."""
     version = history.installed.number if history.installed else history.partial

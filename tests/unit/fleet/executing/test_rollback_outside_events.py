@@ -184,3 +184,13 @@ def test_a_renamed_application_returns_with_a_version_that_a_rollback_had_abando
     ends(1, fleet.deploy())
     assert rolled_back(fleet, to="1.1.0") == "1.1.0"
     assert fleet.serving()["a"] == {"shop": "1.1.0"}
+
+
+@pytest.mark.needs("history")
+@pytest.mark.parametrize("limit", ["", "a"])
+def test_a_hotfix_that_the_last_release_has_recorded_as_served_is_not_chosen(fleet, limit):
+    hotfix(fleet, "a")
+    release(fleet, 130, old=LAST_RELEASE, interrupt="b releases-write.sh")
+    text = refused(fleet, limit=limit)
+    assert "the record has 1.2.0 as the former version, but s1, b never had it" in text
+    assert f"to return to 1.1.0, {ROLLBACK}" in text
