@@ -30,6 +30,7 @@ class Past:
     database: Database = field(default_factory=Database)
     caches: set[str] = field(default_factory=set)  # the hosts that last ran the cache together
     names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
+    stopped: set[tuple[str, str]] = field(default_factory=set)  # each host and application that an inventory has parted
     _left_behind: set[str] = field(
         default_factory=set
     )  # the versions after a rollback's target, until they serve again
@@ -50,6 +51,7 @@ class Past:
             self._note_failures(run)
             self._note_serving(run.after)
             self._note_good(run)
+            self._note_stops(run)
             self.returning_to = ""
         elif run.does("rollback"):
             self._note_rollback(run)
@@ -74,6 +76,11 @@ class Past:
             self._left_behind.discard(version)
             if not any(_has_crashed(host) for host in hosts.values() if host.version == version):
                 self.failed.pop(version, None)
+
+    def _note_stops(self, run: Run) -> None:
+        for name, host in run.after.items():
+            ended = run.before[name].containers.keys() - host.containers.keys()
+            self.stopped |= {(name, each) for each in ended.intersection(host.shipped)}
 
     def _note_failures(self, run: Run) -> None:
         unhealthy = {each["host"] for each in run.result.report["hosts"] if each["state"] == "unhealthy"}

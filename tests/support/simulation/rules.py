@@ -239,7 +239,7 @@ def rollback_refuses_what_cannot_start(run: Run, _: Context) -> Violations:
 
 
 @rule
-def rollback_keeps_secrets_and_data(run: Run, _: Context) -> Violations:
+def rollback_keeps_secrets_and_data(run: Run, context: Context) -> Violations:
     if not run.does("rollback"):
         return
     yield from (f"{what} has changed on {host}" for host, what in run.changes() if what.startswith(SECRETS))
@@ -251,6 +251,9 @@ def rollback_keeps_secrets_and_data(run: Run, _: Context) -> Violations:
             *former.selected(),
             *run.allowed(EMPTY_START, STALE_START),
         }
+        # A host that was given up still has its container, but the current data is on its successor.
+        if former.volumes.get(DATABASE) in context.past.database.current:
+            started.discard(DATABASE)
         yield from (f"{name} has started on {host.name} with other data" for name in started & in_use - {CACHE})
 
 
@@ -276,7 +279,9 @@ def ok_means_rolled_back(run: Run, context: Context) -> Violations:
         earlier = [hosts.get(host.name) for hosts in context.past.served.get(run.target, ())]
         if earlier and all(earlier) and not context.past.has_colleague:
             always = set.intersection(*(each.serving() for each in earlier))
-            missing = always - {*running, *run.before[host.name].shipped}
+            # An application with data does not return to a host on which the team has stopped it.
+            stopped = {name for name in (DATABASE, CACHE) if (host.name, name) in context.past.stopped}
+            missing = always - {*running, *stopped, *run.before[host.name].shipped}
             yield from (f"{name} has not returned to {host.name}" for name in missing)
 
 
