@@ -31,9 +31,7 @@ class Past:
     caches: set[str] = field(default_factory=set)  # the hosts that last ran the cache together
     names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
     stopped: set[tuple[str, str]] = field(default_factory=set)  # each host and application that an inventory has parted
-    _left_behind: set[str] = field(
-        default_factory=set
-    )  # the versions after a rollback's target, until they serve again
+    left_behind: set[str] = field(default_factory=set)  # the versions after a rollback's target, until they serve again
 
     def forget(self, host: str) -> None:
         """Note that a host has lost its record."""
@@ -73,7 +71,7 @@ class Past:
         if version := served_version(hosts):
             self.served.setdefault(version, []).append(hosts)
             self.abandoned.pop(version, None)
-            self._left_behind.discard(version)
+            self.left_behind.discard(version)
             if not any(_has_crashed(host) for host in hosts.values() if host.version == version):
                 self.failed.pop(version, None)
 
@@ -110,8 +108,8 @@ class Past:
         is_seen = not run.command.old and run.answering == set(run.after)
         # Whoever has tried a new or an abandoned version, and has seen it fail, wants the next rollback to leave it.
         has_failed = run.result.code == 1 or any(each["state"] == "unhealthy" for each in run.result.report["hosts"])
-        has_failed_trial = has_failed and run.target not in self.served.keys() - self._left_behind
-        self._left_behind |= {each for each in self.served if order_of(each) > order_of(run.target)}
+        has_failed_trial = has_failed and run.target not in self.served.keys() - self.left_behind
+        self.left_behind |= {each for each in self.served if order_of(each) > order_of(run.target)}
         self.returning_to = run.target if is_seen and run.installed_on and not has_failed_trial else ""
         for name in run.installed_on:
             if order_of(left := run.before[name].version) > order_of(run.target):

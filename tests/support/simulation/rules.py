@@ -281,7 +281,10 @@ def ok_means_rolled_back(run: Run, context: Context) -> Violations:
             always = set.intersection(*(each.serving() for each in earlier))
             # An application with data does not return to a host on which the team has stopped it.
             stopped = {name for name in (DATABASE, CACHE) if (host.name, name) in context.past.stopped}
-            missing = always - {*running, *stopped, *run.before[host.name].shipped}
+            # The record forgets a version that a rollback has abandoned, and with it an application of only that one.
+            named = {name for name in always if any(f"{name} would run on no host" in line for line in run.messages)}
+            forgotten = named if run.target in context.past.left_behind else set()
+            missing = always - {*running, *stopped, *forgotten, *run.before[host.name].shipped}
             yield from (f"{name} has not returned to {host.name}" for name in missing)
 
 

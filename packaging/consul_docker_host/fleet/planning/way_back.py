@@ -33,16 +33,20 @@ class WayBack:
         names = self._selected(host)
         former = self.goal.entry.placement.get(host)
         if former is None:
-            names |= self._dropped(host).intersection((*self.inventory[host], *self._last_served_on(host)))
+            names |= {
+                name for name in self._dropped(host) if name in self.inventory[host] or host in self._last_hosts(name)
+            }
         else:
             undone = self._dropped(host) | self._movable
             names = names - undone | undone.intersection(former)
         return tuple(name for name in self.required if name in names)
 
-    def _last_served_on(self, host: str) -> Names:
-        """Return what a host ran under the last accepted build, which stands in for a build that the record lacks."""
-        accepted = self.goal.revision.accepted
-        return accepted[-1].placement.get(host, ()) if accepted else ()
+    def _last_hosts(self, name: str) -> list[str]:
+        """Return an application's hosts under the last accepted build that had it, for a goal that the record lacks."""
+        for entry in reversed(self.goal.revision.accepted):
+            if hosts := [host for host, names in entry.placement.items() if name in names]:
+                return hosts
+        return []
 
     def keeps_selection(self, host: str) -> bool:
         """Return whether a host's setting leads to these applications; it would refuse a name that the build lacks."""

@@ -194,3 +194,11 @@ def test_a_hotfix_that_the_last_release_has_recorded_as_served_is_not_chosen(fle
     text = refused(fleet, limit=limit)
     assert "the record has 1.2.0 as the former version, but s1, b never had it" in text
     assert f"to return to 1.1.0, {ROLLBACK}" in text
+
+
+def test_a_removed_application_returns_with_a_version_that_a_rollback_had_abandoned(fleet):
+    assert rolled_back(fleet) == "1.0.0"
+    fleet.remove_application("db")
+    ends(0, fleet.deploy(allow=("db:only-copy-stops",)))
+    assert rolled_back(fleet, to="1.1.0") == "1.1.0"
+    assert fleet.serving()["s1"] == {"db": "1.0.0"}
