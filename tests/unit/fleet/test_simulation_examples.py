@@ -221,3 +221,13 @@ def test_a_rollback_to_the_present_version_does_not_finish_an_interrupted_move(t
     fleet.deploy(interrupt="a apply.sh")
     assert fleet.rollback(to="1.0.0").code == 0
     assert fleet.serving()["a"] == {"shop": "1.0.0"}
+
+
+def test_a_copy_from_before_the_removal_of_a_database_is_outdated_when_it_is_added_again(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.copy_volume("db", "s1", "b")
+    fleet.remove_application("db")
+    assert fleet.deploy(allow=("db:only-copy-stops",)).code == 0
+    fleet.add_application("db", "b", has_data=True)
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["outdated-data"]

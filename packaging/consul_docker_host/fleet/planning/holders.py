@@ -30,7 +30,9 @@ def data_applications(fleet: Fleet, host: str) -> set[str]:
     """Return the applications that have data on a host, or are about to; a new volume may still be empty."""
     target = fleet.targets[host]
     active = fleet.running(host) | fleet.starting(host)
-    return active.intersection(target.with_data) | active.union(target.order).intersection(fleet.observed[host].data)
+    seen = fleet.observed[host]
+    shipped = {*target.order, *(seen.required or ())}
+    return active.intersection(target.with_data) | active.union(shipped).intersection(seen.data)
 
 
 def holdings(
