@@ -229,11 +229,22 @@ def _has_news(attempt: Attempt) -> bool:
     """Return whether a deploy changes one of a package's hosts, or what one of them knows of the fleet."""
     if any(name in attempt.fleet.changing for name in attempt.hosts):
         return True
+    if any(_lacks_package_file(attempt, name) for name in attempt.histories):
+        return True
     last, is_guessed, _ = revisions.latest(attempt.histories)
     if last is None or is_guessed or any(each.record.revision != last for each in attempt.histories.values()):
         return True
     ended = attempt.ended(attempt.begun(), attempt.fleet, {}, has_stopped=False)
     return any(getattr(ended, key) != getattr(last, key) for key in ("build", "target", "is_accepted", "is_sound"))
+
+
+def _lacks_package_file(attempt: Attempt, host: str) -> bool:
+    """Return whether a host of this deploy has its build from apt or an image, and can get the local package file."""
+    history = attempt.histories[host]
+    if attempt.fleet.is_rollback or not attempt.fleet.targets[host].is_chosen or history.installed is None:
+        return False
+    is_local = history.family in attempt.build.digests
+    return is_local and history.has(attempt.build) and not own_copy(history, history.installed, has_repository=False)
 
 
 def _signed(revision: Revision) -> Revision:

@@ -202,3 +202,10 @@ def test_a_removed_application_returns_with_a_version_that_a_rollback_had_abando
     ends(0, fleet.deploy(allow=("db:only-copy-stops",)))
     assert rolled_back(fleet, to="1.1.0") == "1.1.0"
     assert fleet.serving()["s1"] == {"db": "1.0.0"}
+
+
+def test_a_host_that_limit_has_left_out_keeps_a_hotfix_after_the_next_deploy(fleet):
+    hotfix(fleet, ALL)
+    ends(0, fleet.deploy(limit="a"))
+    ends(0, fleet.deploy())
+    assert all(host.has_kept("1.2.0") for host in fleet.hosts.values())
