@@ -61,7 +61,8 @@ def _has_changed(history: History, head: Revision) -> bool:
         return False
     if own and own.id == head.id:
         return True
-    return any(each.who and each.time > head.time for each in history.releases[-1:])
+    # A host without any revision may be new, and have its package from an image.
+    return any((own or each.who) and each.time > head.time for each in history.releases[-1:])
 
 
 def _guessed(histories: Histories, head: Revision | None) -> Revision | None:

@@ -209,3 +209,12 @@ def test_a_host_that_limit_has_left_out_keeps_a_hotfix_after_the_next_deploy(fle
     ends(0, fleet.deploy(limit="a"))
     ends(0, fleet.deploy())
     assert all(host.has_kept("1.2.0") for host in fleet.hosts.values())
+
+
+def test_a_rollback_undoes_a_hotfix_on_a_host_that_has_missed_the_last_record(fleet):
+    fleet.host_down("b")
+    fleet.move_application("shop", "a,b,s1")
+    ends(0, fleet.deploy(limit="s1,a"))
+    fleet.host_up("b")
+    hotfix(fleet, "b")
+    assert rolled_back(fleet) == "1.1.0"
