@@ -251,8 +251,9 @@ def rollback_keeps_secrets_and_data(run: Run, context: Context) -> Violations:
             *former.selected(),
             *run.allowed(EMPTY_START, STALE_START),
         }
-        # A host that was given up still has its container, but the current data is on its successor.
-        if former.volumes.get(DATABASE) in context.past.database.current:
+        # A host that is down still has its container, but this one may be its successor, or keep its own data.
+        database = context.past.database
+        if former.volumes.get(DATABASE) in database.current or host.name in database.together:
             started.discard(DATABASE)
         yield from (f"{name} has started on {host.name} with other data" for name in started & in_use - {CACHE})
 
