@@ -231,3 +231,14 @@ def test_a_copy_from_before_the_removal_of_a_database_is_outdated_when_it_is_add
     assert fleet.deploy(allow=("db:only-copy-stops",)).code == 0
     fleet.add_application("db", "b", has_data=True)
     assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["outdated-data"]
+
+
+def test_a_move_that_fails_on_the_former_host_does_not_count_as_two_databases_by_intent(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.add_application("wiki", "a,s1")
+    fleet.release("wiki", fails_on="s1")
+    fleet.move_application("db", "a")
+    assert fleet.deploy(allow=("db:data-left-behind",)).code == 1
+    fleet.add_host("c", "db")
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]

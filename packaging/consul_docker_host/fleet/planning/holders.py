@@ -52,8 +52,9 @@ def holdings(
 def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str, str]) -> Holding:
     name = former.application
     having = [host for host in ids if name in fleet.observed[host].data]
-    # A host that was given up for dead may boot, and start its outdated copy.
-    current = [host for host in running if ids[host] not in former.outdated or _is_chosen_for(fleet, host, name)]
+    # An application also runs on the host that it is leaving, and on one that was given up for dead and has booted.
+    chosen = [host for host in running if _is_chosen_for(fleet, host, name)]
+    current = chosen or [host for host in running if ids[host] not in former.outdated]
     if not current and not former.holders:
         current = [host for host in ids if name in fleet.starting(host)] or having
     holders = former.holders
