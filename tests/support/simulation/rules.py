@@ -280,8 +280,8 @@ def ok_means_rolled_back(run: Run, context: Context) -> Violations:
         earlier = [hosts.get(host.name) for hosts in context.past.served.get(run.target, ())]
         if earlier and all(earlier) and not context.past.has_colleague:
             always = set.intersection(*(each.serving() for each in earlier))
-            # An application with data does not return to a host on which the team has stopped it.
-            stopped = {name for name in (DATABASE, CACHE) if (host.name, name) in context.past.stopped}
+            # A host from which the team has taken an application may have outdated data or secrets for it.
+            stopped = {name for name in always if (host.name, name) in context.past.stopped}
             # The record forgets a version that a rollback has abandoned, and with it an application of only that one.
             named = {name for name in always if any(f"{name} would run on no host" in line for line in run.messages)}
             forgotten = named if run.target in context.past.left_behind else set()
