@@ -218,3 +218,13 @@ def test_a_rollback_undoes_a_hotfix_on_a_host_that_has_missed_the_last_record(fl
     fleet.host_up("b")
     hotfix(fleet, "b")
     assert rolled_back(fleet) == "1.1.0"
+
+
+@pytest.mark.needs("history")
+def test_an_outdated_record_still_knows_that_a_version_has_failed_on_a_host_that_is_down(fleet):
+    release(fleet, 1, "*", limit="b,s1")
+    fleet.host_down("b")
+    fleet.replace_host("a")
+    fleet.rename_application("shop", "blog")
+    fleet.deploy(old=True)
+    assert "rollback: to acme 1.1.0" in fleet.rollback(dry=True).text
