@@ -90,8 +90,10 @@ def _is_good(release: Release, histories: Histories, head: Revision | None) -> b
     """Return whether a rollback may choose a release. Only what has followed a revision can overrule its verdict."""
     if head and entry_of(head, release.build):
         return not _is_disproved(replace(release, time=max(release.time, head.time)), histories)
-    if head and head.failed_on and head.build.is_same(release.build) and release.time <= head.time:
-        return False
+    if head and release.time <= head.time:
+        is_undecided = head.build.is_same(release.build) and not head.failed_on
+        if not is_undecided:
+            return False
     return _reached_all(release, histories) and not _is_disproved(release, histories)
 
 

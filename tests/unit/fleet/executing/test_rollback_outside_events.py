@@ -228,3 +228,10 @@ def test_an_outdated_record_still_knows_that_a_version_has_failed_on_a_host_that
     fleet.rename_application("shop", "blog")
     fleet.deploy(old=True)
     assert "rollback: to acme 1.1.0" in fleet.rollback(dry=True).text
+
+
+def test_an_outdated_record_still_knows_of_a_rollback_on_a_host_that_is_down(fleet):
+    ends(0, fleet.rollback(limit="b"))
+    fleet.host_down("b")
+    hotfix(fleet, "a")
+    assert "rollback: to acme 1.0.0" in fleet.rollback(dry=True).text
