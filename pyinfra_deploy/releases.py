@@ -35,6 +35,9 @@ def pruned(releases: tuple[Release, ...], installed: Release | None) -> tuple[Re
     kept = served[:KEPT_PACKAGES]
     kept += [each for each in releases if each.is_same(installed)][-1:]
     kept += [each for each in releases[-KEPT_PACKAGES:] if each.result is Result.UNFINISHED]
+    # A package that somebody has installed again by hand has its file in an earlier entry.
+    for found in [each for each in kept if not each.file]:
+        kept += [each for each in releases if each.file and each.is_same(found)][-1:]
     files = {each.file for each in kept}
     remembered = (each for each in releases if each in kept or each in releases[-KEPT_ATTEMPTS:])
     return tuple(each if each.file in files else replace(each, file="") for each in remembered)

@@ -235,3 +235,12 @@ def test_an_outdated_record_still_knows_of_a_rollback_on_a_host_that_is_down(fle
     fleet.host_down("b")
     hotfix(fleet, "a")
     assert "rollback: to acme 1.0.0" in fleet.rollback(dry=True).text
+
+
+def test_a_kept_package_stays_when_somebody_installs_the_same_one_by_hand(fleet):
+    fleet.check_out()
+    fleet.install_by_hand(ALL)
+    fleet.pull()
+    release(fleet, 1, "b")
+    assert all(host.has_kept("1.0.0") for host in fleet.hosts.values())
+    assert rolled_back(fleet) == "1.0.0"
