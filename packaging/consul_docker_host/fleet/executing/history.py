@@ -179,6 +179,8 @@ class Recorder:
         revision = self._records.revisions.get(host)
         if revision is None or revision.is_accepted or not (goal := revisions.goal_of(revision)):
             return False
+        if goal.is_same(revision.build) and not revision.is_rollback:
+            return False
         own = (each for each in self._records.histories[host].releases if goal.is_same(each.build))
         return any(each.file or data.get("cdh_repository_url") for each in own)
 

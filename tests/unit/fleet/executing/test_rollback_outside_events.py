@@ -244,3 +244,11 @@ def test_a_kept_package_stays_when_somebody_installs_the_same_one_by_hand(fleet)
     release(fleet, 1, "b")
     assert all(host.has_kept("1.0.0") for host in fleet.hosts.values())
     assert rolled_back(fleet) == "1.0.0"
+
+
+def test_a_deploy_offers_no_rollback_to_its_own_version(fleet):
+    release(fleet, 1, "a")
+    fleet.check_out()
+    text = ends(130, fleet.deploy(allow=("acme:downgrade",), interrupt="a install.sh"))
+    assert "to continue" in text
+    assert ROLLBACK not in text
