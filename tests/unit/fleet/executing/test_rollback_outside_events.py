@@ -188,7 +188,7 @@ def test_a_renamed_application_returns_with_a_version_that_a_rollback_had_abando
 
 @pytest.mark.needs("history")
 @pytest.mark.parametrize("limit", ["", "a"])
-def test_a_hotfix_that_the_last_release_has_recorded_as_served_is_not_chosen(fleet, limit):
+def test_a_hotfix_is_not_chosen_after_the_last_release_was_interrupted(fleet, limit):
     hotfix(fleet, "a")
     release(fleet, 130, old=LAST_RELEASE, interrupt="b releases-write.sh")
     text = refused(fleet, limit=limit)
