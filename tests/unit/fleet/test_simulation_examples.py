@@ -242,3 +242,14 @@ def test_a_move_that_fails_on_the_former_host_does_not_count_as_two_databases_by
     assert fleet.deploy(allow=("db:data-left-behind",)).code == 1
     fleet.add_host("c", "db")
     assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]
+
+
+@pytest.mark.needs("history")
+def test_a_secret_that_a_new_host_has_got_first_is_not_outdated_on_the_others(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.add_host("c")
+    fleet.change_secret(mistyped=True)
+    fleet.deploy(limit="c", old=True)
+    assert fleet.deploy().code == 1
+    assert fleet.deploy(dry=True).report["plan"]["risks"] == []

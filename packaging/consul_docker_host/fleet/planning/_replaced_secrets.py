@@ -57,7 +57,6 @@ class Memory:
         own = self._secrets[application][host]
         if own.wanted[name] == _EMPTY:
             return None
-        planned = []
         given = []
         later = []
         for witness, secrets in self._secrets[application].items():
@@ -66,12 +65,12 @@ class Memory:
             values = [each for each in past.values if each.name in names]
             digest = past.salted(own.wanted[name])
             if entries := [each for each in values if each.digest == digest]:
+                # A deploy records its values before the first wave, and may stop before any host has them.
                 is_held = any(each.digest == digest for each in secrets.held)
-                planned += [each.time for each in entries]
                 given += [each.time for each in entries if each.has_served or is_held]
-                later += [Replacement(each.time, each.who, witness) for each in values if each.has_served]
-        # A deploy records its values before the first wave, and may stop before any host has them.
-        last = max(given, default=min(planned, default=0))
+                successors = (each for each in values if each.has_served and each.time > entries[0].time)
+                later += [Replacement(each.time, each.who, witness) for each in successors]
+        last = max(given, default=0)
         return min((each for each in later if each.time > last), key=lambda each: each.time, default=None)
 
     def _has_failed_elsewhere(self, name: str, wanted: str, replacement: Replacement) -> bool:
