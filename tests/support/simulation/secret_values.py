@@ -43,8 +43,10 @@ class Secrets:
                 staying = {(each.application, each.text) for each in _values_on(host)}
                 self.overwritten |= {each.text for each in former if (each.application, each.text) not in staying}
             self._seen |= _values_on(host)
-            for value in arrived:
-                self.replaced.pop(value, None)
+            # A value that has returned is current under any variable's name.
+            returned = {(each.application, each.text) for each in arrived}
+            for value in [each for each in self.replaced if (each.application, each.text) in returned]:
+                del self.replaced[value]
         self._seen |= {Value(name, *pair) for name, values in project.secrets.items() for pair in values.items()}
         if run.result.code == 0 and not run.command.old:
             self._note_replacements(run)
