@@ -242,11 +242,13 @@ def rollback_refuses_what_cannot_start(run: Run, _: Context) -> Violations:
 
 
 @rule
-def rollback_keeps_secrets_and_data(run: Run, context: Context) -> Violations:
+def rollback_keeps_secrets_and_data(run: Run, _: Context) -> Violations:
     if not run.does("rollback"):
         return
     yield from (f"{what} has changed on {host}" for host, what in run.changes() if what.startswith(SECRETS))
-    in_use = {name for host in run.before.values() for name in host.volumes.keys() & host.containers.keys()}
+    # The team may have given up a host that is down; no_empty_or_stale_database_starts_unasked judges that case.
+    running = (host for host in run.before.values() if host.is_up)
+    in_use = {name for host in running for name in host.volumes.keys() & host.containers.keys()}
     for host in run.after.values():
         former = run.before[host.name]
         started = host.containers.keys() - {
@@ -254,10 +256,6 @@ def rollback_keeps_secrets_and_data(run: Run, context: Context) -> Violations:
             *former.selected(),
             *run.allowed(EMPTY_START, STALE_START),
         }
-        # A host that is down still has its container, but this one may be its successor, or keep its own data.
-        database = context.past.database
-        if former.volumes.get(DATABASE) in database.current or host.name in database.together:
-            started.discard(DATABASE)
         yield from (f"{name} has started on {host.name} with other data" for name in started & in_use - {CACHE})
 
 
