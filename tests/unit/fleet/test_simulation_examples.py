@@ -253,3 +253,27 @@ def test_a_secret_that_a_new_host_has_got_first_is_not_outdated_on_the_others(tm
     fleet.deploy(limit="c", old=True)
     assert fleet.deploy().code == 1
     assert fleet.deploy(dry=True).report["plan"]["risks"] == []
+
+
+def test_a_failed_client_stops_the_deploy_although_the_next_one_lacks_a_variable_after_a_hotfix(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.move_application("db", "b")
+    fleet.deploy(allow=("db",))
+    fleet.rename_variable("shop", "PAY_KEY")
+    fleet.release("shop", fails_on="*")
+    fleet.install_by_hand("a,b,s1")
+    assert fleet.deploy().code == 1
+    assert fleet.hosts["a"].serving() == {"shop"}
+
+
+def test_a_removed_application_may_stop_although_a_failing_container_is_left_outside_of_limit(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.change_secret("shop", mistyped=True)
+    fleet.deploy()
+    fleet.change_secret("shop")
+    fleet.move_application("shop", "b,s1")
+    fleet.deploy(limit="s1,b")
+    fleet.remove_application("shop")
+    assert fleet.deploy(limit="b,s1").code == 0

@@ -118,12 +118,15 @@ class Instances:
     def overtaken(self, failed: Sequence[str], left: Sequence[str], done: Mapping[str, Outcome]) -> list[str]:
         """Return the hosts that failed ones have overtaken, if these may lack an application that starts there.
 
-        Return none if a serving instance of the failed hosts' applications would be replaced.
+        Return none if an instance of the failed hosts' applications would be replaced that may still serve.
         """
         serving = {each for host in self.running for each in self.running[host] - self.failing[host]}
         serving |= {each for host in done if done[host].is_good for each in self.wanted[host]}
-        at_risk = serving & {each for host in failed for each in self.affected[host]}
         overtaken = list(takewhile(lambda host: host not in failed, self.in_order(left)))
+        # An application whose update has failed may still serve with its former containers.
+        replaced = self._applications(self.fleet.restarting)
+        may_serve = serving.union(*(replaced[host] for host in overtaken))
+        at_risk = may_serve & {each for host in failed for each in self.affected[host]}
         has_new = any(self.wanted[host] - serving for host in overtaken)
         return overtaken if has_new and not any(self.affected[host] & at_risk for host in overtaken) else []
 
