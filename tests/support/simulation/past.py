@@ -29,6 +29,7 @@ class Past:
     secrets: Secrets = field(default_factory=Secrets)
     database: Database = field(default_factory=Database)
     caches: set[str] = field(default_factory=set)  # the hosts that last ran the cache together
+    are_caches_recorded: bool = True  # 0.6.0 does not record on which hosts it has started the cache
     names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
     stopped: set[tuple[str, str]] = field(default_factory=set)  # each host and application that an inventory has parted
     left_behind: set[str] = field(default_factory=set)  # the versions after a rollback's target, until they serve again
@@ -57,7 +58,7 @@ class Past:
             for name in run.installed_on:
                 self.forget(name)
         if run.does("deploy") or run.does("rollback"):
-            self.caches = {name for name, host in run.after.items() if CACHE in host.containers} or self.caches
+            self._note_caches(run)
 
     def note_installation(self, version: str) -> None:
         """Learn that somebody has installed a version by hand."""
@@ -74,6 +75,11 @@ class Past:
             self.left_behind.discard(version)
             if not any(_has_crashed(host) for host in hosts.values() if host.version == version):
                 self.failed.pop(version, None)
+
+    def _note_caches(self, run: Run) -> None:
+        caches = {name for name, host in run.after.items() if CACHE in host.containers} or self.caches
+        self.are_caches_recorded = run.command.keeps_record or (self.are_caches_recorded and caches == self.caches)
+        self.caches = caches
 
     def _note_stops(self, run: Run) -> None:
         for name, host in run.after.items():

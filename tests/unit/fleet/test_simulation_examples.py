@@ -277,3 +277,13 @@ def test_a_removed_application_may_stop_although_a_failing_container_is_left_out
     fleet.deploy(limit="s1,b")
     fleet.remove_application("shop")
     assert fleet.deploy(limit="b,s1").code == 0
+
+
+@pytest.mark.needs("history")
+def test_a_cache_whose_two_hosts_no_deploy_has_recorded_needs_a_flag_on_a_blank_host(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.add_cache("a,s1")
+    fleet.deploy(old=True)
+    fleet.remove(limit="a")
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]

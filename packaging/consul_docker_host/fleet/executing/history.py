@@ -91,7 +91,9 @@ class Recorder:
     def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
         history = self._records.histories[host.name]
         self._write_record(opened, host, history)
-        has_served = any(_has_accepted(history, each.previous) for each, _ in self._begun)
+        # Release 0.7.0 may have accepted a hotfix that has then failed on this host.
+        still_fails = history.current and history.current.result is Result.FAILED and rollout.fleet.failing(host.name)
+        has_served = not still_fails and any(_has_accepted(history, each.previous) for each, _ in self._begun)
         if INSTALL in rollout.fleet.steps(host.name):
             release = self.new_release(history.family)
             if not release.is_same(history.installed):

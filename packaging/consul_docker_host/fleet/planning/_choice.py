@@ -66,12 +66,13 @@ def require_served(goal: Goal) -> None:
     """Refuse a package that only some hosts have got by hand; release 0.7.0 may have recorded it as accepted."""
     number = goal.build.number
     own = {
-        name: [each for each in history.releases if each.number == number] for name, history in goal.histories.items()
+        name: [each for each in history.releases if each.number == number and each.has_served]
+        for name, history in goal.histories.items()
     }
     if any(each.who for entries in own.values() for each in entries):
         return
     if missing := [name for name, history in goal.histories.items() if not own[name] and _was_there(history, number)]:
-        reason = f"the record has {number} as the former version, but {listed(missing)} never had it"
+        reason = f"the record has {number} as the former version, but it has not served on {listed(missing)}"
         raise NoWayBackError(reason, REBUILD.format(goal.build.name))
 
 

@@ -192,7 +192,7 @@ def test_a_hotfix_is_not_chosen_after_the_last_release_was_interrupted(fleet, li
     hotfix(fleet, "a")
     release(fleet, 130, old=LAST_RELEASE, interrupt="b releases-write.sh")
     text = refused(fleet, limit=limit)
-    assert "the record has 1.2.0 as the former version, but s1, b never had it" in text
+    assert "the record has 1.2.0 as the former version, but it has not served on s1, b" in text
     assert f"to return to 1.1.0, {ROLLBACK}" in text
 
 
@@ -252,3 +252,16 @@ def test_a_deploy_offers_no_rollback_to_its_own_version(fleet):
     text = ends(130, fleet.deploy(allow=("acme:downgrade",), interrupt="a install.sh"))
     assert "to continue" in text
     assert ROLLBACK not in text
+
+
+@pytest.mark.needs("history")
+def test_a_hotfix_is_not_chosen_after_the_last_release_has_failed_to_deploy_it(fleet):
+    fleet.add_cache("b,s1")
+    fleet.release("cache", fails_on="*")
+    fleet.install_by_hand("a")
+    ends(1, fleet.deploy(old=LAST_RELEASE))
+    fleet.release("db")
+    ends(1, fleet.deploy())
+    text = refused(fleet)
+    assert "the record has 1.3.0 as the former version, but it has not served on s1, b" in text
+    assert text.endswith(f"{ROLLBACK} --to 1.1.0\n")
