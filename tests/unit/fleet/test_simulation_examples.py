@@ -287,3 +287,13 @@ def test_a_cache_whose_two_hosts_no_deploy_has_recorded_needs_a_flag_on_a_blank_
     fleet.deploy(old=True)
     fleet.remove(limit="a")
     assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]
+
+
+def test_a_secret_that_has_failed_on_a_new_server_is_not_offered_to_the_other_hosts(tmp_path):
+    fleet = JudgedFleet(tmp_path, servers=3)
+    fleet.move_application("shop", "b,s2")
+    fleet.deploy()
+    fleet.replace_host("s2")
+    fleet.change_secret("shop", mistyped=True)
+    assert fleet.deploy().code == 1
+    assert [command.limit for _, command in fleet.advice()] == [""]

@@ -349,7 +349,8 @@ class Rollout:
         down = fleet.down_servers()
         # The views do not show yet what the loss of a server means for a restart of the others.
         is_unsure = lost and any(map(fleet.may_restart_consul, fleet.views))
-        may_go_on = any(outcome.host in down for outcome in failed) and not is_unsure and not self.is_removal
+        has_met_one = any(each.host in down and not _may_spread(fleet, each) for each in failed)
+        may_go_on = has_met_one and not is_unsure and not self.is_removal
         fallback = fallback_of(fleet, self.sizes, self.allowed) if may_go_on else None
         self.plan = replace(self.plan, down_servers=down, fallback=fallback)
 
@@ -445,6 +446,13 @@ class Rollout:
     def applications(self, name: str) -> tuple[str, ...]:
         """Return the applications that a host is to run."""
         return () if self.is_removal else names_on(self.hosts[name])
+
+
+def _may_spread(fleet: Fleet, failed: Outcome) -> bool:
+    """Return whether a host is unhealthy after a change of an application that other hosts are still to get."""
+    others = (name for name in fleet.changing if name != failed.host)
+    is_shared = any(fleet.affected(failed.host) & fleet.restarting(name) for name in others)
+    return failed.state is State.UNHEALTHY and is_shared
 
 
 def halt_before(what: str, reason: str) -> None:
