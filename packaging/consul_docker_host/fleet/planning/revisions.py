@@ -107,7 +107,11 @@ def _reached_all(release: Release, histories: Histories) -> bool:
 
 
 def _has_had(history: History, release: Release) -> bool:
-    served = (each for each in history.releases if each.has_served)
+    """Return whether a host has a release, or has served it since the last rollback to an earlier version."""
+    version = version_key(release.number)
+    undone = (each.time for each in history.releases if each.is_rollback and version_key(each.number) < version)
+    since = max(undone, default="")
+    served = (each for each in history.releases if each.has_served and each.time >= since)
     return any(map(release.is_same, (history.installed, *served)))
 
 

@@ -265,3 +265,11 @@ def test_a_hotfix_is_not_chosen_after_the_last_release_has_failed_to_deploy_it(f
     text = refused(fleet)
     assert "the record has 1.3.0 as the former version, but it has not served on s1, b" in text
     assert text.endswith(f"{ROLLBACK} --to 1.1.0\n")
+
+
+@pytest.mark.needs("history")
+def test_a_canary_without_a_record_does_not_bring_back_a_version_that_was_rolled_back(fleet):
+    ends(0, fleet.rollback())
+    ends(0, fleet.deploy(limit="a", old=True))
+    release(fleet)
+    assert rolled_back(fleet) == "1.0.0"
