@@ -23,7 +23,7 @@ from consul_docker_host.fleet.executing.rollout import Rollout
 from consul_docker_host.fleet.observing.new_package import new_package
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning import revisions
-from consul_docker_host.fleet.planning.former_release import own_copy
+from consul_docker_host.fleet.planning.former_release import entries_of, own_copy
 from consul_docker_host.fleet.planning.next_record import NextRecord
 from consul_docker_host.fleet.planning.next_revision import Attempt, histories_of
 from consul_docker_host.fleet.ssh.session import (
@@ -91,9 +91,7 @@ class Recorder:
     def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
         history = self._records.histories[host.name]
         self._write_record(opened, host, history)
-        # Release 0.7.0 may have accepted a hotfix that has then failed on this host.
-        still_fails = history.current and history.current.result is Result.FAILED and rollout.fleet.failing(host.name)
-        has_served = not still_fails and any(_has_accepted(history, each.previous) for each, _ in self._begun)
+        has_served = any(_has_served(host.name, history, attempt) for attempt, _ in self._begun)
         if INSTALL in rollout.fleet.steps(host.name):
             release = self.new_release(history.family)
             if not release.is_same(history.installed):
@@ -257,6 +255,16 @@ def _signed(revision: Revision) -> Revision:
 
 def _has_accepted(history: History, revision: Revision | None) -> bool:
     return history.installed is not None and revisions.entry_of(revision, history.installed.build) is not None
+
+
+def _has_served(host: str, history: History, attempt: Attempt) -> bool:
+    """Return whether a host's package counts as served. Release 0.7.0 may have accepted a hotfix that has failed."""
+    current = history.current
+    still_fails = current and current.result is Result.FAILED and attempt.fleet.failing(host)
+    served = (each for each in entries_of(attempt.histories) if each.result is Result.SERVED)
+    if still_fails and not any(each.is_same(current) for each in served):
+        return False
+    return _has_accepted(history, attempt.previous)
 
 
 def with_next(history: History, release: Release, *, has_served: bool) -> tuple[Release, ...]:

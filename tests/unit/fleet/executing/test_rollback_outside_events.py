@@ -273,3 +273,11 @@ def test_a_canary_without_a_record_does_not_bring_back_a_version_that_was_rolled
     ends(0, fleet.deploy(limit="a", old=True))
     release(fleet)
     assert rolled_back(fleet) == "1.0.0"
+
+
+def test_a_new_host_keeps_a_served_version_that_has_failed_there_by_a_secret(fleet):
+    fleet.replace_host("a")
+    fleet.change_secret(mistyped=True)
+    ends(1, fleet.deploy())
+    release(fleet, 1)
+    assert fleet.hosts["a"].has_kept("1.1.0")
