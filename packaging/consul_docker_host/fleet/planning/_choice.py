@@ -69,9 +69,11 @@ def require_served(goal: Goal) -> None:
         name: [each for each in history.releases if each.number == number and each.has_served]
         for name, history in goal.histories.items()
     }
-    if any(each.who for entries in own.values() for each in entries):
-        return
-    if missing := [name for name, history in goal.histories.items() if not own[name] and _was_there(history, number)]:
+    missing = [name for name, history in goal.histories.items() if not own[name] and _was_there(history, number)]
+    was_deployed = any(each.who for entries in own.values() for each in entries)
+    # A deploy that accepts a build notes the applications of every host, also of one that is down.
+    is_noted = not goal.entry.placement or all(name in goal.entry.placement for name in missing)
+    if missing and not (was_deployed and is_noted):
         reason = f"the record has {number} as the former version, but it has not served on {listed(missing)}"
         raise NoWayBackError(reason, REBUILD.format(goal.build.name))
 

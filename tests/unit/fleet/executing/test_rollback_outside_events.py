@@ -281,3 +281,14 @@ def test_a_new_host_keeps_a_served_version_that_has_failed_there_by_a_secret(fle
     ends(1, fleet.deploy())
     release(fleet, 1)
     assert fleet.hosts["a"].has_kept("1.1.0")
+
+
+@pytest.mark.needs("history")
+def test_a_failed_hotfix_is_not_chosen_although_a_host_without_its_application_has_served_it(fleet):
+    hotfix(fleet, "a", fails_on="*")
+    ends(1, fleet.deploy(old=LAST_RELEASE))
+    fleet.upgrade_consul()
+    ends(1, fleet.deploy())
+    fleet.change_revision("3")
+    ends(1, fleet.deploy())
+    assert "the record has 1.2.0 as the former version, but it has not served on b" in refused(fleet)
