@@ -55,6 +55,10 @@ def plan_names_every_change(run: Run, _: Context) -> Violations:
         # A start or a stop is a change of the setting APPLICATIONS.
         subjects += [SETTINGS for each in turn["applications"] if each["action"] in {"starts", "stops"}]
         named |= {(turn["host"], each) for each in subjects}
+    # dpkg must finish an interrupted installation first, which starts what that command has chosen.
+    for host in (each for each in run.before.values() if each.is_partial):
+        ran = {*host.containers, *run.after[host.name].containers}
+        named |= {(host.name, name) for name in host.selected() if name not in ran}
     yield from (f"{what} has changed on {host}" for host, what in run.changes() - named)
 
 
