@@ -107,12 +107,13 @@ def _reached_all(release: Release, histories: Histories) -> bool:
 
 
 def _has_had(history: History, release: Release) -> bool:
-    """Return whether a host has a release, or has served it since the last rollback to an earlier version."""
+    """Return whether a host has a release without a failure, or has served it since its last rollback."""
     version = version_key(release.number)
     undone = (each.time for each in history.releases if each.is_rollback and version_key(each.number) < version)
     since = max(undone, default="")
     served = (each for each in history.releases if each.has_served and each.time >= since)
-    return any(map(release.is_same, (history.installed, *served)))
+    has_failed = history.current is not None and history.current.result is Result.FAILED
+    return any(map(release.is_same, served)) or (release.is_same(history.installed) and not has_failed)
 
 
 def _last(builds: Iterable[Build]) -> Build | None:

@@ -292,3 +292,12 @@ def test_a_failed_hotfix_is_not_chosen_although_a_host_without_its_application_h
     fleet.change_revision("3")
     ends(1, fleet.deploy())
     assert "the record has 1.2.0 as the former version, but it has not served on b" in refused(fleet)
+
+
+@pytest.mark.needs("history")
+def test_a_version_that_has_failed_on_one_host_is_not_proven_by_the_others(fleet):
+    fleet.release("db", fails_on="s1")
+    ends(1, fleet.deploy())
+    ends(0, fleet.deploy(limit="a,b", old=True))
+    release(fleet, 1)
+    assert rolled_back(fleet) == "1.1.0"
