@@ -29,6 +29,7 @@ class Past:
     secrets: Secrets = field(default_factory=Secrets)
     database: Database = field(default_factory=Database)
     caches: set[str] = field(default_factory=set)  # the hosts that last ran the cache together
+    was_cache_tried: bool = False  # a deploy has set out to start it, and the record may not know with which result
     are_caches_recorded: bool = True  # 0.6.0 does not record on which hosts it has started the cache
     names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
     stopped: set[tuple[str, str]] = field(default_factory=set)  # each host and application that an inventory has parted
@@ -51,6 +52,7 @@ class Past:
             self._note_serving(run.after)
             self._note_good(run)
             self._note_stops(run)
+            self.was_cache_tried |= any(name in run.chosen for name in project.hosts_of(CACHE))
             self.returning_to = ""
         elif run.does("rollback"):
             self._note_rollback(run)
