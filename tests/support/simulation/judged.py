@@ -55,8 +55,9 @@ class JudgedFleet(SimulatedFleet):
     def install_by_hand(self, hosts: str) -> None:
         """Install the project's package on these hosts, without a deploy."""
         self.past.database.watch(self._own_hosts())
+        before = self.world.snapshot()
         super().install_by_hand(hosts)
-        self.past.note_installation(self.project.build.version)
+        self.past.note_installation(self.project.build.version, {name: before[name] for name in self.project.placement})
 
     def replace_host(self, host: str) -> None:
         """Replace a client, or a server without which the cluster has a quorum."""

@@ -17,6 +17,7 @@ class Past:
     """``served``, ``failed`` and ``abandoned`` are by version; the last two have the hosts that can know it."""
 
     served: dict[str, list[dict[str, Host]]] = field(default_factory=dict)  # the hosts, whenever all have served it
+    replaced_by_hand: set[str] = field(default_factory=set)  # those that all hosts that were up served until a hotfix
     failed: dict[str, set[str]] = field(default_factory=dict)
     abandoned: dict[str, set[str]] = field(default_factory=dict)
     # The last version that a deploy has brought to all hosts, while only deploys that all hosts saw have followed.
@@ -62,8 +63,9 @@ class Past:
         if run.does("deploy") or run.does("rollback"):
             self._note_caches(run)
 
-    def note_installation(self, version: str) -> None:
-        """Learn that somebody has installed a version by hand."""
+    def note_installation(self, version: str, before: dict[str, Host]) -> None:
+        """Learn that somebody has installed a version by hand on some of these hosts."""
+        self.replaced_by_hand |= {served_version(before)} - {""}
         self.has_colleague = True
         self.has_failed_by_secret = False
         self.returning_to = ""

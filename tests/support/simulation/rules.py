@@ -164,7 +164,7 @@ def status_is_true(run: Run, context: Context) -> Violations:
 @rule
 def rollback_chooses_version_that_has_served(run: Run, context: Context) -> Violations:
     past = context.past
-    if _chooses(run) and run.target not in {*past.served, *past.named}:
+    if _chooses(run) and run.target not in {*past.served, *past.replaced_by_hand, *past.named}:
         yield f"it has chosen {run.target}"
 
 
