@@ -80,9 +80,11 @@ def lock_is_released(_: Run, context: Context) -> Violations:
 @rule
 def application_on_two_hosts_keeps_serving(run: Run, context: Context) -> Violations:
     staying = {name for host in run.after.values() if host.is_up for name in host.containers}
-    # A container that --limit leaves behind does not keep an application that the team has removed.
+    # A container that --limit leaves behind does not keep an application that the team removes.
     if run.command.action == "deploy":
         staying = set(filter(context.project.hosts_of, staying))
+    elif run.command.action == "rollback" and run.installed_on:
+        staying &= {name for host in run.installed_on for name in run.after[host].shipped}
     for name in staying - run.allowed("last-instance"):
         if sum(name in host.serving() for host in run.before.values()) < 2:
             continue
