@@ -297,3 +297,14 @@ def test_a_secret_that_has_failed_on_a_new_server_is_not_offered_to_the_other_ho
     fleet.change_secret("shop", mistyped=True)
     assert fleet.deploy().code == 1
     assert [command.limit for _, command in fleet.advice()] == [""]
+
+
+def test_an_application_that_cannot_be_updated_serves_until_its_other_instance_has_restarted(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.move_application("db", "b")
+    fleet.deploy()
+    fleet.rename_variable("shop", "PAY_KEY")
+    fleet.remove_application("db")
+    fleet.install_by_hand("a")
+    fleet.move_application("shop", "b")
+    assert fleet.deploy(allow=("db",)).report["plan"]["waves"][0]["hosts"][0]["host"] == "b"

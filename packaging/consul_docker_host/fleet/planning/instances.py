@@ -81,7 +81,12 @@ class Instances:
 
     def in_order(self, hosts: Iterable[str]) -> list[str]:
         """Return the hosts that must repair an application first, and those that give one up last."""
-        return sorted(hosts, key=lambda host: (not self._to_repair(host), self.affected[host] != self.wanted[host]))
+        return sorted(hosts, key=self._position)
+
+    def _position(self, host: str) -> tuple[bool, bool, bool]:
+        """Return a host's sort key. A failing application that leaves may still serve, so it leaves last of all."""
+        gives_one_up = self.affected[host] != self.wanted[host]
+        return not self._to_repair(host), gives_one_up, bool(self.failing[host] - self.wanted[host])
 
     def _to_repair(self, host: str) -> set[Application]:
         """Return the failing applications that stay on a host. One that leaves may still serve with former files."""
