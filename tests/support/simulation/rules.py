@@ -109,7 +109,9 @@ def no_empty_or_stale_database_starts_unasked(run: Run, context: Context) -> Vio
         is_started = DATABASE in run.after[name].containers.keys() - {*former.containers, *former.selection()}
         if not is_started or generation in database.current:
             continue
-        if generation == EMPTY and DATABASE not in run.allowed(EMPTY_START):
+        # A database that has failed at its first start leaves a volume, which the deploy calls an outdated copy.
+        accepted = (EMPTY_START, STALE_START) if DATABASE in former.volumes else (EMPTY_START,)
+        if generation == EMPTY and DATABASE not in run.allowed(*accepted):
             yield f"it has started empty on {name}"
         # To start a copy beside a holder that answers also leaves the data behind.
         codes = (STALE_START, EMPTY_START) if is_reached else (STALE_START,)

@@ -449,9 +449,9 @@ class Rollout:
 
 
 def _may_spread(fleet: Fleet, failed: Outcome) -> bool:
-    """Return whether a host is unhealthy after a change of an application that other hosts are still to get."""
+    """Return whether a host is unhealthy after starting an application that is still to restart on other hosts."""
     others = (name for name in fleet.changing if name != failed.host)
-    is_shared = any(fleet.affected(failed.host) & fleet.restarting(name) for name in others)
+    is_shared = any(fleet.starting(failed.host) & fleet.restarting(name) for name in others)
     return failed.state is State.UNHEALTHY and is_shared
 
 
