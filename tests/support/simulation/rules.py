@@ -290,14 +290,13 @@ def ok_means_rolled_back(run: Run, context: Context) -> Violations:
             yield f"{host.name} does not serve {run.target}"
         # Which applications the target has run on a host is known only from a record.
         earlier = [hosts.get(host.name) for hosts in context.past.served.get(run.target, ())]
-        if earlier and all(earlier) and not context.past.has_colleague:
+        # The record forgets that for a version that a rollback has abandoned.
+        is_recorded = not context.past.has_colleague and run.target not in context.past.left_behind
+        if earlier and all(earlier) and is_recorded:
             always = set.intersection(*(each.serving() for each in earlier))
             # A host from which the team has taken an application may have outdated data or secrets for it.
             stopped = {name for name in always if (host.name, name) in context.past.stopped}
-            # The record forgets a version that a rollback has abandoned, and with it an application of only that one.
-            named = {name for name in always if any(f"{name} would run on no host" in line for line in run.messages)}
-            forgotten = named if run.target in context.past.left_behind else set()
-            missing = always - {*running, *stopped, *forgotten, *run.before[host.name].shipped}
+            missing = always - {*running, *stopped, *run.before[host.name].shipped}
             yield from (f"{name} has not returned to {host.name}" for name in missing)
 
 
