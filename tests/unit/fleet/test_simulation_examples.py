@@ -308,3 +308,16 @@ def test_an_application_that_cannot_be_updated_serves_until_its_other_instance_h
     fleet.install_by_hand("a")
     fleet.move_application("shop", "b")
     assert fleet.deploy(allow=("db",)).report["plan"]["waves"][0]["hosts"][0]["host"] == "b"
+
+
+def test_a_hotfix_does_not_turn_a_canary_of_an_outdated_checkout_into_the_former_version(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.release()
+    fleet.deploy()
+    fleet.check_out(1)
+    fleet.deploy(limit="b,s1", allow=("acme:downgrade",))
+    fleet.release()
+    fleet.install_by_hand("b")
+    assert fleet.rollback().code == 0
+    assert {host.version for host in fleet.hosts.values()} == {"1.1.0"}

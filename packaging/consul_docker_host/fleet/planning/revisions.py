@@ -70,7 +70,8 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
     last = last_deploy(histories)
     if last is None:
         return None
-    good = [each.build for each in _served_releases(histories) if _is_good(each, histories, head)]
+    served = sorted(_served_releases(histories), key=lambda each: _position_in(head, each))
+    good = [each.build for each in served if _is_good(each, histories, head)]
     earlier = [each for each in good if not each.is_same(last.build)]
     is_accepted = len(earlier) < len(good) and last.result is Result.SERVED
     builds = [*earlier, last.build] if is_accepted or last.is_rollback else good
@@ -84,6 +85,13 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
         accepted=tuple(entry_of(head, each) or Accepted(build=each) for each in builds[-KEPT_PACKAGES:]),
         shipped=None if last.applications is None or last.is_rollback else tuple(last.applications),
     )
+
+
+def _position_in(head: Revision | None, release: Release) -> int:
+    """Return a release's place among the accepted builds, which a canary does not change; a later one comes last."""
+    accepted = head.accepted if head else ()
+    entry = entry_of(head, release.build)
+    return accepted.index(entry) if head and entry and release.time <= head.time else len(accepted)
 
 
 def _is_good(release: Release, histories: Histories, head: Revision | None) -> bool:
