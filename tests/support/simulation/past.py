@@ -35,6 +35,7 @@ class Past:
     names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
     stopped: set[tuple[str, str]] = field(default_factory=set)  # each host and application that an inventory has parted
     left_behind: set[str] = field(default_factory=set)  # the versions after a rollback's target, until they serve again
+    confirmed: set[str] = field(default_factory=set)  # those that a deploy has seen serve, and could record
 
     def forget(self, host: str) -> None:
         """Note that a host has lost its record."""
@@ -51,6 +52,7 @@ class Past:
             self._note_serving(run.before)
             self._note_failures(run)
             self._note_serving(run.after)
+            self._note_confirmed(run)
             self._note_good(run)
             self._note_stops(run)
             self.was_cache_tried |= any(name in run.chosen for name in project.hosts_of(CACHE))
@@ -79,6 +81,12 @@ class Past:
             self.left_behind.discard(version)
             if not any(_has_crashed(host) for host in hosts.values() if host.version == version):
                 self.failed.pop(version, None)
+
+    def _note_confirmed(self, run: Run) -> None:
+        if run.answering == set(run.before):
+            self.confirmed.add(served_version(run.before))
+        if run.result.code == 0:
+            self.confirmed.add(served_version(run.after))
 
     def _note_caches(self, run: Run) -> None:
         caches = {name for name, host in run.after.items() if CACHE in host.containers} or self.caches
@@ -120,6 +128,7 @@ class Past:
         has_failed = run.result.code == 1 or any(each["state"] == "unhealthy" for each in run.result.report["hosts"])
         has_failed_trial = has_failed and run.target not in self.served.keys() - self.left_behind
         self.left_behind |= {each for each in self.served if order_of(each) > order_of(run.target)}
+        self.confirmed -= self.left_behind
         self.returning_to = run.target if is_seen and run.installed_on and not has_failed_trial else ""
         for name in run.installed_on:
             if order_of(left := run.before[name].version) > order_of(run.target):

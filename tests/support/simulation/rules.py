@@ -290,8 +290,7 @@ def ok_means_rolled_back(run: Run, context: Context) -> Violations:
             yield f"{host.name} does not serve {run.target}"
         # Which applications the target has run on a host is known only from a record.
         earlier = [hosts.get(host.name) for hosts in context.past.served.get(run.target, ())]
-        # The record forgets that for a version that a rollback has abandoned.
-        is_recorded = not context.past.has_colleague and run.target not in context.past.left_behind
+        is_recorded = not context.past.has_colleague and run.target in context.past.confirmed
         if earlier and all(earlier) and is_recorded:
             always = set.intersection(*(each.serving() for each in earlier))
             # A host from which the team has taken an application may have outdated data or secrets for it.
