@@ -220,9 +220,9 @@ def rollback_undoes_unfinished_release(run: Run, context: Context) -> Violations
     is_asked = run.command.action == "rollback" and not run.command.to and run.answering.issuperset(run.chosen)
     # A host that has merely missed the last release, or a downgrade, does not make a release an unfinished one.
     has_later = any(order_of(each) > order_of(good) for each in versions.difference(context.past.served))
-    # It asks if a host that the inventory lacked at that time cannot install the version.
-    later = (host for host in run.before.values() if order_of(host.version) > order_of(good))
-    may_ask = run.is_refused and any(good not in {each.version for each in host.had} for host in later)
+    # It asks if a host that the inventory lacked at that time has never had the version.
+    used = (host for host in run.before.values() if host.build)
+    may_ask = run.is_refused and any(good not in {each.version for each in host.had} for host in used)
     if is_asked and good in versions and has_later and run.target != good and not may_ask:
         yield f"it has chosen {run.target or 'nothing'}, not {good}"
 
