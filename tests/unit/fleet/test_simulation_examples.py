@@ -321,3 +321,13 @@ def test_a_hotfix_does_not_turn_a_canary_of_an_outdated_checkout_into_the_former
     fleet.install_by_hand("b")
     assert fleet.rollback().code == 0
     assert {host.version for host in fleet.hosts.values()} == {"1.1.0"}
+
+
+def test_a_copy_on_a_blank_host_stays_outdated_after_the_database_has_stopped_without_that_host(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.replace_host("a")
+    fleet.copy_volume("db", "s1", "a")
+    fleet.move_application("db", "a")
+    assert fleet.deploy(limit="s1", allow=("db",)).code == 0
+    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["outdated-data"]

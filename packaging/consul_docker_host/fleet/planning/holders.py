@@ -65,7 +65,9 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
     outdated = dict.fromkeys((*former.outdated, *former.holders.values(), *copies))
     emptied = {ids[host] for host in ids if host not in having and name in fleet.targets[host].order}
     has_stopped = not current and (former.unseen is not None or set(holders.values()) <= set(ids.values()))
-    silent = (host for host in fleet.targets if not is_known(fleet, host))
+    # A blank host that --limit leaves out gets no ID, by which its copy could be remembered.
+    unnamed = {host for host, seen in fleet.observed.items() if name in seen.data and host not in ids}
+    silent = (host for host in fleet.targets if not is_known(fleet, host) or host in unnamed)
     update = {
         "holders": holders,
         "outdated": tuple(each for each in outdated if each not in {*holders.values(), *emptied})[-_OUTDATED:],
