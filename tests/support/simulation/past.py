@@ -63,7 +63,7 @@ class Past:
             for name in run.installed_on:
                 self.forget(name)
         if run.does("deploy") or run.does("rollback"):
-            self._note_caches(run)
+            self._note_caches(run, project)
 
     def note_installation(self, version: str, before: dict[str, Host]) -> None:
         """Learn that somebody has installed a version by hand on some of these hosts."""
@@ -88,8 +88,10 @@ class Past:
         if run.result.code == 0:
             self.confirmed.add(served_version(run.after))
 
-    def _note_caches(self, run: Run) -> None:
-        caches = {name for name, host in run.after.items() if CACHE in host.containers} or self.caches
+    def _note_caches(self, run: Run, project: Project) -> None:
+        running = {name for name, host in run.after.items() if CACHE in host.containers}
+        # The inventory has given up a copy that runs only because the host has not had its turn.
+        caches = running.intersection(project.hosts_of(CACHE)) or running or self.caches
         self.are_caches_recorded = run.command.keeps_record or (self.are_caches_recorded and caches == self.caches)
         self.caches = caches
 
