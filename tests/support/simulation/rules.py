@@ -273,7 +273,11 @@ def rollback_keeps_secrets_and_data(run: Run, _: Context) -> Violations:
 @rule
 def rollback_leaves_no_application_without_host(run: Run, context: Context) -> Violations:
     if run.does("rollback") and run.result.code != INTERRUPTED and not run.stopped:
-        earlier = [_running(hosts) for hosts in context.past.served.get(run.target, ())]
+        # A host that was down then had the containers of another version.
+        earlier = [
+            _running({name: host for name, host in hosts.items() if host.version == run.target})
+            for hosts in context.past.served.get(run.target, ())
+        ]
         lost = _running(run.before).intersection(*earlier) - _running(run.after) if earlier else set()
         yield from (f"{name} runs nowhere" for name in lost - run.allowed("only-copy-stops", "last-instance"))
 
