@@ -331,3 +331,17 @@ def test_a_copy_on_a_blank_host_stays_outdated_after_the_database_has_stopped_wi
     fleet.move_application("db", "a")
     assert fleet.deploy(limit="s1", allow=("db",)).code == 0
     assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["outdated-data"]
+
+
+def test_a_deploy_offers_to_go_on_without_a_server_whose_repair_has_failed(tmp_path):
+    fleet = JudgedFleet(tmp_path, servers=3)
+    fleet.move_application("shop", "a,b,s2")
+    fleet.deploy()
+    fleet.replace_host("s2")
+    fleet.deploy(interrupt="s2 enter.sh")
+    fleet.release("shop", fails_on="s2")
+    assert fleet.deploy().code == 1
+    offered = [command for _, command in fleet.advice() if command.action == "deploy"]
+    assert [command.limit for command in offered] == ["", "s1,s3,a,b"]
+    assert fleet.run(offered[-1]).code == 0
+    assert fleet.hosts["b"].version == "1.1.0"
