@@ -115,7 +115,8 @@ def test_only_root_reads_the_digests_and_they_are_salted(checkouts):
 
 def test_the_offered_command_brings_the_value_back_and_the_next_deploy_writes_nothing(checkouts):
     _, old = checkouts
-    allowed = re.findall(r"to accept the risk, run: .* deploy --inventory fleet.py --allow (\S+)$", old.deploy().text)
+    offer = r"to accept the risk, run: .* deploy --inventory fleet.py --allow (\S+)$"
+    allowed = re.findall(offer, old.deploy().text, re.MULTILINE)
     assert allowed == ["shop:outdated-secret"]
     assert (old.deploy(allow=tuple(allowed)).code, keys_on(old)) == (0, {f"API_KEY={LEAKED}"})
     before = [host.output(["stat", "--format=%i %y", PAST]) for host in old.hosts.values()]
