@@ -85,6 +85,7 @@ def commands(work: Workspace, *, without: Collection[str] = ()) -> dict[str, lis
     mypy, ruff = (str(cache_folder(name, memory_name(work))) for name in REMEMBERING)
     return {
         "mypy": [sys.executable, "-m", "mypy", "--cache-dir", mypy],
+        "public names": [sys.executable, "-Wignore", "-m", "tests.support.new_names"],
         "ruff check": [python_program("ruff"), "check", "--cache-dir", ruff, *present],
         "ruff format": [python_program("ruff"), "format", "--check", "--quiet", "--cache-dir", ruff, *present],
         "import-linter": [python_program("lint-imports"), "--no-cache", "--no-logo"],
@@ -128,7 +129,7 @@ def memory_name(work: Workspace) -> str:
 
 
 def ask(argv: list[str], work: Workspace) -> Result:
-    """Run one linter; import-linter finds the builder and the host's program through PYTHONPATH."""
+    """Run one linter; those that import the code find the builder and the host's program through PYTHONPATH."""
     path = f"{work.packaging}:{work.root / 'files/usr/lib/consul-docker-host'}"
     return run(argv, cwd=work.root, env={"PYTHONPATH": path}, timeout=LINT_SECONDS, check=False)
 
