@@ -11,9 +11,9 @@ from pyinfra.api.operation import operation
 from pyinfra.context import host
 
 from pyinfra_deploy import operations, script
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import Question, known
-from pyinfra_deploy.data import PROJECT
-from pyinfra_deploy.project import HASHICORP, Project, read_project
+from pyinfra_deploy.project import HASHICORP, read_project
 from pyinfra_deploy.steps import _RENEW_KEY
 
 SUBJECT = "key of Consul's repository"
@@ -77,7 +77,7 @@ def warning_of(connector_data: Mapping[str, Any]) -> tuple[str, str] | None:
 
 
 def _arguments(data: Mapping[str, Any]) -> tuple[str, ...]:
-    project: Project = data.get(PROJECT) or read_project(None)
+    project = instructions_in(data).project or read_project(None)
     return *(project.consul_mirror or HASHICORP[family] for family in ("deb", "rpm")), " ".join(project.consul_keys)
 
 

@@ -9,6 +9,7 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import operations
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS, NOT_SET, SETTINGS, applications_of, key_of, settings_lines
 from pyinfra_deploy.facts import Check, LacksCompose
@@ -42,7 +43,7 @@ def write_choice(data: Mapping[str, Any]) -> OperationMeta:
 def add_compose(data: Mapping[str, Any], family: str) -> None:
     """Add the step that installs Compose, unless the host is to run no application, or the plan has found it."""
     names = applications_of(data)
-    if names != () and not host.data.get(operations.ONLY_APPLICATIONS):
+    if names != () and not instructions_in(host.data.dict()).only_applications:
         install_compose(family=family, is_needed=bool(names), name=COMPOSE)
 
 

@@ -1,13 +1,13 @@
 """Make a host a member of a cluster by its own commands, `init` and `join`; the deploy stores no secret of the cluster.
 
-A host's steps cannot ask other hosts, so `cdh deploy` adds an Entry to the host's data (fleet/clusters/cluster.py).
+A host's steps cannot ask other hosts, so `cdh deploy` adds an Entry to its instructions (fleet/clusters/cluster.py).
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from pyinfra.api.exceptions import DeployError
@@ -16,6 +16,7 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import operations, script
+from pyinfra_deploy._instructions import Entry, instructions_in
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import DECIDED, SECURE, role_of
 from pyinfra_deploy.facts import HostSettings
@@ -25,7 +26,6 @@ from pyinfra_deploy.steps import INIT, JOIN
 
 DIRECTORY = f"/etc/{NAME}/cluster"
 RECORD = f"{DIRECTORY}/member.json"
-ENTRY = "consul_docker_host_entry"
 # A token is made before its wave, and has to outlast the installation of the packages.
 TOKEN_TTL = "30m"  # noqa: S105 - a time
 SECONDS = 600
@@ -44,20 +44,6 @@ class Member:
     role: str = ""
     datacenter: str = ""
     is_forming: bool = False
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Entry:
-    """How the hosts of a datacenter become members, or the ``refusal`` why none can.
-
-    ``servers`` make the join tokens. They are members of ``cluster``, or the one server that starts a new cluster.
-    """
-
-    servers: tuple[str, ...] = ()
-    cluster: str = ""
-    is_new: bool = False
-    refusal: str = ""
-    token: str = field(default="", repr=False)
 
 
 class HostMember(FactBase[Member | None]):
@@ -119,7 +105,7 @@ def entry_of_host() -> Entry:
     """Return the host's Entry; under pyinfra's own command it has none."""
     remedy = f"run {command()} deploy once, or {NAME} init or join on that host"
     refusal = f"pyinfra's own command does not start or join a cluster with {SECURE}; {remedy}"
-    return host.data.get(ENTRY) or Entry(refusal=refusal)
+    return instructions_in(host.data.dict()).entry or Entry(refusal=refusal)
 
 
 def fault(data: Mapping[str, Any], member: Member | None, entry: Entry, settings: str) -> str:

@@ -1,4 +1,4 @@
-"""Give the modules what they had in release 0.1.0, as they are loaded. Only the top-level package imports this."""
+"""Give the modules what they had in earlier releases, as they are loaded. Only the top-level package imports this."""
 
 from __future__ import annotations
 
@@ -9,9 +9,22 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from pyinfra_deploy._instructions import FORMER_KEYS
+from pyinfra_deploy.deprecated import warn_deprecated
+
 PREFIX = "pyinfra_deploy."
 # The constants of each module that are in compat.toml.
 TEXTS = {"facts": ("PROBE",), "gossip": ("LOOK", "CHANGE"), "lock": ("TAKE",), "operations": ("APT", "WAIT")}
+
+# The constants that named a key of a host's data, each with the instruction that the key held.
+_KEYS = {
+    "cluster": {"ENTRY": "entry"},
+    "consul": {"SETTING": "consul_version"},
+    "data": {"PROJECT": "project"},
+    "host": {"WITHOUT_PACKAGE": "without_package"},
+    "operations": {"UPLOADED": "uploaded", "MAY_REMOVE": "may_remove", "ONLY_APPLICATIONS": "only_applications"},
+    "rollback": {"WANTED": "release", "GOAL": "goal", "CHOOSES": "chooses"},
+}
 
 
 def _add_texts(module: ModuleType, own: str) -> None:
@@ -23,6 +36,14 @@ def _add_texts(module: ModuleType, own: str) -> None:
         return tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8"))[own][name]
 
     vars(module)["__getattr__"] = look_up
+
+
+def _content(module: Any) -> None:
+    def file_in(package: Path, family: str, path: str) -> bytes | None:
+        """Return the content of the file that the package installs at ``path``; None if it has none."""
+        return next((content for name, content in module.files_in(package, family) if name == path), None)
+
+    module.file_in = file_in
 
 
 def _data(module: Any) -> None:
@@ -52,13 +73,29 @@ def _lock(module: Any) -> None:
     module.RenewedLock.default = default
 
 
-ADAPTERS = {"data": _data, "host": _host, "lock": _lock}
+def _operations(module: Any) -> None:
+    def install_command(family: str, targets: Iterable[str]) -> str:
+        """Return the command that installs exactly these packages (deprecated)."""
+        warn_deprecated("operations.install_command", 'script.command("install.sh", family, *targets)')
+        return str(module.script.command("install.sh", family, *targets))
+
+    def room_command(size: int) -> str:
+        """Return the command that creates CACHE, and fails without space for ``size`` bytes (deprecated)."""
+        warn_deprecated("operations.room_command", 'script.command("free-space.sh", directory, kib)')
+        return str(module.script.command("free-space.sh", module.CACHE, str(size // 1024 + module.SPARE_KIB)))
+
+    module.install_command = install_command
+    module.room_command = room_command
+
+
+ADAPTERS = {"content": _content, "data": _data, "host": _host, "lock": _lock, "operations": _operations}
 
 
 class _Amending(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
         own = self.name.removeprefix(PREFIX)
+        vars(module).update({constant: FORMER_KEYS[name] for constant, name in _KEYS.get(own, {}).items()})
         if own in TEXTS:
             _add_texts(module, own)
         if own in ADAPTERS:
@@ -70,7 +107,7 @@ class Finder:
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, *_: object) -> ModuleSpec | None:
         """Return how to import one of them; None for any other module."""
-        is_amended = name.startswith(PREFIX) and name.removeprefix(PREFIX) in {*TEXTS, *ADAPTERS}
+        is_amended = name.startswith(PREFIX) and name.removeprefix(PREFIX) in {*TEXTS, *ADAPTERS, *_KEYS}
         spec = PathFinder.find_spec(name, path) if is_amended else None
         if spec and spec.origin:
             spec.loader = _Amending(name, spec.origin)

@@ -12,13 +12,12 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import _consul_key, operations, script, steps
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import CONSUL_LATER
 from pyinfra_deploy.facts import ConsulPin, ConsulProgramVersion, Installed, OfferedConsul
 from pyinfra_deploy.versions import is_within, newest_within, version_key
 
-# The key of a host's data that has the project's consul.version; it is not one for inventories.
-SETTING = "consul_docker_host_consul_version"
 INSTALL, PIN = steps.INSTALL_CONSUL, steps.PIN_CONSUL
 
 
@@ -29,7 +28,7 @@ class OtherConsulError(DeployError):
 def setting_of(data: Mapping[str, Any]) -> str:
     """Return the project's consul.version, unless the inventory leaves Consul out or has it installed in a version."""
     is_named = any(re.match(r"consul(=|-[0-9])", str(package)) for package in data["cdh_extra_packages"])
-    return "" if is_named or data["cdh_consul"] == CONSUL_LATER else str(data.get(SETTING, ""))
+    return "" if is_named or data["cdh_consul"] == CONSUL_LATER else instructions_in(data).consul_version or ""
 
 
 def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:

@@ -79,11 +79,6 @@ def _unreadable(package: Path, family: str, error: Exception) -> ValueError:
     return ValueError(f"{package} {reason}; {command()} build makes a new one")
 
 
-def file_in(package: Path, family: str, path: str) -> bytes | None:
-    """Return the content of the file that the package installs at ``path``; None if it has none."""
-    return next((content for name, content in files_in(package, family) if name == path), None)
-
-
 def files_in(package: Path, family: str) -> Iterator[tuple[str, bytes]]:
     """Yield the path and the content of each regular file that the package installs."""
     data = package.read_bytes()

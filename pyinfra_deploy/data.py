@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from pyinfra_deploy import host_code
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.project import FILE, Project, read_project
 from pyinfra_deploy.repository import CHANNELS, NAME
 from pyinfra_deploy.sources import ROOT, command
@@ -48,8 +49,6 @@ FLEET = "cdh_fleet"
 INSTALL_MISSING = "cdh_install_missing"
 APPLICATIONS = "cdh_applications"
 APPLICATION_SECRETS, SECRET_FILES, LOGINS = "cdh_application_secrets", "cdh_secret_files", "cdh_registry_logins"
-# Not a key of an inventory: the deploy adds the Project to a host's data.
-PROJECT = "consul_docker_host_project"
 # With one of these, a host joins by itself.
 JOIN_TOKENS = ("cdh_join_token_file", "cdh_join_token_command")
 # What `init` and `join` decide for a host, beside its role and datacenter.
@@ -209,7 +208,7 @@ def with_defaults(given: Mapping[str, Any]) -> dict[str, Any]:
 
 def project_of(data: Mapping[str, Any]) -> Project | None:
     """Return the project that a host's package is built from; None if its applications are unknown."""
-    project: Project | None = data.get(PROJECT)
+    project = instructions_in(data).project
     if project is None or project.applications is None:
         return None
     return project if data.get("cdh_package_name") in (project.package_name, "", None) else None

@@ -22,13 +22,13 @@ from pyinfra_deploy import (
     programs,
     secret_data,
 )
+from pyinfra_deploy._instructions import Instructions, instructions_in, with_instructions
 from pyinfra_deploy.additions import COMPOSE, CONSUL
 from pyinfra_deploy.comparison import Question, ask_at_once, known
 from pyinfra_deploy.content import package_files
 from pyinfra_deploy.data import (
     CONSUL_LATER,
     DEFAULTS,
-    PROJECT,
     SECRETS,
     SECRETS_FOLDER,
     SECURE,
@@ -61,9 +61,6 @@ from pyinfra_deploy.project import ProjectError, read_project
 from pyinfra_deploy.repository import CHANNELS, KEY_FILES, channels, source_file, source_files, source_text
 from pyinfra_deploy.steps import APPLY, INSTALL, SET, WAIT
 
-# Not a key of an inventory: `cdh deploy.status` adds it in a checkout that has no package to compare.
-WITHOUT_PACKAGE = "consul_docker_host_without_package"
-
 
 class InvalidDataError(DeployError):
     """A host's data, the keyword arguments or cdh.toml have mistakes; the text has one line for each."""
@@ -90,22 +87,28 @@ class MissingConsulError(DeployError):
 def given_data(arguments: Mapping[str, object]) -> dict[str, Any]:
     """Return the host's data, overridden by the arguments; package and Consul are the project's by default."""
     given: dict[str, Any] = {**host.data.dict(), **arguments}
-    if not given.get("cdh_package_name") or consul.SETTING not in given:
-        try:
-            project = read_project(Path.cwd())
-        except ProjectError as error:
-            raise InvalidDataError(str(error)) from None
-        given["cdh_package_name"] = given.get("cdh_package_name") or project.package_name
-        given.setdefault(consul.SETTING, project.consul_version)
-        given.setdefault(PROJECT, project)
-    return given
+    told = instructions_in(given)
+    if given.get("cdh_package_name") and told.consul_version is not None:
+        return given
+    try:
+        project = read_project(Path.cwd())
+    except ProjectError as error:
+        raise InvalidDataError(str(error)) from None
+    given["cdh_package_name"] = given.get("cdh_package_name") or project.package_name
+    version = project.consul_version if told.consul_version is None else told.consul_version
+    return with_instructions(given, Instructions(project=told.project or project, consul_version=version))
 
 
 def host_data(**arguments: object) -> dict[str, Any]:
     """Return the host's data, with our defaults for missing keys."""
     given = given_data(arguments)
-    own = {*DEFAULTS, consul.SETTING, PROJECT, operations.ONLY_APPLICATIONS}
-    return with_defaults({key: value for key, value in given.items() if key in own})
+    data = with_defaults({key: value for key, value in given.items() if key in DEFAULTS})
+    told = instructions_in(given)
+    # Callers may print the result, so it gets no join token.
+    own = Instructions(
+        project=told.project, consul_version=told.consul_version, only_applications=told.only_applications
+    )
+    return with_instructions(data, own)
 
 
 @deploy("Consul Docker host", data_defaults=DEFAULTS)
@@ -140,7 +143,7 @@ def consul_docker_host(**arguments: object) -> None:
     done += applications.choose(data)
     # The installation starts or updates the applications, so it replaces their containers once, with the new secrets.
     done += application_secrets.write(data, family)
-    if not host.data.get(WITHOUT_PACKAGE):
+    if not instructions_in(host.data.dict()).without_package:
         done.append(install(data))
     if COMPOSE not in needs.programs:
         applications.add_compose(data, family)
@@ -187,7 +190,7 @@ def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Questi
         yield from ((ConsulPin, {"family": family}) for family in ("deb", "rpm"))
     yield from ((InstalledPackage, {"manager": data["cdh_manager"], "package": package}) for package in packages)
     yield Content, {"package": package_name(data)}
-    if applications_of(data) != () and not data.get(operations.ONLY_APPLICATIONS):
+    if applications_of(data) != () and not instructions_in(data).only_applications:
         yield LacksCompose, {}
     if installs_missing(data):
         yield FoundPrograms, {}

@@ -20,6 +20,7 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import _drift, host_code, script
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.additions import SUBJECTS, Kind
 from pyinfra_deploy.check_report import FINE, lines_of
 from pyinfra_deploy.comparison import known
@@ -34,7 +35,6 @@ from pyinfra_deploy.data import (
     secret_target,
     secret_text,
 )
-from pyinfra_deploy.deprecated import warn_deprecated
 from pyinfra_deploy.facts import (
     APPLIED,
     SETTINGS_FILE,
@@ -59,12 +59,6 @@ from pyinfra_deploy.versions import is_within, newest_within
 
 CACHE = f"/var/cache/{NAME}"
 SPARE_KIB = 64
-# Not a key of an inventory: `cdh deploy` adds the path of the package that it has uploaded before the first wave.
-UPLOADED = "consul_docker_host_uploaded"
-# Nor this: the packages of the container engine or of Consul whose removal --allow accepts.
-MAY_REMOVE = "consul_docker_host_may_remove"
-# Nor this: the plan has found a healthy host on which nothing changes but applications.
-ONLY_APPLICATIONS = "consul_docker_host_only_applications"
 OWN_KEYS = frozenset((*SETTINGS.values(), *SECRETS.values()))
 BEGIN, END = "# BEGIN deploy: set from the inventory, changed at the next deploy", "# END deploy"
 INSTALL_SECONDS = 900
@@ -167,26 +161,14 @@ def run_script(name: str, *arguments: str, **options: Any) -> StringCommand:
 
 
 def _scope() -> list[str]:
-    return ["--only-applications"] if host.data.get(ONLY_APPLICATIONS) else []
+    return ["--only-applications"] if instructions_in(host.data.dict()).only_applications else []
 
 
 def installing(family: str, *arguments: str) -> StringCommand:
     """Return the command that installs packages, unless that removes the container engine or Consul without --allow."""
-    allowed = host.data.get(MAY_REMOVE)
+    allowed = instructions_in(host.data.dict()).may_remove
     option = [f"--may-remove={','.join(allowed)}"] if allowed else []
     return run_script("install.sh", family, *option, *_scope(), *arguments, _timeout=INSTALL_SECONDS)
-
-
-def install_command(family: str, targets: Iterable[str]) -> str:
-    """Return the command that installs exactly these packages (deprecated)."""
-    warn_deprecated("operations.install_command", 'script.command("install.sh", family, *targets)')
-    return script.command("install.sh", family, *targets)
-
-
-def room_command(size: int) -> str:
-    """Return the command that creates CACHE, and fails without space for ``size`` bytes (deprecated)."""
-    warn_deprecated("operations.room_command", 'script.command("free-space.sh", directory, kib)')
-    return script.command("free-space.sh", CACHE, str(size // 1024 + SPARE_KIB))
 
 
 def local_package(folder: str, family: str, package_name: str = NAME) -> Path:
@@ -264,7 +246,7 @@ def installing_file(package: str, family: str, extra: tuple[str, ...] = (), opti
     """Yield the commands that install a local package file, with its dependencies."""
     target = f"{CACHE}/{Path(package).name}"
     digest = hashlib.sha256(Path(package).read_bytes()).hexdigest()
-    if host.data.get(UPLOADED) != target:
+    if instructions_in(host.data.dict()).uploaded != target:
         yield run_script("free-space.sh", CACHE, str(Path(package).stat().st_size // 1024 + SPARE_KIB))
         yield FileUploadCommand(package, target)
     yield run_script("received.sh", target, digest)

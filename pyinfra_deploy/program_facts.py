@@ -9,12 +9,13 @@ from typing import Any
 from pyinfra.api.facts import FactBase
 
 from pyinfra_deploy import application_secrets, consul, script
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.additions import COMPOSE, CONSUL, DOCKER, Addition, Kind, Needs
 from pyinfra_deploy.comparison import known
-from pyinfra_deploy.data import APPLICATIONS, CONSUL_LATER, INSTALL_MISSING, PROJECT, applications_of
+from pyinfra_deploy.data import APPLICATIONS, CONSUL_LATER, INSTALL_MISSING, applications_of
 from pyinfra_deploy.facts import LacksCompose
 from pyinfra_deploy.index import applications_index
-from pyinfra_deploy.project import HASHICORP, Project, read_project
+from pyinfra_deploy.project import HASHICORP, read_project
 
 # With one of these in cdh_extra_packages, the user has chosen another engine or version than ours.
 _OWN_ENGINE = re.compile(r"docker\.io=.*|(docker-ce|moby-engine|podman|podman-docker)((=|-[0-9]).*)?")
@@ -58,7 +59,7 @@ class _Prerequisites(FactBase[Needs]):
 
 def installs_missing(data: Mapping[str, Any]) -> bool:
     """Return whether the deploy sets up a host: the key is on, and the user has decided on its Consul."""
-    return data.get(INSTALL_MISSING) is True and bool(data.get("cdh_consul") or data.get(consul.SETTING))
+    return data.get(INSTALL_MISSING) is True and bool(data.get("cdh_consul") or instructions_in(data).consul_version)
 
 
 def needs_of(data: Mapping[str, Any], family: str) -> Needs:
@@ -80,7 +81,7 @@ def spares_compose(data: Mapping[str, Any]) -> bool:
 
 def consul_source(data: Mapping[str, Any], family: str) -> tuple[str, str, str]:
     """Return the URL of Consul's repository, the version to take from it, and the fingerprints of its keys."""
-    project: Project = data.get(PROJECT) or read_project(None)
+    project = instructions_in(data).project or read_project(None)
     return project.consul_mirror or HASHICORP[family], _consul_version(data), " ".join(project.consul_keys)
 
 

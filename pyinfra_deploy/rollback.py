@@ -9,6 +9,7 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import application_secrets, applications, operations
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import ask_at_once, known
 from pyinfra_deploy.data import APPLICATIONS, SETTINGS, text_of
 from pyinfra_deploy.facts import SETTINGS_FILE, Check, HostSettings, IsApplied
@@ -17,27 +18,19 @@ from pyinfra_deploy.host import host_data, wait_until_healthy
 from pyinfra_deploy.releases import DIRECTORY
 from pyinfra_deploy.steps import APPLY, INSTALL
 
-# Not a key of an inventory: the entry of the host's own record that it is to return to, unless it stays as it is.
-WANTED = "consul_docker_host_release"
-# Not one either: the build to which the fleet returns, if the host has it or can get it.
-GOAL = "consul_docker_host_goal"
-# Nor this: True if the rollback has put its own choice into cdh_applications.
-CHOOSES = "consul_docker_host_chooses"
-
 
 def rolled_back() -> None:
     """Install the wanted release, and wait until the host is healthy."""
     data = host_data()
-    release: Release | None = host.data.get(WANTED)
+    told = instructions_in(host.data.dict())
     paths = (SETTINGS_FILE,)
     ask_at_once([(HostSettings, {}), (IsApplied, {"paths": paths}), (Check, {})])
     applications.note_states()
-    chooses = host.data.get(CHOOSES)
-    done = _choose(data) if chooses else []
-    if release:
-        done.append(install_kept(release=release, manager=data["cdh_manager"], name=INSTALL))
+    done = _choose(data) if told.chooses else []
+    if told.release:
+        done.append(install_kept(release=told.release, manager=data["cdh_manager"], name=INSTALL))
     # An interrupted command may have written the choice, or installed the package, without applying it.
-    is_unapplied = chooses and not known(IsApplied, paths=paths)
+    is_unapplied = told.chooses and not known(IsApplied, paths=paths)
     if done or is_unapplied or operations.outdated_applications(known(Check)):
         operations.apply(paths=paths, after=tuple(done), name=APPLY)
     wait_until_healthy(data)

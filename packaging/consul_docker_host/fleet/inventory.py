@@ -24,8 +24,8 @@ from consul_docker_host.fleet.clusters.new_key import use_made_keys
 from consul_docker_host.fleet.planning.waves import by_datacenter, parse_sizes
 from consul_docker_host.fleet.ssh.ssh_config import file_mistakes
 from pyinfra_deploy import secret_data
-from pyinfra_deploy.consul import SETTING
-from pyinfra_deploy.data import DEFAULTS, PROJECT, Hosts, mistakes, name_mistakes, package_name
+from pyinfra_deploy._instructions import Instructions, with_instructions
+from pyinfra_deploy.data import DEFAULTS, Hosts, mistakes, name_mistakes, package_name
 from pyinfra_deploy.index import local_packages
 from pyinfra_deploy.project import read_project
 
@@ -78,12 +78,8 @@ def with_project(data: Mapping[str, Any]) -> dict[str, Any]:
         "cdh_package_name": project.package_name,
         "cdh_packages": DEFAULTS["cdh_packages"] if is_here else os.path.relpath(work.dist),
     }
-    return {
-        **data,
-        **{name: value for name, value in own.items() if not data.get(name)},
-        SETTING: project.consul_version,
-        PROJECT: project,
-    }
+    completed = {**data, **{name: value for name, value in own.items() if not data.get(name)}}
+    return with_instructions(completed, Instructions(project=project, consul_version=project.consul_version))
 
 
 def read_inventory(path: Path) -> Inventory:

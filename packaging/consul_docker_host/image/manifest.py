@@ -15,8 +15,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from packageurl import PackageURL
-
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.spdx import document
@@ -169,9 +167,3 @@ def _listed_in(manifest: Manifest) -> Inventory:
         version, architecture = line.split()
         packages.append(Package(name=key.partition(":")[0], version=version, architecture=architecture))
     return Inventory(packages=tuple(packages))
-
-
-def purl(name: str, version: str, architecture: str) -> str:
-    """Return the package URL (purl) of a Debian package."""
-    qualifiers = {"arch": architecture}
-    return PackageURL(type="deb", namespace="debian", name=name, version=version, qualifiers=qualifiers).to_string()

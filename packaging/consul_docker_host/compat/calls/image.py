@@ -60,6 +60,16 @@ def _disk(module: Any) -> None:
     module.convert = widened(module.convert, renamed={"kind": "image_format"})
 
 
+def _manifest(module: Any) -> None:
+    def purl(name: str, version: str, architecture: str) -> str:
+        """Return the package URL (purl) of a Debian package."""
+        from packageurl import PackageURL  # noqa: PLC0415 - only the extra "image" has it
+
+        return PackageURL("deb", "debian", name, version, {"arch": architecture}).to_string()
+
+    module.purl = purl
+
+
 def _proof(module: Any) -> None:
     def total(_given: dict[str, Any]) -> int:
         script = module.Workspace().packaging / "images" / "boot-test.sh"
@@ -87,6 +97,7 @@ ADAPTERS = {
     "image.ami": _ami,
     "image.disk": _disk,
     "image.machine": _machine,
+    "image.manifest": _manifest,
     "image.proof": _proof,
     "image.request": _request,
 }

@@ -13,7 +13,8 @@ from dataclasses import replace
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.session import ask, first_answer, names_of, silent
-from pyinfra_deploy.cluster import ENTRY, TOKEN_TTL, Entry, HostMember, Member, NewToken, RevokedToken
+from pyinfra_deploy._instructions import Entry, Instructions, instructions_in, with_instructions
+from pyinfra_deploy.cluster import TOKEN_TTL, HostMember, Member, NewToken, RevokedToken
 from pyinfra_deploy.data import SECURE, Hosts, has_membership, role_of
 
 # By host; None for one that gives no answer.
@@ -55,7 +56,7 @@ def add_entries(hosts: Hosts, everyone: Hosts) -> None:
             # Only now, because a fleet has many clients.
             entry = entry_for(group, servers, members_of(whole, "client"))
         for name in group:
-            hosts[name][ENTRY] = entry
+            hosts[name].update(with_instructions(hosts[name], Instructions(entry=entry)))
 
 
 def members_of(hosts: Hosts, role: str) -> Members:
@@ -92,17 +93,18 @@ def entry_for(chosen: Hosts, servers: Members, clients: Members) -> Entry:
 @contextmanager
 def invited(hosts: Hosts, servers: Hosts, say: Callable[[str], None]) -> Iterator[Hosts]:
     """Yield the data of these hosts with a join token, one for each cluster and role, and revoke the tokens after."""
-    entries: dict[tuple[Entry, str], Entry] = {}
+    needs = {name: (instructions_in(data).entry or Entry(), role_of(data)) for name, data in hosts.items()}
+    invitations: dict[tuple[Entry, str], Instructions] = {}
     with ExitStack() as stack:
-        for entry, role in dict.fromkeys((data[ENTRY], role_of(data)) for data in hosts.values()):
+        for entry, role in dict.fromkeys(needs.values()):
             asked = {name: servers[name] for name in entry.servers}
             token = first_answer(asked, NewToken, silent, stdin="", role=role)
             if not token:
                 remedy = f"{as_root_on(entry.servers[0], asked[entry.servers[0]])} consul-docker-host check"
                 raise NoTokenError(f"no server has made a join token; for the reason, run: {remedy}")
             stack.callback(revoke, asked, token, say)
-            entries[entry, role] = replace(entry, token=token)
-        yield {name: {**data, ENTRY: entries[data[ENTRY], role_of(data)]} for name, data in hosts.items()}
+            invitations[entry, role] = Instructions(entry=replace(entry, token=token))
+        yield {name: with_instructions(data, invitations[needs[name]]) for name, data in hosts.items()}
 
 
 def revoke(servers: Hosts, token: str, say: Callable[[str], None]) -> None:

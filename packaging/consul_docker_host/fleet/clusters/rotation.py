@@ -13,7 +13,8 @@ from typing import Any
 from consul_docker_host.fleet.clusters.cluster import NoTokenError, entry_for, invited, members_of
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.session import Tell, ask, first_answer, names_of, silent
-from pyinfra_deploy.cluster import ENTRY, CommandResult, Entry
+from pyinfra_deploy._instructions import Entry, Instructions, instructions_in, with_instructions
+from pyinfra_deploy.cluster import CommandResult
 from pyinfra_deploy.data import Hosts
 from pyinfra_deploy.facts import Api
 
@@ -46,7 +47,8 @@ class Rotation:
             self.refuse_expelled(group, server)
             force = ["--force"] if self.is_forced else []
             self.on_server(server, "make new secrets", *(f"--expel={name}" for name in self.expel), *force)
-            self.hand_out({name: {**data, ENTRY: entry} for name, data in group.items()}, server)
+            told = Instructions(entry=entry)
+            self.hand_out({name: with_instructions(data, told) for name, data in group.items()}, server)
             self.on_server(server, "retire the old secrets", "--finish", *force)
 
     def entry_of(self, group: Hosts) -> Entry:
@@ -97,7 +99,7 @@ class Rotation:
             with invited(chosen, group, self.say) as hosts:
                 for names in filter(None, (*([name] for name in names_of(hosts, "server")), names_of(hosts, "client"))):
                     wave = {name: hosts[name] for name in names}
-                    results = self.run_on(wave, "take the new secrets", ("join", "-"), lambda data: data[ENTRY].token)
+                    results = self.run_on(wave, "take the new secrets", ("join", "-"), _token_of)
                     for name, (is_ok, lines) in results.items():
                         # `join` also fails for an item of the check. The server knows who has the secrets.
                         self.tell(name, "ok" if is_ok else f"unhealthy: {lines[-1]}")
@@ -118,3 +120,9 @@ class Rotation:
         answers, faults = ask(hosts, run, silent)
         reasons = {each.host: each.reason for each in faults}
         return {name: answers.get(name) or (False, [reasons.get(name) or "gives no answer"]) for name in hosts}
+
+
+def _token_of(data: Mapping[str, Any]) -> str:
+    """Return the join token that was made for a host."""
+    entry = instructions_in(data).entry
+    return entry.token if entry else ""

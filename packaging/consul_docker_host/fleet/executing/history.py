@@ -34,6 +34,7 @@ from consul_docker_host.fleet.ssh.session import (
     silent,
 )
 from pyinfra_deploy import operations, releases
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy._numbers import revision_of
 from pyinfra_deploy.content import content_digest
 from pyinfra_deploy.data import FLEET, Hosts, package_name, with_defaults
@@ -41,7 +42,6 @@ from pyinfra_deploy.history import History, Release, Result
 from pyinfra_deploy.host import host_data
 from pyinfra_deploy.index import local_packages, package_version
 from pyinfra_deploy.revision import Build, Revision
-from pyinfra_deploy.rollback import GOAL, WANTED
 from pyinfra_deploy.steps import INSTALL
 
 
@@ -121,8 +121,7 @@ class Recorder:
             result=Result.UNFINISHED,
             who=deployer(),
         )
-        kept: Release | None = current.data.get(WANTED)
-        if kept:
+        if kept := instructions_in(current.data.dict()).release:
             return replace(kept, time=entry.time, result=entry.result, who=entry.who, is_rollback=True)
         if package := new_package(data, family):
             return replace(
@@ -204,7 +203,8 @@ def _attempts(rollout: Rollout, time: str) -> Iterator[Attempt]:
         histories = histories_of(rollout.fleet, group)
         chosen = [rollout.hosts[name] for name in histories if name in rollout.hosts]
         families = {each.family for each in histories.values()}
-        builds = (data.get(GOAL) if rollout.fleet.is_rollback else _new_build(data, families) for data in chosen)
+        is_rollback = rollout.fleet.is_rollback
+        builds = (instructions_in(data).goal if is_rollback else _new_build(data, families) for data in chosen)
         if build := next(filter(None, builds), None):
             yield Attempt(fleet=rollout.fleet, hosts=group, build=build, time=time)
 

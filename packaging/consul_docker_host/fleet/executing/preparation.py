@@ -12,7 +12,6 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
-from consul_docker_host.fleet.observing.kept_package import KEPT_PACKAGE
 from consul_docker_host.fleet.observing.new_package import NewPackage, new_package
 from consul_docker_host.fleet.outcome import Outcome
 from consul_docker_host.fleet.planning.hosts import Fleet
@@ -25,6 +24,7 @@ from consul_docker_host.fleet.ssh.session import (
     session,
 )
 from pyinfra_deploy import application_secrets, host_code, operations
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import Hosts, package_name, secret_text
 from pyinfra_deploy.host import host_data
@@ -70,7 +70,8 @@ def prepare_hosts(hosts: Hosts, fleet: Fleet, tell: Tell) -> Prepared:
             tell(host.name, "")
 
         def pull(host: Host) -> None:
-            if (names := to_pull(fleet, host.name)) and (package := host.data.get(KEPT_PACKAGE) or package_of_host()):
+            kept = instructions_in(hosts[host.name]).kept_package
+            if (names := to_pull(fleet, host.name)) and (package := kept or package_of_host()):
                 tell(host.name, PULL)
                 projects = json.dumps({name: project_of(package, name) for name in sorted(names)})
                 prepared.missing[host.name] = known(MissingImages, seconds=operations.PULL_SECONDS, _stdin=projects)
@@ -111,7 +112,8 @@ def project_of(package: NewPackage, name: str) -> dict[str, Any]:
     """Return what scripts/pull.py needs of an application."""
     files = {path: content for path, content in package.files_of(name).items() if len(content) <= COMPOSE_FILE_BYTES}
     # In a rollback the host's own secrets stay.
-    given = {} if current.data.get(KEPT_PACKAGE) else application_secrets.files_of(host_data())
+    is_rollback = instructions_in(current.data.dict()).kept_package is not None
+    given = {} if is_rollback else application_secrets.files_of(host_data())
     secrets = given.get(ENV_FILE.format(name))
     return {
         "files": {path: base64.b64encode(content).decode() for path, content in files.items()},

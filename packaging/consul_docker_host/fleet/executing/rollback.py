@@ -16,18 +16,19 @@ from consul_docker_host.core.invocation import command
 from consul_docker_host.fleet.executing.rollout import HaltError, Rollout
 from consul_docker_host.fleet.observing.host_removals import with_rollback_removals
 from consul_docker_host.fleet.observing.host_state import HostState, chosen_applications
-from consul_docker_host.fleet.observing.kept_package import KEPT_PACKAGE, add_kept_packages
+from consul_docker_host.fleet.observing.kept_package import add_kept_packages
 from consul_docker_host.fleet.outcome import NOT_KEPT, Outcome, State
 from consul_docker_host.fleet.planning import former_release
 from consul_docker_host.fleet.planning._choice import Choice, CommandFor, require_served
 from consul_docker_host.fleet.planning.hosts import Observed, PackageChange
 from consul_docker_host.fleet.planning.plan import Plan
-from consul_docker_host.fleet.planning.revisions import SOURCE, by_package
+from consul_docker_host.fleet.planning.revisions import by_package
 from consul_docker_host.fleet.planning.risks import grouped, listed
 from consul_docker_host.fleet.planning.rollback_goal import REBUILD, Goal, NoWayBackError, choice_among, goals_of
 from consul_docker_host.fleet.planning.way_back import WayBack
 from consul_docker_host.fleet.ssh.session import Session, ask, silent
 from pyinfra_deploy import application_secrets
+from pyinfra_deploy._instructions import Instructions, instructions_in, with_instructions
 from pyinfra_deploy.applications import note_states
 from pyinfra_deploy.comparison import ask_with_next, known
 from pyinfra_deploy.data import APPLICATIONS, Hosts
@@ -35,7 +36,7 @@ from pyinfra_deploy.facts import HostSettings, UnsetVariables
 from pyinfra_deploy.history import History, Release
 from pyinfra_deploy.host import host_data
 from pyinfra_deploy.releases import read_history
-from pyinfra_deploy.rollback import CHOOSES, GOAL, WANTED, deployed_selection
+from pyinfra_deploy.rollback import deployed_selection
 from pyinfra_deploy.secret_owners import ENV_FILE
 
 STAYS = "data, migrations, secrets and host settings stay as they are"
@@ -128,7 +129,8 @@ class Rollback(Rollout):
         chosen = {
             name: self.with_release(name, goal.release(families[name])) for name in self.hosts if name in families
         }
-        hosts = {name: {**data, GOAL: goal.build} for name, data in chosen.items() if name not in self.lacking}
+        aim = Instructions(goal=goal.build)
+        hosts = {name: with_instructions(data, aim) for name, data in chosen.items() if name not in self.lacking}
         add_kept_packages(hosts, goal)
         way = self._way_back(goal, hosts)
         if way and not way.is_complete:
@@ -137,13 +139,13 @@ class Rollback(Rollout):
             for name, data in hosts.items():
                 deployed = deployed_selection(self._settings[name])
                 data[APPLICATIONS] = deployed if way.keeps_selection(name) else list(way.applications(name))
-                data[CHOOSES] = True
+                data.update(with_instructions(data, Instructions(chooses=True)))
         self.hosts = {**self.hosts, **hosts}
 
     def _way_back(self, goal: Goal, hosts: Hosts) -> WayBack | None:
         """Return how these hosts return to a build; None if neither its package nor the record tells what it has."""
-        packages = (data[KEPT_PACKAGE].required for data in hosts.values() if KEPT_PACKAGE in data)
-        required = next(packages, goal.entry.required)
+        packages = (instructions_in(data).kept_package for data in hosts.values())
+        required = next((each.required for each in packages if each), goal.entry.required)
         if required is None:
             return None
         own = {name: application_secrets.selection({APPLICATIONS: ""}, self._settings[name]) for name in hosts}
@@ -174,7 +176,7 @@ class Rollback(Rollout):
         if own is None:
             self.lacking[name] = release
             return data
-        return {**data, WANTED: own, "cdh_package_name": own.name}
+        return with_instructions({**data, "cdh_package_name": own.name}, Instructions(release=own))
 
     def announcement(self, release: Release) -> Iterator[str]:
         """Yield what the plan does not say."""
@@ -203,10 +205,11 @@ class Rollback(Rollout):
 
     def read_state(self) -> Observed:
         """Return the current host's state, and what its kept package and its former applications would change."""
-        state = HostState(is_chosen=False, package=current.data.get(KEPT_PACKAGE))
+        told = instructions_in(current.data.dict())
+        state = HostState(is_chosen=False, package=told.kept_package)
         history = self.histories[current.name]
         seen = replace(state.as_found(), applications=tuple(state.stored.started))
-        if wanted := current.data.get(WANTED):
+        if wanted := told.release:
             selection = application_secrets.selection({APPLICATIONS: ""}, known(HostSettings))
             seen = returning(seen, history.current, wanted, selection, is_settled=state.is_settled())
         files = state.changed_files()
@@ -252,7 +255,8 @@ class Rollback(Rollout):
 
 def without_local_package(data: Mapping[str, Any]) -> dict[str, Any]:
     """Return a host's data, by which nothing finds a package on this machine."""
-    return {SOURCE: data.get("cdh_packages"), **data, "cdh_packages": os.devnull}
+    source = instructions_in(data).source or data.get("cdh_packages")
+    return with_instructions({**data, "cdh_packages": os.devnull}, Instructions(source=source))
 
 
 def _unset_variables(application: str, required: tuple[str, ...]) -> Iterator[str]:

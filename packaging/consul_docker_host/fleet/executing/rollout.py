@@ -40,10 +40,10 @@ from consul_docker_host.fleet.planning.risks import Risk, Verdict, last_instance
 from consul_docker_host.fleet.planning.schedule import Kind, Wave, after, count_of, removal_waves, waves_of
 from consul_docker_host.fleet.planning.waves import is_sound
 from consul_docker_host.fleet.reports.plan_report import plan_lines, risk_lines
-from consul_docker_host.fleet.ssh.session import NODE, Tell, ask, node_of, run_steps, silent
+from consul_docker_host.fleet.ssh.session import Tell, ask, node_of, run_steps, silent
+from pyinfra_deploy._instructions import Instructions, with_instructions
 from pyinfra_deploy._spared import sparing
 from pyinfra_deploy.data import APPLICATIONS, Hosts
-from pyinfra_deploy.operations import MAY_REMOVE, ONLY_APPLICATIONS, UPLOADED
 from pyinfra_deploy.steps import APPLY, INSTALL, JOIN
 
 QUORUM_SECONDS = 90.0
@@ -265,7 +265,8 @@ class Rollout:
         halt_before(title, self.fault())
         self.say(f"== {title}: {', '.join(names[:5])}{' ...' if len(names) > 5 else ''}")
         wanted = {name: self.without_new_applications(name) or self.hosts[name] for name in names}
-        chosen = {name: {**wanted[name], UPLOADED: self.uploaded.pop(name, "")} for name in names}
+        uploads = {name: Instructions(uploaded=self.uploaded.pop(name, "")) for name in names}
+        chosen = {name: with_instructions(wanted[name], uploads[name]) for name in names}
         try:
             outcomes = self.change(chosen)
         except NoTokenError as error:
@@ -286,7 +287,7 @@ class Rollout:
     def change(self, chosen: Hosts) -> list[Outcome]:
         """Run the steps on these hosts, and let other members confirm that they are in the cluster."""
         self.fresh_until = 0.0
-        chosen = {name: data | self._known_by_plan(name) for name, data in chosen.items()}
+        chosen = {name: with_instructions(data, self._known_by_plan(name)) for name, data in chosen.items()}
         joining = {name: data for name, data in chosen.items() if JOIN in self.fleet.steps(name)}
         steps = sparing(self.steps, {name: seen._drift for name, seen in self.fleet.observed.items()})
         with invited(joining, self.secure_servers, self.say) as with_tokens:
@@ -298,15 +299,15 @@ class Rollout:
         ready = [name for name, outcome in self.done.items() if outcome.is_good]
         return confirmed(_missed_rotation.add_commands(outcomes, self.all_hosts), self.hosts, ready, self.tell)
 
-    def _known_by_plan(self, name: str) -> dict[str, Any]:
-        """Return the data by which a host's steps learn what the plan has decided."""
+    def _known_by_plan(self, name: str) -> Instructions:
+        """Return what the plan has decided for a host's steps."""
         keeps_programs = name in self.fleet.changing and self.fleet.observed[name].keeps_programs
-        return {
-            MAY_REMOVE: removable_packages(self.allowed),
+        return Instructions(
+            may_remove=removable_packages(self.allowed),
             # A rollback that is repeated after an interruption applies nothing, so there the package must.
-            ONLY_APPLICATIONS: keeps_programs and not self.fleet.is_rollback,
-            NODE: node_of(self.fleet.agent(name)) if keeps_programs else "",
-        }
+            only_applications=keeps_programs and not self.fleet.is_rollback,
+            node=node_of(self.fleet.agent(name)) if keeps_programs else "",
+        )
 
     def tell_step(self, host: str, step: str) -> None:
         """Show a host's step; the package and `apply` return only when the applications serve."""
@@ -381,21 +382,6 @@ class Rollout:
         for line in risk_lines(risks, Verdict.WARNING, Verdict.ALLOWED):
             self.say(line)
         halt_before("the next wave", not_allowed(self.plan.with_verdict(Verdict.REFUSED)))
-
-    def settled_views(self, servers: Hosts) -> dict[str, View]:
-        """Return the servers' views of the cluster, after waiting for a running election."""
-        with self._servers() as watch:
-            watch.await_election(servers)
-        return dict(watch.fresh)
-
-    def settled_quorum(self, servers: Hosts, views: Mapping[str, View] | None = None) -> tuple[str, str]:
-        """Wait until the cluster of these servers bears a restart; return why not, empty if it does, and the leader.
-
-        ``views`` are answers that the servers have just given.
-        """
-        with self._servers() as watch:
-            reason = watch.await_quorum(servers, views or {})
-        return reason, next((name for name, view in watch.fresh.items() if view.is_leader), "")
 
     @contextmanager
     def _servers(self) -> Iterator[ServerWatch]:

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pyinfra_deploy._instructions import Instructions, with_instructions
 from pyinfra_deploy.data import APPLICATION_SECRETS, LOGINS, SECRET_FILES, SECRETS, package_name, with_defaults
-from pyinfra_deploy.host import WITHOUT_PACKAGE
 from pyinfra_deploy.index import local_packages
 
 PACKAGE = "package"
@@ -30,7 +30,7 @@ def comparable(given: Mapping[str, Any]) -> Comparable:
     left = dict(given)
     lacks: dict[str, list[str]] = {}
     if not data["cdh_repository_url"] and not has_package(data):
-        left[WITHOUT_PACKAGE] = True
+        left = with_instructions(left, Instructions(without_package=True))
         lacks[PACKAGE] = [f"a package in {data['cdh_packages']}"]
     for key in (APPLICATION_SECRETS, SECRET_FILES, LOGINS):
         if isinstance(data[key], Mapping):

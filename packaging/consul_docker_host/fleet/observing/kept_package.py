@@ -13,12 +13,10 @@ from consul_docker_host.fleet.observing.new_package import NewPackage
 from consul_docker_host.fleet.planning.former_release import own_copy
 from consul_docker_host.fleet.planning.rollback_goal import Goal
 from consul_docker_host.fleet.ssh.session import TRIES, Session, ask, connector_arguments, silent
+from pyinfra_deploy._instructions import Instructions, with_instructions
 from pyinfra_deploy.content import files_in
 from pyinfra_deploy.data import Hosts
 from pyinfra_deploy.releases import DIRECTORY
-
-# Not a key of an inventory: the content of the package to which a host returns.
-KEPT_PACKAGE = "consul_docker_host_kept_package"
 
 
 def add_kept_packages(hosts: Hosts, goal: Goal) -> None:
@@ -31,7 +29,7 @@ def add_kept_packages(hosts: Hosts, goal: Goal) -> None:
     for file, group in holders.items():
         if package := _downloaded(Path(DIRECTORY, file), group):
             for data in group.values():
-                data[KEPT_PACKAGE] = package
+                data.update(with_instructions(data, Instructions(kept_package=package)))
 
 
 def _downloaded(source: Path, hosts: Hosts) -> NewPackage | None:

@@ -16,18 +16,6 @@ def last_deploy(histories: Histories) -> Release | None:
     return max(entries, key=lambda each: (each.time, bool(each.who), each.result is Result.SERVED), default=None)
 
 
-def former_release(histories: Histories) -> Release | None:
-    """Return the last release that has served, or the one before it if the last deploy has succeeded.
-
-    After a rollback it is the same release again, so that a repeated command finishes it, and goes no further.
-    """
-    last = last_deploy(histories)
-    if last is None or last.is_rollback:
-        return last
-    earlier = [each for each in good_releases(histories) if not (last.has_served and each.is_same(last))]
-    return earlier[-1] if earlier else None
-
-
 def good_releases(histories: Histories) -> list[Release]:
     """Return each release that has served, unless it has failed or was rolled back afterwards; the best one last."""
     return [each for each in _served_releases(histories) if not _is_disproved(each, histories)]

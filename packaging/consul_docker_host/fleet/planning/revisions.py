@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from consul_docker_host.fleet.planning.former_release import Histories, _is_disproved, _served_releases, last_deploy
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.data import Hosts, package_name
 from pyinfra_deploy.history import KEPT_PACKAGES, History, Release, Result
 from pyinfra_deploy.revision import Accepted, Build, Revision
@@ -14,8 +15,6 @@ from pyinfra_deploy.versions import version_key
 
 # A host that has missed more revisions than these is taken to be merely behind.
 _ANCESTORS = 50
-# Not a key of an inventory: cdh_packages, in the data of a rollback, which must not find a package there.
-SOURCE = "consul_docker_host_source"
 
 
 class Latest(NamedTuple):
@@ -30,7 +29,7 @@ def by_package(hosts: Hosts) -> list[list[str]]:
     """Return the groups of hosts to which the inventory gives the same package; each has its own revisions."""
     groups: dict[tuple[str, str], list[str]] = {}
     for name, data in hosts.items():
-        directory = data.get(SOURCE, data.get("cdh_packages"))
+        directory = instructions_in(data).source or data.get("cdh_packages")
         source = data.get("cdh_version") if data.get("cdh_repository_url") else directory
         groups.setdefault((package_name(data), str(source)), []).append(name)
     return list(groups.values())

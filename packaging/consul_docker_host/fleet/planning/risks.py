@@ -95,11 +95,6 @@ def risks_of(fleet: Fleet, waves: Sequence[Wave]) -> Iterator[Risk]:
     yield from last_instances(fleet, waves)
 
 
-def data_left_behind(fleet: Fleet, datacenter: str, name: str) -> Risk | None:
-    """Return the first risk that an application starts on a host without the data that it has on another one."""
-    return next(iter(_wrong_data(fleet, datacenter, name)), None)
-
-
 def _wrong_data(fleet: Fleet, datacenter: str, name: str) -> list[Risk]:
     """Return the risks that an application starts empty, or on an outdated copy.
 

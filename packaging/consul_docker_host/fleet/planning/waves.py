@@ -50,11 +50,6 @@ def is_sound(wave: Sequence[Outcome]) -> bool:
     return len(wave) < 2 or any(outcome.is_good for outcome in wave)
 
 
-def any_succeeded(wave: Sequence[Outcome]) -> bool:
-    """Return whether at least one host succeeded; otherwise the next wave is not larger."""
-    return any(outcome.is_good for outcome in wave)
-
-
 def servers_in_order(names: Sequence[str], leader: str) -> tuple[str, ...]:
     """Return the servers with the leader last, so that the cluster elects a new leader only once."""
     return (*(name for name in names if name != leader), *(name for name in names if name == leader))

@@ -36,6 +36,7 @@ from consul_docker_host.fleet.ssh.connector import Connector
 from consul_docker_host.fleet.ssh.openssh import CONNECT_SECONDS
 from consul_docker_host.fleet.ssh.shell import TAIL
 from pyinfra_deploy import _consul_key, comparison
+from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.applications import LAST_CHECK, STATES
 from pyinfra_deploy.data import Hosts, package_name, with_defaults
 from pyinfra_deploy.facts import AgentStart, Check, Itself
@@ -47,8 +48,6 @@ from pyinfra_deploy.unknown import UnknownAnswerError
 HOST_SECONDS = 1800.0
 PARALLEL = LARGEST
 KEPT = "cdh_kept"
-# Not a key of an inventory: what node_of has said of the host's agent at the comparison.
-NODE = "consul_docker_host_node"
 # How scripts/healthy.py begins a line about what it waits for.
 AWAITING = "awaiting "
 _OTHER_KEY = (
@@ -278,7 +277,7 @@ def run_steps(
                 host.connector_data[LAST_CHECK] = awaited_check(opened, host) or opened.fact(host, Check)
                 if agent and agent == opened.fact(host, AgentStart):
                     steady.add(host.name)
-                known = host.data.get(NODE) if host.name in steady else ""
+                known = instructions_in(host.data.dict()).node if host.name in steady else ""
                 nodes[host.name] = known or node_of(opened.fact(host, Itself))
             tell(host.name, "")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
-from consul_docker_host.fleet.planning.waves import any_succeeded as has_shown
+from consul_docker_host.fleet.planning import waves
 
-__all__ = ["has_shown"]
+# calls/fleet.py adds this function.
+has_shown = vars(waves)["any_succeeded"]
