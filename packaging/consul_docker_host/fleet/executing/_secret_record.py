@@ -49,7 +49,7 @@ class SecretRecord:
         self._write({key: past for key, past in served.items() if past != self._files[key]})
 
     def _has_proved(self, outcome: Outcome) -> bool:
-        """Return whether a host's applications have got its present secrets, and had to be healthy with them."""
+        """Return whether a host has applied its present secrets, and its applications were then found healthy."""
         may_break = self._rollout.hosts[outcome.host].get("cdh_may_break") or ()
         has_applied = not {APPLY, INSTALL}.isdisjoint(outcome.changed)
         return outcome.state is State.OK and has_applied and "application" not in may_break

@@ -24,7 +24,10 @@ _MANUAL = "to move a host or rename a fleet on purpose, follow \"The fleet's nam
 
 
 class Admission:
-    """The check of one task. ``ignored`` has the foreign clients that --limit leaves out."""
+    """Checks that all hosts belong to the inventory's fleet and cluster, before a task changes one.
+
+    ``ignored`` has the foreign clients that --limit leaves out.
+    """
 
     def __init__(self, asked: Asked, chosen: Collection[str], everyone: Hosts, say: Callable[[str], None]) -> None:
         self.ignored: set[str] = set()
@@ -34,7 +37,10 @@ class Admission:
         self._identities = Identities(hosts=everyone, inventory=Path(asked.inventory).name)
 
     def refusal(self) -> Refusal | None:
-        """Ask all hosts, and return why none may be changed. Servers outside of --limit make tokens and the lock."""
+        """Ask all hosts, and return the refusal if one belongs to another fleet or cluster; else None.
+
+        Servers outside of --limit count too, because they make the join tokens and hold the lock.
+        """
         identities = self._identities
         answers = _identities_of(identities.hosts)
         identities.found = {host: answers[host] for host in identities.hosts if host in answers}
@@ -60,9 +66,10 @@ class Admission:
         return f"{check}; only if you have renamed this fleet, run: {command_line(deploy, allowances)}"
 
     def checking(self, steps: Callable[[], object]) -> None:
-        """Add the current host's steps. If it has not been asked yet, check it within their round trip.
+        """Add the current host's steps, and check its fleet and cluster if ``refusal`` has not done that.
 
-        So a deploy that changes nothing needs no ``refusal``, and a host that answers late does not slip through.
+        The check shares the steps' round trip. So a deploy that changes nothing need not call ``refusal``, and a host
+        that answers late is still checked.
         """
         identities = self._identities
         if current.name in identities.found:

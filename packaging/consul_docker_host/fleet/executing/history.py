@@ -47,7 +47,7 @@ from pyinfra_deploy.steps import INSTALL
 
 @dataclass(kw_only=True)
 class Recorder:
-    """The record of one deploy. ``has_former`` says afterwards whether a rollback would undo it."""
+    """Writes one deploy into the hosts' records. ``has_former`` says afterwards whether a rollback would undo it."""
 
     say: Callable[[str], None]
     has_former: bool = False
@@ -166,11 +166,14 @@ class Recorder:
             write(opened, host, releases.pruned(entries, history.installed))
 
     def _use(self, found: list[tuple[Attempt, Revision]]) -> None:
-        """Put these revisions into the records of their hosts."""
+        """Make these revisions the ones that the next write stores on their hosts."""
         self._records.revisions = {name: revision for attempt, revision in found for name in attempt.histories}
 
     def _note_former(self, rollout: Rollout) -> None:
-        """Note what the hosts know now. Before they do, a rollback would take the last good release back."""
+        """Set ``has_former`` from the records as they are written now.
+
+        Until they are written, a rollback would not undo this deploy, but the successful one before it.
+        """
         self.has_former = any(self._can_return(name, data) for name, data in rollout.all_hosts.items())
 
     def _can_return(self, host: str, data: Mapping[str, Any]) -> bool:
@@ -198,7 +201,7 @@ class Recorder:
 
 
 def _attempts(rollout: Rollout, time: str) -> Iterator[Attempt]:
-    """Yield the part of a deploy for each package, unless none of its hosts takes part."""
+    """Yield an Attempt for each package of the inventory, unless none of its hosts takes part."""
     for group in revisions.by_package(rollout.all_hosts):
         histories = histories_of(rollout.fleet, group)
         chosen = [rollout.hosts[name] for name in histories if name in rollout.hosts]
@@ -228,7 +231,7 @@ def _new_build(given: Mapping[str, Any], families: Iterable[str]) -> Build | Non
 
 
 def _has_news(attempt: Attempt) -> bool:
-    """Return whether a deploy changes one of a package's hosts, or what one of them knows of the fleet."""
+    """Return whether a deploy needs a new revision: it changes a host, or the stored revision is not current."""
     if any(name in attempt.fleet.changing for name in attempt.hosts):
         return True
     if any(_lacks_package_file(attempt, name) for name in attempt.histories):
@@ -258,7 +261,11 @@ def _has_accepted(history: History, revision: Revision | None) -> bool:
 
 
 def _has_served(host: str, history: History, attempt: Attempt) -> bool:
-    """Return whether a host's package counts as served. Release 0.7.0 may have accepted a hotfix that has failed."""
+    """Return whether a host's installed package is to be recorded as served.
+
+    That is so if its build is accepted, unless it still fails here and has served nowhere; cdh 0.7.0 may have accepted
+    such a hotfix.
+    """
     current = history.current
     still_fails = current and current.result is Result.FAILED and attempt.fleet.failing(host)
     served = (each for each in entries_of(attempt.histories) if each.result is Result.SERVED)
@@ -268,7 +275,10 @@ def _has_served(host: str, history: History, attempt: Attempt) -> bool:
 
 
 def with_next(history: History, release: Release, *, has_served: bool) -> tuple[Release, ...]:
-    """Return the entries with that of a new deploy; ``has_served`` is about the installed package."""
+    """Return a host's history with the entry of a new deploy added.
+
+    With ``has_served``, the entry of the installed package is marked as served first.
+    """
     entries = with_result(history, Result.SERVED) if has_served else history.releases
     # The host's own clock has given the time of a package that was found there.
     earlier = (replace(each, time=min(each.time, release.time)) for each in entries)
@@ -276,7 +286,10 @@ def with_next(history: History, release: Release, *, has_served: bool) -> tuple[
 
 
 def with_result(history: History, result: Result) -> tuple[Release, ...]:
-    """Return the entries with this result for the installed package, and with its exact version and digest."""
+    """Return a host's history with this result in the entry of the installed package.
+
+    That entry also gets the exact version and digest, which a package from a repository lacked until now.
+    """
     if history.installed is None:
         return history.releases
     exact: dict[str, Any] = {"version": history.installed.version, "digest": history.installed.digest}
@@ -285,7 +298,10 @@ def with_result(history: History, result: Result) -> tuple[Release, ...]:
 
 
 def concluded(history: History, time: str, state: State, *, has_stopped: bool) -> tuple[Release, ...]:
-    """Return the entries after the deploy of this time. Its package has served only if the deploy has not stopped."""
+    """Return a host's history with the result of the deploy that began at ``time``.
+
+    Its package has served only if the host is healthy, and the deploy has not stopped at another host.
+    """
     if state is State.OK and not has_stopped:
         return with_result(history, Result.SERVED)
     result = Result.STOPPED if state in {State.OK, State.WAITING} else Result.FAILED
@@ -296,7 +312,7 @@ def concluded(history: History, time: str, state: State, *, has_stopped: bool) -
 
 
 def write(opened: Session, host: Host, entries: tuple[Release, ...], package: str | None = None) -> None:
-    """Replace a host's record; ``package`` is the path of the last entry's file, which the host is to keep."""
+    """Replace a host's history.json; ``package`` is the uploaded file of the last entry, which the host is to keep."""
     text = releases.as_text(entries)
     kept = (package, entries[-1].file) if package else ()
     command = operations.run_script("releases-write.sh", releases.DIRECTORY, operations.digest_of(text), *kept)

@@ -124,7 +124,7 @@ class Rollback(Rollout):
         return self._goals[0].release()
 
     def _aim_at(self, goal: Goal) -> None:
-        """Add to the data of a package's hosts what they return to."""
+        """Tell each host of a package the build, the package file and the applications to which it returns."""
         families = {name: each.family for name, each in goal.histories.items() if each.has_package}
         chosen = {
             name: self.with_release(name, goal.release(families[name])) for name in self.hosts if name in families
@@ -143,7 +143,7 @@ class Rollback(Rollout):
         self.hosts = {**self.hosts, **hosts}
 
     def _way_back(self, goal: Goal, hosts: Hosts) -> WayBack | None:
-        """Return how these hosts return to a build; None if neither its package nor the record tells what it has."""
+        """Return what decides these hosts' applications; None if it is unknown which applications the build has."""
         packages = (instructions_in(data).kept_package for data in hosts.values())
         required = next((each.required for each in packages if each), goal.entry.required)
         if required is None:
@@ -158,7 +158,7 @@ class Rollback(Rollout):
         )
 
     def _use_applications_of(self, way: WayBack) -> None:
-        """Let the plan follow the former package, and not this checkout, which may have the release to undo."""
+        """Let the plan use the former package's applications and their order, and not those of this checkout."""
         targets = dict(self.fleet.targets)
         for name, target in self.fleet.targets.items():
             if name in way.goal.histories or name not in self.histories:
@@ -167,7 +167,10 @@ class Rollback(Rollout):
         self.fleet = replace(self.fleet, targets=targets)
 
     def with_release(self, name: str, release: Release) -> Mapping[str, Any]:
-        """Return a host's data with its own copy of the release, if it needs that; note a host that lacks one."""
+        """Return a host's data with the instruction to install its kept copy of a release, unless it has that one.
+
+        A host that has kept no copy is added to ``lacking`` instead.
+        """
         data = self.hosts[name]
         history = self.histories.get(name)
         if history is None or not history.releases or release.is_same(history.installed):
@@ -179,7 +182,7 @@ class Rollback(Rollout):
         return with_instructions({**data, "cdh_package_name": own.name}, Instructions(release=own))
 
     def announcement(self, release: Release) -> Iterator[str]:
-        """Yield what the plan does not say."""
+        """Yield the first lines of a rollback: its version, what stays, and the hosts that lack the package."""
         origin = f", which {release.who} deployed at {release.time}" if release.who and not release.is_rollback else ""
         yield f"rollback: to {release.name} {release.number}{origin}"
         yield f"  {STAYS}"
@@ -235,7 +238,7 @@ class Rollback(Rollout):
         return tuple(self.with_lack(each) for each in super().outcomes())
 
     def with_lack(self, outcome: Outcome) -> Outcome:
-        """Return the result of a host, with the remedy if it lacks the package."""
+        """Return a host's result, changed to a failure with its remedy if the host has not kept the package."""
         release = self.lacking.get(outcome.host)
         if release is None:
             return outcome
@@ -254,7 +257,7 @@ class Rollback(Rollout):
 
 
 def without_local_package(data: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a host's data, by which nothing finds a package on this machine."""
+    """Return a host's data with cdh_packages pointing nowhere, so that a rollback never uses a package of dist/."""
     source = instructions_in(data).source or data.get("cdh_packages")
     return with_instructions({**data, "cdh_packages": os.devnull}, Instructions(source=source))
 
@@ -273,7 +276,10 @@ def _require_variables(observed: Mapping[str, Observed]) -> None:
 
 
 def returning(found: Observed, have: Release | None, wanted: Release, selection: Any, *, is_settled: bool) -> Observed:
-    """Return the state of a host with what changes from one release to another; ``selection`` is the host's setting."""
+    """Return a host's state with the changes of going from the release ``have`` to ``wanted``.
+
+    ``selection`` is the host's setting APPLICATIONS.
+    """
     replaced = have.name if have and have.name != wanted.name else ""
     before = have.version if have else found.history.partial if found.history else ""
     change = PackageChange(name=wanted.name, before=before, after=wanted.version, replaces=replaced)

@@ -58,7 +58,10 @@ class HaltError(Exception):
 
 @dataclass(kw_only=True)
 class Rollout:
-    """One deploy: its hosts, its steps, and the results so far. Each hook returns why it must stop, or nothing."""
+    """One deploy: its hosts, its steps, and the results so far.
+
+    The hooks ``prepare``, ``begin`` and ``fault`` each return why the deploy must stop, or an empty text.
+    """
 
     hosts: Hosts
     steps: Callable[[], object]
@@ -114,7 +117,10 @@ class Rollout:
         self._note_versions()
 
     def is_up_to_date(self) -> bool:
-        """Return whether no host needs anything, and record that; such a deploy changes nothing and needs no lock."""
+        """Compare all hosts, and return whether none has to change; such a deploy needs no lock.
+
+        If none has to change, the results and the plan are complete afterwards.
+        """
         # Most deploys bring a new package, and then the hosts are observed only once, under the lock.
         if has_other_package(dict(list(self.hosts.items())[:1])):
             return False
@@ -249,7 +255,10 @@ class Rollout:
             self.judge(wave, outcomes)
 
     def await_quorums(self) -> None:
-        """Wait until the servers bear the next wave; another leader may change which wave that is."""
+        """Wait until the servers have the leader and the quorum that the next wave needs.
+
+        If the leader has changed or a server has gone down meanwhile, the remaining waves are planned again.
+        """
         checked = None
         while checked != self.pending[0]:
             checked = self.pending[0]
@@ -315,7 +324,7 @@ class Rollout:
         self.tell(host, f"{step}, and wait for {', '.join(names)}" if names else step)
 
     def without_new_applications(self, name: str) -> dict[str, Any]:
-        """Return the data of a server whose applications start or stop only after the next wave; else none."""
+        """Return a server's data with the applications that it runs until its second turn; empty for any other host."""
         interim = self.pending[0].interim if self.pending else {}
         return {**self.hosts[name], APPLICATIONS: list(interim[name])} if name in interim else {}
 
@@ -356,7 +365,10 @@ class Rollout:
         self.plan = replace(self.plan, down_servers=down, fallback=fallback)
 
     def give_up_order(self, wave: Sequence[Outcome], left: Sequence[str]) -> list[str]:
-        """Return the hosts to deploy to before a failed wave is repeated, if the order of cdh.toml may be wrong."""
+        """Return the hosts to update before a failed wave is tried again; empty if the deploy must stop.
+
+        The wave may have failed because cdh.toml lists an application before one that it needs.
+        """
         if self.is_removal or self.fleet.overtaken:
             return []
         failed = [outcome.host for outcome in wave if not outcome.is_good]
@@ -371,7 +383,10 @@ class Rollout:
         return overtaken
 
     def plan_again(self) -> None:
-        """Plan the remaining waves after a surprise, and check whether they now take an application's last instance."""
+        """Plan the remaining waves again, after a host has failed or the leader has changed.
+
+        The deploy stops if they would now take an application's last instance, unless that is allowed.
+        """
         self.pending = list(
             removal_waves(self.fleet, self.sizes) if self.is_removal else waves_of(self.fleet, self.sizes)
         )
@@ -385,7 +400,7 @@ class Rollout:
 
     @contextmanager
     def _servers(self) -> Iterator[ServerWatch]:
-        """Give what asks the servers, and keep their answers afterwards."""
+        """Yield the object that asks the servers for their views, and keep their answers afterwards."""
         fresh = self.fleet.views_of(self._just_asked) if time.monotonic() < self.fresh_until else {}
         watch = ServerWatch(
             fleet=self.fleet,
@@ -435,7 +450,10 @@ class Rollout:
 
 
 def _may_spread(fleet: Fleet, failed: Outcome) -> bool:
-    """Return whether a host is unhealthy after starting an application that is still to restart on other hosts."""
+    """Return whether a host's failure may come from a change that other hosts are still to get.
+
+    That is so if the host is unhealthy after starting an application that is still to restart elsewhere.
+    """
     others = (name for name in fleet.changing if name != failed.host)
     is_shared = any(fleet.starting(failed.host) & fleet.restarting(name) for name in others)
     return failed.state is State.UNHEALTHY and is_shared

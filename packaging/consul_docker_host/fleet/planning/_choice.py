@@ -24,7 +24,10 @@ class Choice:
     command_for: CommandFor
 
     def require_packages(self, goal: Goal) -> None:
-        """Refuse a goal that a host with a later version cannot install, unless the host was added after it."""
+        """Refuse a goal if a host that has to go back cannot install it.
+
+        A host that was added after the goal's version does not stop the rollback of the others.
+        """
         number = goal.build.number
         later = [name for name, history in self._chosen(goal.histories).items() if _is_later(history, number)]
         lacking = [name for name in later if not self._can_install(name, goal.histories[name], goal.release())]
@@ -36,7 +39,7 @@ class Choice:
             raise NoWayBackError(f"the former version is {number}, but {listed(blocking)} cannot install it", remedy)
 
     def offers(self, packages: Sequence[Histories]) -> Iterator[str]:
-        """Yield the versions of each package, and the command for the last one that has served before the newest."""
+        """Yield the lines of advice after a refusal: the versions that --to accepts, and the command for one."""
         for histories in filter(None, map(self._chosen, packages)):
             usable = [each for each in entries_of(histories) if self._is_usable(histories, each)]
             numbers = sorted({each.number for each in usable}, key=version_key)
@@ -63,7 +66,7 @@ class Choice:
 
 
 def require_served(goal: Goal) -> None:
-    """Refuse a package that only some hosts have got by hand; release 0.7.0 may have recorded it as accepted."""
+    """Refuse a goal that has not served on all hosts; cdh 0.7.0 may have accepted a hotfix that only some had."""
     number = goal.build.number
     own = {
         name: [each for each in history.releases if each.number == number and each.has_served]

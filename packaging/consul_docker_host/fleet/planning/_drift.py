@@ -50,7 +50,7 @@ def drift_warnings(fleet: Fleet) -> Iterator[FleetWarning]:
 
 
 def lasting(warnings: Iterable[FleetWarning], done: Mapping[str, Outcome]) -> tuple[FleetWarning, ...]:
-    """Return the warnings without the drift that a host's turn has ended."""
+    """Return the warnings that still hold after the deploy, which may have ended a stop or replaced an edit."""
 
     def has_ended(warning: FleetWarning) -> bool:
         outcome = done.get(warning.hosts[0]) if warning.code in {EDITED, STOPPED} else None
@@ -60,7 +60,7 @@ def lasting(warnings: Iterable[FleetWarning], done: Mapping[str, Outcome]) -> tu
 
 
 def _found(fleet: Fleet) -> Iterator[tuple[str, Drift]]:
-    """Yield the drift of the applications that stay on their hosts."""
+    """Yield each stopped or edited application with its host, unless the deploy takes it off that host."""
     for host in filter(fleet.observed.__contains__, fleet.targets):
         leaving = fleet.stopping(host)
         yield from ((host, each) for each in fleet.observed[host]._drift if each.application not in leaving)

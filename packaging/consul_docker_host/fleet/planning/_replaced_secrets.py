@@ -37,7 +37,7 @@ class Memory:
         self._known = {(name, host): each.known() for name, own in self._secrets.items() for host, each in own.items()}
 
     def returning(self) -> Iterator[tuple[tuple[str, str, Replacement], str]]:
-        """Yield the application, the name and the replacement of each value that would return, with its host."""
+        """Yield each replaced value that the deploy would bring back, as (application, name, replacement), host."""
         for application, hosts in sorted(self._secrets.items()):
             for host in hosts:
                 for name in self._arriving(application, host):
@@ -53,7 +53,7 @@ class Memory:
         return sorted(secrets.wanted if application in self._fleet.starting(host) else secrets.changed)
 
     def _replacement(self, application: str, host: str, name: str) -> Replacement | None:
-        """Return the first replacement since any host was last given the value that this one is to get."""
+        """Return when and by whom the value that a host is to get was replaced; None if it is current or new."""
         own = self._secrets[application][host]
         if own.wanted[name] == _EMPTY:
             return None
@@ -74,9 +74,10 @@ class Memory:
         return min((each for each in later if each.time > last), key=lambda each: each.time, default=None)
 
     def _has_failed_elsewhere(self, name: str, wanted: str, replacement: Replacement) -> bool:
-        """Return whether the same change has never served in another application, which goes back too.
+        """Return whether the replacement was a mistake, because another application has never served with it.
 
-        A database serves with a mistyped password, and only its clients fail.
+        That application must go back to the same value in this deploy. For example, a database serves with a mistyped
+        password, and only its clients fail.
         """
         return any(
             self._secrets[application][host].wanted.get(name) == wanted
@@ -86,7 +87,7 @@ class Memory:
         )
 
     def begun(self, now: int, who: str) -> Iterator[tuple[str, str, Past]]:
-        """Yield each application and host that takes part in a deploy, with its file before the first wave."""
+        """Yield what to store before the first wave: each application and host, with its past and its new values."""
         # The clocks of two workstations may differ, and the order of the values must not.
         time = max([now, *(past.last_time + 1 for past in self._known.values())])
         for application, hosts in self._secrets.items():
@@ -100,7 +101,10 @@ class Memory:
                 yield application, host, with_values(past, values)
 
     def _inherited(self, application: str, host: str) -> Past:
-        """Return a host's past. One that is new to an application takes over another's, which so outlasts that host."""
+        """Return the values that a host has had of an application's secrets.
+
+        A host that is new to the application gets those of another host, so that they outlast that host.
+        """
         own = self._secrets[application][host]
         if self._known[application, host].values or not self._arriving(application, host):
             return self._known[application, host]
@@ -112,7 +116,7 @@ class Memory:
         return max(pasts, key=lambda each: (each.last_time, len(each.values)))
 
     def _is_new_value(self, application: str, host: str, name: str, past: Past) -> bool:
-        """Return whether a value gets an entry; undoing a change that has never served replaces nothing."""
+        """Return whether to add a value to a host's past; not if it only undoes a change that has never served."""
         secrets = self._secrets[application][host]
         # Only a host that runs an application tells which secret files it uses.
         if is_file(name) and not any(each.name == name for each in past.values):
@@ -128,7 +132,7 @@ class Memory:
 
 
 def _names_of(name: str, past: Past, witness: Secrets, own: Secrets) -> set[str]:
-    """Return the names of a secret on a host. If that lacks the variable, it may have been renamed there."""
+    """Return the names under which another host, the ``witness``, has had a secret, which may have been renamed."""
     held = {each.name: each.digest for each in witness.held}
     if is_file(name) or name in held:
         return {name}

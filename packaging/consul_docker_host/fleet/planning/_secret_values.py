@@ -35,7 +35,10 @@ class Secrets:
         return with_served(past, self.held) if self.is_serving else past
 
     def shares(self, other: Secrets, name: str) -> bool:
-        """Return whether this host gets a secret, and another host does not get its own from another local file."""
+        """Return whether the ``other`` host's values of a secret are relevant to this host.
+
+        They are, unless the inventory gives the two hosts different local files for it.
+        """
         key = name if is_file(name) else VARIABLES
         return key in self.sources and other.sources.get(key) in {None, self.sources[key]}
 
@@ -64,7 +67,7 @@ def with_values(past: Past, values: Iterable[Value]) -> Past:
 
 
 def with_served(past: Past, serving: Collection[Value]) -> Past:
-    """Return the past in which the latest entry of each of these values has served."""
+    """Return the past with the latest entry of each of these values marked as served."""
     latest = {(each.name, each.digest): at for at, each in enumerate(past.values)}
     served = {latest.get((each.name, each.digest)) for each in serving}
     values = (

@@ -17,7 +17,10 @@ from pyinfra_deploy.versions import version_key
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FleetWarning:
-    """Unlike a risk, it never stops a task or changes its exit code. ``commands`` are lines for the user's shell."""
+    """A warning about the fleet, which unlike a risk never stops a task or changes its exit code.
+
+    ``commands`` are lines for the user's shell.
+    """
 
     code: str
     subject: str
@@ -36,7 +39,10 @@ def warning_lines(warnings: Iterable[FleetWarning]) -> Iterator[str]:
 
 
 def running_nowhere(fleet: Fleet, elsewhere: Collection[str]) -> Iterator[FleetWarning]:
-    """Yield a warning for each application that no host would run; members beyond the inventory run ``elsewhere``."""
+    """Yield a warning for each application that no host would run.
+
+    ``elsewhere`` has the applications that members outside of the inventory run, which need no warning.
+    """
     placed = {name for host in fleet.targets for name in _placed_on(fleet, host)}
     shipped = {name for target in fleet.targets.values() for name in target.order}
     for name in sorted(shipped.difference(placed, elsewhere)):

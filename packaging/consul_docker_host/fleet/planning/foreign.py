@@ -14,7 +14,7 @@ from pyinfra_deploy.history import Cluster, Identity
 
 @dataclass(kw_only=True)
 class Identities:
-    """All hosts of the file ``inventory``, and what has been ``found`` on those that answer."""
+    """The fleet and the cluster that each host has reported, to be compared with the file ``inventory``."""
 
     hosts: Hosts
     inventory: str
@@ -27,7 +27,7 @@ class Identities:
         return lines | self.other_clusters(without=lines)
 
     def other_fleet(self, host: str) -> str:
-        """Return a line if a host and the inventory each have a name, and these differ."""
+        """Return the message if a host remembers another fleet's name than the inventory's; else an empty text."""
         have = self.found[host].record.fleet
         wanted = self.hosts[host].get(FLEET)
         if not have or not wanted or have == wanted:
@@ -35,9 +35,10 @@ class Identities:
         return f'{host} belongs to the fleet "{have}", but {self.inventory} describes the fleet "{wanted}"'
 
     def renamings(self) -> dict[str, str]:
-        """Return the value of --allow for each host that may take its new name.
+        """Return the value of --allow that renames the fleet, for each host that may take the inventory's name.
 
-        It must share its past with the other hosts of its package, or it would bring them another fleet's record.
+        The host must share a revision with the other hosts of its package, or it would bring them another fleet's
+        record.
         """
         values: dict[str, str] = {}
         for group in by_package({host: self.hosts[host] for host in self.found}):
@@ -91,7 +92,10 @@ class Identities:
         return self.found[host].record.inventory == self.inventory
 
     def other_inventories(self, chosen: Collection[str]) -> Iterator[str]:
-        """Yield a warning for the hosts of another file; a copy of an inventory also has its fleet's name."""
+        """Yield a warning for the hosts that were last deployed with another inventory file.
+
+        The fleet's name does not reveal that, because a copy of an inventory has the same one.
+        """
         for name, hosts in grouped(
             (each.record.inventory, host) for host, each in self.found.items() if host in chosen
         ):

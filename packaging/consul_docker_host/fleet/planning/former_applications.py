@@ -14,7 +14,10 @@ def placement_of(fleet: Fleet, hosts: Iterable[str]) -> dict[str, Names]:
 
 
 def remembered(revision: Revision, fleet: Fleet, hosts: Collection[str]) -> Revision:
-    """Return the last revision with what these hosts show of the accepted builds, before a deploy changes them."""
+    """Return the revision with each accepted build's placement and variables updated from these hosts.
+
+    This runs before a deploy changes the hosts. It also pins the applications that keep data or get new secrets.
+    """
     pinned = {name for host in hosts for name in _pinned_on(fleet, host)}
     entries = []
     for entry in revision.accepted:
@@ -25,7 +28,10 @@ def remembered(revision: Revision, fleet: Fleet, hosts: Collection[str]) -> Revi
 
 
 def _pin_all(revision: Revision) -> Revision:
-    """Return a revision by which no rollback moves an application, because an outdated record may miss its data."""
+    """Return the revision with all applications pinned, so that a rollback moves none of them.
+
+    An outdated record may not know that an application has data.
+    """
     names = {name for entry in revision.accepted for placed in entry.placement.values() for name in placed}
     entries = (
         entry.model_copy(update={"pinned": tuple(sorted(names.union(entry.pinned)))}) for entry in revision.accepted

@@ -1,4 +1,7 @@
-"""Judge releases by the hosts' history.json, for --to and without a current revision. No host is asked here."""
+"""Read from the hosts' history.json which releases have served. No host is asked here.
+
+A rollback needs that for --to, and if revision.json is missing or outdated.
+"""
 
 from __future__ import annotations
 
@@ -11,18 +14,21 @@ Histories = Mapping[str, History]
 
 
 def last_deploy(histories: Histories) -> Release | None:
-    """Return the fleet's latest entry; that of a host on which it has served, if there is one."""
+    """Return the newest entry in any host's history; of several with the same time, one that has served."""
     entries = (each.releases[-1] for each in histories.values() if each.releases)
     return max(entries, key=lambda each: (each.time, bool(each.who), each.result is Result.SERVED), default=None)
 
 
 def good_releases(histories: Histories) -> list[Release]:
-    """Return each release that has served, unless it has failed or was rolled back afterwards; the best one last."""
+    """Return each release that has served, and has not failed or been rolled back since; the newest comes last."""
     return [each for each in _served_releases(histories) if not _is_disproved(each, histories)]
 
 
 def _served_releases(histories: Histories) -> list[Release]:
-    """Return one entry for each build that has served on a host, the best one last."""
+    """Return one entry for each build that has served on a host, the oldest first.
+
+    Packages that were merely found on a host come before those that a deploy has seen serve.
+    """
     served = sorted((each for each in entries_of(histories) if each.has_served), key=_rank)
     distinct: list[Release] = []
     for each in reversed(served):
@@ -67,7 +73,10 @@ def entries_of(histories: Histories) -> list[Release]:
 
 
 def own_copy(history: History, release: Release, *, has_repository: bool) -> Release | None:
-    """Return the host's own entry from which it can install a release; no host gets a package from another one."""
+    """Return the entry in a host's history from which it can install a release; None if there is none.
+
+    The host needs the kept file or a repository, because no host gets a package from another one.
+    """
     own = [each for each in reversed(history.releases) if each.is_same(release)]
     usable = [each for each in own if each.file] or (own if has_repository else [])
     return next(iter(usable), None)

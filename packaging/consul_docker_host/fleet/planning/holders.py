@@ -15,7 +15,7 @@ Running = Mapping[str, Collection[str]]
 
 
 def recalled(fleet: Fleet) -> dict[Application, Holding]:
-    """Return the newest entry that any host has of each application."""
+    """Return where each application's data is by the record; of the hosts' copies of an entry, the newest counts."""
     entries = (each for seen in fleet.observed.values() if seen.history for each in seen.history.record.data)
     return {(each.datacenter, each.application): each for each in sorted(entries, key=lambda each: each.number)}
 
@@ -38,7 +38,10 @@ def data_applications(fleet: Fleet, host: str) -> set[str]:
 def holdings(
     known: Mapping[Application, Holding], fleet: Fleet, running: Running, ids: Mapping[str, str]
 ) -> dict[Application, Holding]:
-    """Return the entries when the hosts that answer run these applications, and have these IDs."""
+    """Return the ``known`` entries, updated with where the applications run.
+
+    ``running`` has the applications of each host that answers, and ``ids`` has the ID of each host's data.
+    """
     found = {(fleet.targets[host].datacenter, name) for host in running for name in data_applications(fleet, host)}
     entries = {}
     for datacenter, name in sorted({*known, *found}):
@@ -78,14 +81,17 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
 
 
 def _is_chosen_for(fleet: Fleet, host: str, name: str) -> bool:
-    """Return whether the user wants an application on a host. A rollback also keeps those that merely run there."""
+    """Return whether the inventory or this deploy puts an application on a host, and it does not merely run there."""
     if fleet.is_rollback:
         return name in fleet.starting(host).union(fleet.targets[host].applications or ())
     return name in fleet.wanted(host)
 
 
 def _may_be_older(holding: Holding, host: str) -> bool:
-    """Return whether a new copy on a host may be from before the application stopped. A later one is a move."""
+    """Return whether a copy that is first seen on a host may be older than the application's last stop.
+
+    If a deploy has seen the host without a copy after that stop, the copy is the moved data instead.
+    """
     return holding.unseen is None or host in holding.unseen
 
 
@@ -100,7 +106,7 @@ def _still_wanted(former: Holding, fleet: Fleet, present: set[str]) -> Iterator[
 
 
 def is_spread(fleet: Fleet, holding: Holding) -> bool:
-    """Return whether several hosts each keep their own data by intent, and one of them goes on."""
+    """Return whether several hosts each keep their own data on purpose, as caches do, and one of them keeps running."""
     name = holding.application
     hosts = fleet.datacenters[holding.datacenter]
     having = [host for host in hosts if name in fleet.running(host) and name in fleet.observed[host].data]
@@ -113,7 +119,7 @@ def is_spread(fleet: Fleet, holding: Holding) -> bool:
 
 
 def without_data(fleet: Fleet, holding: Holding) -> list[str]:
-    """Return the hosts on which an application would take over, although the record has its data elsewhere."""
+    """Return the hosts on which an application would run without its current data, which the record has elsewhere."""
     name = holding.application
     hosts = [host for host in fleet.datacenters[holding.datacenter] if is_known(fleet, host)]
     holders = [host for host in hosts if id_of(fleet, host) in holding.holders.values()]

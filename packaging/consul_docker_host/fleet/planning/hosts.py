@@ -39,7 +39,7 @@ class Target:
 
 
 def target_of(data: Mapping[str, Any], *, is_chosen: bool) -> Target:
-    """Return what a host's data say."""
+    """Return what the inventory's keys of a host say about it."""
     expected = str(data.get("cdh_bootstrap_expect"))
     return Target(
         datacenter=datacenter_of(data),
@@ -131,7 +131,7 @@ class Fleet:
         return self.observed[host].compared.changed if host in self.changing else ()
 
     def agent(self, host: str) -> Mapping[str, Any]:
-        """Return who a host's agent is; empty if it has not told."""
+        """Return what a host's Consul agent has said of itself, such as its name and role; empty without an answer."""
         return self.observed[host].agent if host in self.observed else {}
 
     def running(self, host: str) -> set[str]:
@@ -142,7 +142,7 @@ class Fleet:
         return set(seen.compared.applications_before if seen.started is None else seen.started)
 
     def failing(self, host: str) -> set[str]:
-        """Return the applications that a host's check does not find well."""
+        """Return the applications that a host's check reports as unhealthy."""
         states = self.observed[host].compared.applications_before if host in self.observed else {}
         return {name for name, state in states.items() if state not in FINE}
 
@@ -165,7 +165,10 @@ class Fleet:
         return self.running(host) - self.wanted(host) if host in self.changing else set()
 
     def restarting(self, host: str, staying: Iterable[str] | None = None) -> set[str]:
-        """Return those of the wanted applications, or of ``staying``, whose containers may be replaced on a host."""
+        """Return the running applications whose containers this deploy may replace on a host.
+
+        Only those count that stay there: the wanted ones, or ``staying`` if it is given.
+        """
         if host not in self.changing:
             return set()
         names = self.running(host).intersection(self.wanted(host) if staying is None else staying)
@@ -177,7 +180,7 @@ class Fleet:
         return self.starting(host) | self.restarting(host) | self.stopping(host)
 
     def logs_in_early(self, host: str) -> bool:
-        """Return whether a host gets its logins before the first wave, because no application can run there yet."""
+        """Return whether a host logs in to its registries before the first wave, because it only now gets Docker."""
         return not {DOCKER, COMPOSE}.isdisjoint(self.observed[host].needs.programs)
 
     def is_quiet(self, host: str) -> bool:
@@ -220,7 +223,10 @@ class Fleet:
         return max([len(servers), *(self.targets[name].bootstrap_expect for name in servers)])
 
     def members(self, datacenter: str) -> Names:
-        """Return the servers that see a leader, and those of this deploy that should have told whether they do."""
+        """Return the servers that count for the quorum.
+
+        These see a leader, or take part in the deploy and have not said whether they see one.
+        """
         return tuple(
             name
             for name in self.all_servers(datacenter)
@@ -228,7 +234,7 @@ class Fleet:
         )
 
     def takes_part(self, host: str) -> bool:
-        """Return whether a host is chosen, and has not failed."""
+        """Return whether --limit includes a host, and the host has not failed."""
         return self.targets[host].is_chosen and self.observed[host].compared.is_good
 
     def is_unreachable(self, host: str) -> bool:
@@ -254,7 +260,10 @@ class Fleet:
         return sum(target.is_chosen and not target.is_server for target in self.targets.values())
 
     def with_changed(self, host: str, interim: Names | None = None) -> Fleet:
-        """Return the fleet after a host's successful turn; with ``interim``, it runs these until a second turn."""
+        """Return the fleet as it will be after a host has been updated successfully.
+
+        ``interim`` is for a server that needs a second turn, and has the applications that it runs until then.
+        """
         seen = self.observed[host]
         names = tuple(sorted(self.wanted(host))) if interim is None else interim
         steps = () if interim is None else (CHOOSE,)
@@ -269,13 +278,13 @@ class Fleet:
         return replace(self, observed={**self.observed, host: done}, views=self._views_with(host), has_begun=True)
 
     def with_failed(self, outcome: Outcome) -> Fleet:
-        """Return the fleet without a further turn for a host that has failed before any change."""
+        """Return the fleet with a host marked as failed, so that no later wave has it."""
         seen = self.observed[outcome.host]
         compared = replace(outcome, applications_before=seen.compared.applications_before)
         return replace(self, observed={**self.observed, outcome.host: replace(seen, compared=compared)})
 
     def _views_with(self, host: str) -> Mapping[str, View]:
-        """Return the views once a host is healthy: a server then is a member, whichever one leads."""
+        """Return the servers' views after a host's successful turn, which makes a new server a member."""
         view = self.views.get(host)
         if not self.targets[host].is_server or (view and view.leader):
             return self.views

@@ -13,7 +13,7 @@ from consul_docker_host.fleet.planning.placement import Application
 
 
 class Harm(IntEnum):
-    """What a host's turn does that waiting for another host would avoid."""
+    """How much it hurts an application to update a host now, and not after another host; the least harm first."""
 
     NONE = 0
     EARLY = 1  # an application's only instance restarts before a second one has started
@@ -22,7 +22,7 @@ class Harm(IntEnum):
 
 
 class Instances:
-    """An index of a Fleet, which alone says where applications run, and the rules that follow for the hosts' turns."""
+    """Looks up each application's instances in a Fleet, and decides from them which host is updated next."""
 
     def __init__(self, fleet: Fleet) -> None:
         self.fleet = fleet
@@ -52,13 +52,13 @@ class Instances:
         return hosts
 
     def harm(self, host: str, wave: Collection[str] = ()) -> Harm:
-        """Return the worst that a host's turn does to an application, if the hosts of ``wave`` have theirs with it."""
+        """Return the worst harm to any application if a host is updated together with the hosts of ``wave``."""
         restarts = (self.harm_of_restart(host, name, wave) for name in self.fleet.restarting(host))
         stops = (self.harm_of_stop(host, name, wave) for name in self.fleet.stopping(host))
         return max((*restarts, *stops), default=Harm.NONE)
 
     def harm_of_restart(self, host: str, name: str, wave: Collection[str] = ()) -> Harm:
-        """Return what restarting an application on a host does."""
+        """Return the harm of restarting an application on a host, together with the hosts of ``wave``."""
         application = self.fleet.targets[host].datacenter, name
         others = self.serving[application] - {host}
         coming = self.coming[application]
@@ -69,7 +69,7 @@ class Instances:
         return Harm.EARLY if coming else Harm.NONE
 
     def harm_of_stop(self, host: str, name: str, wave: Collection[str] = ()) -> Harm:
-        """Return what taking an application off a host does."""
+        """Return the harm of taking an application off a host, together with the hosts of ``wave``."""
         application = self.fleet.targets[host].datacenter, name
         others = self.serving[application].difference({host}, wave)
         staying = others - self.stopping[application]
@@ -80,27 +80,31 @@ class Instances:
         return Harm.FEWER if others else Harm.OUTAGE
 
     def in_order(self, hosts: Iterable[str]) -> list[str]:
-        """Return the hosts that must repair an application first, and those that give one up last."""
+        """Return the hosts sorted: those with a failing application first, and those that lose an application last."""
         return sorted(hosts, key=self._position)
 
     def _position(self, host: str) -> tuple[bool, bool, bool]:
-        """Return a host's sort key. A failing application that leaves may still serve, so it leaves last of all."""
+        """Return a host's key for ``in_order``.
+
+        A host that loses a failing application comes last of all, because its former containers may still serve.
+        """
         gives_one_up = self.affected[host] != self.wanted[host]
         return not self._to_repair(host), gives_one_up, bool(self.failing[host] - self.wanted[host])
 
     def _to_repair(self, host: str) -> set[Application]:
-        """Return the failing applications that stay on a host. One that leaves may still serve with former files."""
+        """Return the applications that fail on a host, and are to stay there."""
         return self.failing[host] & self.wanted[host]
 
     def relies_on(self, host: str, others: Iterable[str]) -> bool:
-        """Return whether an application that fails on a host may be served by one of the others."""
+        """Return whether an application fails on a host, while one of the ``others`` may have a working instance."""
         return any(self._to_repair(host) & (self.affected[other] - self.failing[other]) for other in others)
 
     def waits_for(self, host: str, other: str) -> bool:
-        """Return whether another host is to run an application that a host lacks, and that precedes one of its own.
+        """Return whether a host must be updated after the ``other`` one, by the order of applications in cdh.toml.
 
-        The first application in which they differ decides, so that no two hosts wait for each other. A host does not
-        wait if the other has an instance that must serve until this host has taken over.
+        For example, a host with only shop waits for a host with db, if db is listed first. The first application in
+        which the two differ decides, so that no two hosts wait for each other. A host does not wait if the other one
+        has an instance that must serve until this host has taken over.
         """
         if host not in self.ranks or self.ranks[host][0] != self.ranks[other][0]:
             return False
@@ -114,16 +118,21 @@ class Instances:
         return [other for other in others if self.waits_for(host, other)]
 
     def ready(self, left: Sequence[str]) -> list[str]:
-        """Return the hosts whose turn it is, up to one that waits; if the first one waits, those that it waits for."""
+        """Return those of the remaining hosts that can be updated now, in their order.
+
+        The list ends before the first host that has to wait for another one. If the very first host has to wait, the
+        hosts that it waits for take its place.
+        """
         hosts = ordered = self.in_order(left)
         while hosts and (earlier := self.awaited(hosts[0], ordered)):
             hosts = earlier
         return list(takewhile(lambda host: not self.awaited(host, left), hosts))
 
     def overtaken(self, failed: Sequence[str], left: Sequence[str], done: Mapping[str, Outcome]) -> list[str]:
-        """Return the hosts that failed ones have overtaken, if these may lack an application that starts there.
+        """Return the hosts to update before the ``failed`` ones are tried again; empty if the deploy must stop.
 
-        Return none if an instance of the failed hosts' applications would be replaced that may still serve.
+        If cdh.toml lists shop before db, shop fails because db does not run yet. So the remaining hosts may go first if
+        they start a new application, and replace no working instance of the failed hosts' applications.
         """
         serving = {each for host in self.running for each in self.running[host] - self.failing[host]}
         serving |= {each for host in done if done[host].is_good for each in self.wanted[host]}
@@ -142,9 +151,10 @@ class Instances:
         done: Mapping[str, Outcome],
         admits: Callable[[str, Sequence[str]], bool] = lambda _host, _wave: True,
     ) -> list[str]:
-        """Return up to ``size`` hosts: one of an application's until one has succeeded, then at most half of them.
+        """Return the next hosts to update together, at most ``size`` of those that are ``left``.
 
-        ``admits`` says whether a host may join the hosts so far.
+        An application is updated on one host first. Once it has succeeded on a host of ``done``, a wave takes at most
+        half of its hosts. ``admits`` says whether a host may join the wave so far.
         """
         good = [host for host, outcome in done.items() if outcome.is_good]
         proven = {each for host in good for each in self.wanted[host]}

@@ -14,7 +14,10 @@ from pyinfra_deploy.revision import Record, Revision
 
 
 class NextRecord:
-    """The records of the hosts that answer. ``names`` has cdh_fleet of each host that --limit does not leave out."""
+    """The content of revision.json that a deploy is to write on each host that answers.
+
+    ``names`` has the value of cdh_fleet for each host that --limit does not leave out.
+    """
 
     def __init__(self, fleet: Fleet, names: Mapping[str, str], inventory: str) -> None:
         self.histories = histories_of(fleet, list(fleet.targets))
@@ -54,11 +57,14 @@ class NextRecord:
         return record.model_copy(update=update)
 
     def has_news(self) -> bool:
-        """Return whether a record must change even if no host does; whether a volume is empty can wait."""
+        """Return whether a host's record must be written although no host changes.
+
+        That a volume has become empty or filled is not enough, because the next real deploy records that.
+        """
         minor = {"data": {"__all__": {"number", "is_filled"}}}
         pairs = ((self.of(host, history), history.record) for host, history in self.histories.items())
         return any(new.model_dump(exclude=minor) != old.model_dump(exclude=minor) for new, old in pairs)
 
     def differing(self) -> list[str]:
-        """Return the hosts whose record was another one before the deploy."""
+        """Return the hosts whose new record differs from the one that they had before the deploy."""
         return [host for host, history in self.histories.items() if self.of(host, history) != history.record]

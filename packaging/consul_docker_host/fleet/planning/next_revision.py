@@ -24,7 +24,7 @@ def histories_of(fleet: Fleet, hosts: Sequence[str]) -> dict[str, History]:
 
 
 def serves_everywhere(fleet: Fleet, histories: Mapping[str, History]) -> bool:
-    """Return whether all hosts with a package have the same one and are healthy, however its deploy has ended."""
+    """Return whether all hosts that have a package have the same build, and are healthy now."""
     installed = {name: each.installed for name, each in histories.items() if each.installed}
     is_same = all(each.is_same(next(iter(installed.values()))) for each in installed.values())
     return is_same and all(_is_healthy(fleet, name) for name in installed)
@@ -37,7 +37,10 @@ def _is_healthy(fleet: Fleet, host: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Attempt:
-    """A deploy or a rollback of one build to its ``hosts`` in the inventory; ``fleet`` is as it was before."""
+    """One deploy or rollback of one build, from which the revisions at its start and its end are derived.
+
+    ``hosts`` are all that get this package by the inventory, and ``fleet`` is their state before the first wave.
+    """
 
     fleet: Fleet
     hosts: Sequence[str]
@@ -51,7 +54,11 @@ class Attempt:
 
     @cached_property
     def previous(self) -> Revision | None:
-        """The last revision. Its build may have come up after its deploy had given up, or was interrupted."""
+        """The last revision, updated with what the hosts show now.
+
+        If its build serves on all hosts by now, it counts as accepted, even though its own deploy has failed or was
+        interrupted.
+        """
         revision, is_guessed, _ = revisions.latest(self.histories)
         if revision is None:
             return None
@@ -64,7 +71,7 @@ class Attempt:
         return remembered(revision, self.fleet, self.histories)
 
     def begun(self) -> Revision:
-        """Return the revision before the first wave."""
+        """Return the revision to store before the first wave."""
         if self.fleet.is_rollback and self.previous:
             return revisions.returning_to(self.previous, self.build, self.time)
         revision = revisions.deploying(self.previous, self.build, self.time)
@@ -90,7 +97,10 @@ class Attempt:
         return tuple(each for each in subjects if each not in {"package", *map(ENV_FILE.format, seen.secrets)})
 
     def ended(self, revision: Revision, now: Fleet, outcomes: Mapping[str, Outcome], *, has_stopped: bool) -> Revision:
-        """Return the revision after the last wave."""
+        """Return the revision to store after the last wave, in which the build is accepted, failed or still new.
+
+        ``revision`` is the result of ``begun``, and ``now`` is the fleet after the last wave.
+        """
         turns = {host: outcomes[host] for host in self.hosts if host in self.fleet.changing}
         if failed := [host for host, outcome in turns.items() if _has_failed(outcome)]:
             unwell = (host for host in failed if turns[host].state is State.UNHEALTHY)
@@ -106,7 +116,7 @@ class Attempt:
         return revision.model_copy(update={"is_sound": True, "failed_on": ()})
 
     def _answering(self, done: set[str]) -> dict[str, History]:
-        """Return the other hosts with a package, also those that the comparison has refused."""
+        """Return the histories of the hosts that have a package and are not in ``done``, the hosts just updated."""
         found = {host: self.fleet.observed[host].history for host in self.hosts if host in self.fleet.observed}
         return {host: each for host, each in found.items() if each and each.has_package and host not in done}
 

@@ -28,7 +28,10 @@ def names_on(data: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def multiplied_data(hosts: Hosts) -> list[str]:
-    """Return a warning for each application that keeps data on several hosts, unless all of these name it."""
+    """Return a warning for each application that keeps data, and would run on several hosts, perhaps by mistake.
+
+    It is no mistake if cdh_applications names the application on each of these hosts.
+    """
     lines = []
     for group in by_datacenter(hosts).values():
         for name, data in {

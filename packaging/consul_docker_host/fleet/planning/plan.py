@@ -69,7 +69,7 @@ class Refusal(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fallback:
-    """The hosts that a deploy can change while servers are down, and what it must be allowed for that."""
+    """The hosts that a deploy can change while servers are down, and the risks that it would need --allow for."""
 
     hosts: Names
     risks: tuple[Risk, ...]
@@ -114,7 +114,7 @@ def make_plan(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str] = ())
 
 
 def fallback_of(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str]) -> Fallback | None:
-    """Return the largest part of a deploy that would not be refused for its servers; None if there is none."""
+    """Return the hosts to offer for --limit after servers have stopped a deploy; None if no part of it could run."""
     down = fleet.down_servers()
     chosen = [name for name, target in fleet.targets.items() if target.is_chosen]
     up = [name for name in chosen if name not in down and not fleet.is_unreachable(name)]
@@ -137,7 +137,10 @@ def fallback_of(fleet: Fleet, sizes: Sequence[str], allowed: Collection[str]) ->
 
 
 def _may_succeed(fleet: Fleet, host: str, *, is_leaderless: bool) -> bool:
-    """Return whether a host can become healthy; without a leader, only one that gets no more than a release."""
+    """Return whether a host can be healthy after its update.
+
+    Without a leader, that is so only if it has the package already, and gets nothing but a new release.
+    """
     if is_leaderless:
         return bool(fleet.observed[host].compared.before) and gets_only_release(fleet, host)
     target = fleet.targets[host]
@@ -264,7 +267,7 @@ def set_up_refusal(hosts: Sequence[str]) -> Refusal:
 
 
 def _unmanaged_refusal(fleet: Fleet, datacenter: str) -> Refusal | None:
-    """Return the refusal of a new Consul for running servers that cannot be asked for their quorum."""
+    """Return the refusal to upgrade Consul on a running server that lacks our package, which checks the quorum."""
     unmanaged = [name for name in fleet.servers(datacenter) if fleet.observed[name].upgrades_unmanaged_server]
     if not unmanaged or fleet.expected_servers(datacenter) < FEWEST:
         return None
@@ -276,7 +279,7 @@ def _unmanaged_refusal(fleet: Fleet, datacenter: str) -> Refusal | None:
 
 
 def restart_refusal(fleet: Fleet, datacenter: str) -> Refusal | None:
-    """Return why the cluster would not bear the turns of its servers; None if it would, or if no Consul restarts."""
+    """Return the refusal if restarting the servers would cost the quorum; None if it would not, or none restarts."""
     members = fleet.members(datacenter)
     views = fleet.views_of(members)
     restarting = [name for name in members if fleet.may_restart_consul(name)]

@@ -1,4 +1,4 @@
-"""Judge by the servers' views whether their cluster bears the restart of one of them."""
+"""Judge from what the servers report whether their cluster keeps its quorum while one of them restarts."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def quorum_of(views: Sequence[View], servers: int, expected: int = 0) -> str:
 
 
 def why_leaderless(views: Sequence[View]) -> str:
-    """Return why not even an application can be changed on a server; empty if it can."""
+    """Return the reason if no server sees a leader; empty if one does."""
     return "" if any(view.leader for view in views) else "no server that answers has a leader"
 
 
@@ -74,9 +74,10 @@ def why_unsettled(views: Sequence[View], servers: int) -> str:
 
 
 def why_none_to_spare(views: Sequence[View], expected: int, returning: int = 0) -> str:
-    """Return why a restart would leave too few voters, even after ``returning`` servers are repaired or added.
+    """Return why restarting one server would cost the quorum; empty if it would not.
 
-    A cluster of one or two servers never has one to spare, and must be upgraded nevertheless.
+    ``returning`` servers count as healthy, because the deploy repairs or adds them first. A cluster of one or two
+    servers always loses its quorum, and passes so that it can be upgraded at all.
     """
     peers = max(view.peers for view in views)
     # Autopilot may have removed a dead server from the peers, but it never gets from three to one.

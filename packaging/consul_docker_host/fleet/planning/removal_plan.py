@@ -14,9 +14,9 @@ from pyinfra_deploy.repository import NAME
 
 
 def to_observe(fleet: Fleet) -> Fleet:
-    """Return a fleet of which all reachable hosts are still to be looked at, as those outside of --limit are.
+    """Return the fleet with all hosts marked as outside of --limit, so that each is asked what it runs.
 
-    The steps of a removal do not ask what runs, so that they also work on a host that cannot tell.
+    The steps of a removal do not ask that themselves, so that they also work on a host that cannot tell.
     """
     targets = {name: replace(target, is_chosen=False) for name, target in fleet.targets.items()}
     down = {name: seen for name, seen in fleet.observed.items() if fleet.is_unreachable(name)}
@@ -24,7 +24,7 @@ def to_observe(fleet: Fleet) -> Fleet:
 
 
 def plan_with_risks(fleet: Fleet, found: Mapping[str, Observed], sizes: Sequence[str]) -> Plan:
-    """Return the plan of a removal from hosts that were found like this."""
+    """Return the plan of a removal, with warnings of what it stops; ``found`` is what the hosts run."""
     chosen = {name: _merged(seen, found[name]) for name, seen in fleet.observed.items()}
     fleet = replace(fleet, observed={**found, **chosen})
     unread = [name for name in fleet.changing if not fleet.observed[name].is_known]

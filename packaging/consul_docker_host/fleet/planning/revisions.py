@@ -1,4 +1,7 @@
-"""Find a package's last revision, and derive the next one from it. No host is asked here."""
+"""Find a package's last revision, and derive the next one from it. No host is asked here.
+
+docs/concepts/deploy-record.md defines the terms, and draws the steps that these functions take.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +57,10 @@ def _precedes(revision: Revision, head: Revision) -> bool:
 
 
 def _has_changed(history: History, head: Revision) -> bool:
-    """Return whether apt or an earlier release of the deploy has given a host a package after a revision."""
+    """Return whether a host has got a package after the revision ``head``, without a revision that records it.
+
+    That happens if somebody installs one with apt or dnf, or deploys with cdh 0.6.0.
+    """
     own = history.record.revision
     if own and history.last_time in {history.record.seen, own.time}:
         return False
@@ -65,7 +71,10 @@ def _has_changed(history: History, head: Revision) -> bool:
 
 
 def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
-    """Return the last deploy in history.json as a revision, with what an outdated one knows of the accepted builds."""
+    """Return a revision that is rebuilt from history.json, for a fleet whose revision.json is missing or outdated.
+
+    ``head`` is the outdated revision, if there is one. The result keeps what it knows of the accepted builds.
+    """
     last = last_deploy(histories)
     if last is None:
         return None
@@ -87,14 +96,20 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
 
 
 def _position_in(head: Revision | None, release: Release) -> int:
-    """Return a release's place among the accepted builds, which a canary does not change; a later one comes last."""
+    """Return the key that sorts releases in the order in which the revision ``head`` has accepted their builds.
+
+    A release that is not accepted there, or that is newer than the revision, comes last.
+    """
     accepted = head.accepted if head else ()
     entry = entry_of(head, release.build)
     return accepted.index(entry) if head and entry and release.time <= head.time else len(accepted)
 
 
 def _is_good(release: Release, histories: Histories, head: Revision | None) -> bool:
-    """Return whether a rollback may choose a release. Only what has followed a revision can overrule its verdict."""
+    """Return whether a rollback may choose a release.
+
+    The verdict of the revision ``head`` holds, unless a later entry in a host's history contradicts it.
+    """
     if head and entry_of(head, release.build):
         return not _is_disproved(replace(release, time=max(release.time, head.time)), histories)
     if head and release.time <= head.time:
@@ -114,7 +129,10 @@ def _reached_all(release: Release, histories: Histories) -> bool:
 
 
 def _has_had(history: History, release: Release) -> bool:
-    """Return whether a host has a release without a failure, or has served it since its last rollback."""
+    """Return whether a host has a release now and has not failed with it, or has served it earlier.
+
+    Serving does not count if a rollback has since taken the host to a lower version.
+    """
     version = version_key(release.number)
     undone = (each.time for each in history.releases if each.is_rollback and version_key(each.number) < version)
     since = max(undone, default="")
@@ -133,26 +151,32 @@ def entry_of(revision: Revision | None, build: Build) -> Accepted | None:
 
 
 def goal_of(revision: Revision) -> Build | None:
-    """Return the build to which a rollback leads."""
+    """Return the build to which a rollback without --to returns after this revision; None if there is none."""
     if revision.is_accepted or (revision.is_rollback and not revision.failed_on):
         return revision.target
     return _last(each.build for each in revision.accepted)
 
 
 def suspects_of(revision: Revision) -> tuple[str, ...]:
-    """Return what a deploy has changed that has gone wrong without a new package, so that no rollback undoes it."""
+    """Return the secrets and other changes of a deploy that has brought no new build, and has not succeeded.
+
+    A rollback would not undo these, so it refuses to run. The result is empty after any other deploy.
+    """
     is_suspect = revision.is_accepted and not revision.is_sound and not revision.is_rollback
     return (*revision.secrets, *revision.changes) if is_suspect else ()
 
 
 def numbered(revision: Revision, ident: str) -> Revision:
-    """Return a changed revision as the successor of the one that it was derived from."""
+    """Return a revision with the next number and the ID ``ident``; its former ID joins its ancestors."""
     ancestors = tuple(filter(None, (*revision.ancestors, revision.id)))[-_ANCESTORS:]
     return revision.model_copy(update={"number": revision.number + 1, "id": ident, "ancestors": ancestors})
 
 
 def deploying(previous: Revision | None, build: Build, time: str) -> Revision:
-    """Return the revision of a deploy that begins. One that brings no new build inherits the target."""
+    """Return the revision to store before the first wave of a deploy of ``build``.
+
+    If the build is new, the last accepted build becomes the target of a later rollback.
+    """
     revision = _begun(previous or Revision(build=build, since=time), build, time)
     if previous and not build.is_same(previous.build):
         target = _last(each.build for each in _others(previous, build))
@@ -161,7 +185,10 @@ def deploying(previous: Revision | None, build: Build, time: str) -> Revision:
 
 
 def returning_to(previous: Revision, build: Build, time: str) -> Revision:
-    """Return the revision of a rollback that begins; it abandons the builds that have followed its own."""
+    """Return the revision to store before the first wave of a rollback to ``build``.
+
+    The builds that were accepted after that one are abandoned: they leave the list of accepted builds.
+    """
     if entry := entry_of(previous, build):
         kept = previous.accepted[: previous.accepted.index(entry) + 1]
     else:
@@ -183,7 +210,7 @@ def _others(revision: Revision, build: Build) -> tuple[Accepted, ...]:
 
 
 def accepting(revision: Revision, placement: Mapping[str, tuple[str, ...]]) -> Revision:
-    """Return a revision whose build serves on all hosts, with these applications on each."""
+    """Return the revision with its build marked as accepted; ``placement`` has each host's applications."""
     entry = entry_of(revision, revision.build) or Accepted(build=revision.build)
     # A host that has missed a rollback still needs the former placement.
     if not revision.is_rollback:
@@ -193,7 +220,11 @@ def accepting(revision: Revision, placement: Mapping[str, tuple[str, ...]]) -> R
 
 
 def failing(revision: Revision, hosts: Collection[str], *, were_upgraded: bool) -> Revision:
-    """Return a revision whose build has failed on hosts; it is to blame if they have got nothing else."""
+    """Return the revision with its build marked as failed on these hosts.
+
+    ``were_upgraded`` says that a host is unhealthy after it has installed the package. If no secret or setting has
+    changed too, the build is the cause, and is no longer accepted.
+    """
     update: dict[str, object] = {"failed_on": tuple(sorted({*revision.failed_on, *hosts}))}
     if were_upgraded and not (revision.is_rollback or revision.secrets or revision.changes):
         update |= {"is_accepted": False, "accepted": _others(revision, revision.build)}

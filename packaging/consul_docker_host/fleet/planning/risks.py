@@ -60,7 +60,7 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Risk:
-    """A risk on some ``hosts``; ``subject`` is the application or package, whose name allows all of its risks."""
+    """Something that a deploy would break on some ``hosts``; ``subject`` is the application or package at risk."""
 
     code: Code
     subject: str
@@ -74,7 +74,7 @@ class Risk:
         return f"{self.subject}:{self.code}"
 
     def verdict(self, fleet: Fleet, allowed: Collection[str]) -> Verdict:
-        """Return what it means with these names of --allow."""
+        """Return whether the risk is refused, a warning or allowed, given the values of --allow."""
         if self.subject in allowed or self.allowance in allowed:
             return Verdict.ALLOWED
         is_protected = any(fleet.targets[host].is_protected for host in self.hosts)
@@ -112,7 +112,7 @@ def _wrong_data(fleet: Fleet, datacenter: str, name: str) -> list[Risk]:
 
 
 def _holder(fleet: Fleet, holding: Holding, host: str) -> str:
-    """Return a host of the record, with what has become of it."""
+    """Return the text for a host on which the record has the data, such as "a, a host that does not answer"."""
     name = holding.application
     if found := next((each for each in fleet.targets if id_of(fleet, each) == holding.holders[host]), ""):
         return places(fleet, [found], name) if data_on(fleet, found, name) else f"{found}, whose storage is empty now"
@@ -130,7 +130,7 @@ def _by_catalog(fleet: Fleet, datacenter: str, name: str) -> Iterator[Risk]:
 
 
 def _start_without(fleet: Fleet, name: str, new: Sequence[str], where: str) -> Iterator[Risk]:
-    """Yield the risks of a start without the data that was last at some place, which may be gone."""
+    """Yield the risks of starting an application on the ``new`` hosts, although its data was last ``where``."""
     for has_copy, hosts in grouped((bool(data_on(fleet, host, name)), host) for host in new):
         code = Code.DATA_LEFT_BEHIND
         text = f"{name} would start on {listed(hosts)} without its data, which"
@@ -276,7 +276,10 @@ def disturbed(fleet: Fleet, wave: Wave, host: str) -> set[str]:
 
 
 def last_instance(fleet: Fleet, name: str, hosts: list[str], others: list[str], *, had_more: bool) -> Risk | None:
-    """Return the risk of a wave that restarts or stops an application on all ``hosts`` on which it serves."""
+    """Return the risk of a wave that restarts or stops an application on all ``hosts`` on which it serves.
+
+    Return None if that cannot be avoided, because the application has only one instance.
+    """
     idle = [host for host in others if name in fleet.wanted(host)]
     down = [host for host in idle if name in fleet.failing(host) or not is_known(fleet, host)]
     stays = any(name in fleet.wanted(host) for host in hosts)
@@ -300,18 +303,18 @@ def data_on(fleet: Fleet, host: str, name: str) -> Names:
 
 
 def places(fleet: Fleet, hosts: Sequence[str], name: str) -> str:
-    """Return hosts, each with an application's data there."""
+    """Return hosts as text, each with an application's volumes and paths there, as in "a (volume db_data)"."""
     return listed([f"{host} ({', '.join(data_on(fleet, host, name))})" for host in hosts])
 
 
 def listed(names: Sequence[str]) -> str:
-    """Return the first few names."""
+    """Return names as text for a message: the first few, and how many more there are."""
     more = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
     return ", ".join(names[:NAMED]) + more
 
 
 def grouped(found: Iterable[tuple[Key, str]]) -> Iterable[tuple[Key, Names]]:
-    """Return each key with the hosts that have it."""
+    """Group pairs of a key and a host: return each key with all of its hosts."""
     hosts: dict[Key, Names] = {}
     for key, host in found:
         hosts[key] = (*hosts.get(key, ()), host)

@@ -27,7 +27,7 @@ class NoWayBackError(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class Goal:
-    """The build to which the hosts of one package return, from their last revision."""
+    """The build to which a rollback returns the hosts of one package, with the record that has led to it."""
 
     build: Build
     revision: Revision
@@ -54,7 +54,11 @@ class Goal:
 
 
 def goals_of(packages: Sequence[Histories], version: str) -> list[Goal]:
-    """Return the goals of the packages that have this version, or else of those that the last release has changed."""
+    """Return a goal for each package that is to be rolled back; raise NoWayBackError if there is none.
+
+    With the ``version`` of --to, these are the packages that have had it. Otherwise they are the packages whose last
+    deploy is the latest one, or has not succeeded.
+    """
     everyone = {name: history for histories in packages for name, history in histories.items()}
     if not everyone:
         raise NoWayBackError("no host answers", "correct the cause, and try again")
@@ -94,13 +98,13 @@ def _former(packages: Sequence[Histories]) -> Iterator[Goal]:
 
 
 def _is_last(revision: Revision, found: Sequence[tuple[Histories, revisions.Latest]]) -> bool:
-    """Return whether a deploy has gone wrong without a new package, and no package has had a release since."""
+    """Return whether this revision is a failed deploy without a new build, and no package has a newer build."""
     others = (latest.revision for _, latest in found if latest.revision)
     return bool(revisions.suspects_of(revision)) and all(each.since < revision.time for each in others)
 
 
 def _require_new_package(revision: Revision) -> None:
-    """Refuse to take a good release back for what a later deploy has done."""
+    """Refuse a rollback if the last deploy has failed without a new build, because the build is not the cause."""
     if suspects := revisions.suspects_of(revision):
         reason = (
             f"{revision.build.number} has served, and the last deploy, which has not succeeded, has brought no other"

@@ -21,7 +21,7 @@ QUIET = "on which nothing restarts"
 
 
 class Kind(StrEnum):
-    """Why hosts have their turn."""
+    """The kind of a wave: a client with a failing application, servers, clients, or hosts where nothing restarts."""
 
     REPAIR = "repair"
     SERVERS = "servers"
@@ -87,7 +87,10 @@ def gets_only_release(fleet: Fleet, host: str, besides: Names = ()) -> bool:
 
 
 def repair_wave(fleet: Fleet, servers: Sequence[str], clients: Sequence[str]) -> Wave | None:
-    """Return the turn of a client with a failing application whose last instance may be on one of the servers."""
+    """Return a wave for a client whose application fails, if a server may have the last working instance.
+
+    The client goes before the servers, so that a bad release does not replace that instance.
+    """
     for name in filter(fleet.failing, clients):
         if gets_only_release(fleet, name) and Instances(fleet).relies_on(name, servers):
             title = f"client {name}, whose application fails"
@@ -96,7 +99,10 @@ def repair_wave(fleet: Fleet, servers: Sequence[str], clients: Sequence[str]) ->
 
 
 def awaited_clients(fleet: Fleet, servers: Sequence[str], clients: Sequence[str]) -> list[str]:
-    """Return the clients that a server's applications wait for, unless Consul is to change on the servers."""
+    """Return the clients to update before the servers, because a server's application needs one of theirs.
+
+    There are none if more than the release changes on a server, because then the servers must go first.
+    """
     if not all(gets_only_release(fleet, name) for name in servers):
         return []
     updated = [name for name in servers if not fleet.starting(name)]
@@ -129,7 +135,7 @@ def servers_wave(fleet: Fleet, waiting: Sequence[str], turns: Sequence[str]) -> 
 
 
 def _turn_in_cluster(fleet: Fleet, datacenter: str, left: Sequence[str]) -> Wave:
-    """Return the turn of one of these servers, with what it needs of the running cluster."""
+    """Return the wave for the next one of these servers, with the checks of leader and quorum around it."""
     members = fleet.members(datacenter)
     # A server that answers but sees no leader has no vote to lose: it is new, or the last deploy stopped at it.
     outside = [name for name in left if name not in members]
@@ -151,9 +157,10 @@ def single_server(name: str, title: str) -> Wave:
 
 
 def interim_applications(fleet: Fleet, server: str, turns: Sequence[str]) -> Names:
-    """Return what a server runs after its first turn, which comes before those of the clients.
+    """Return the applications that a server runs from its first turn until its second one, after the clients.
 
-    New applications wait if they need others. One that leaves the server stays until it serves somewhere else.
+    A new application does not start yet if it needs one that another host is still to get. An application that leaves
+    the server stays until it serves on another host.
     """
     instances = Instances(fleet)
     is_waiting = fleet.starting(server) and instances.awaited(server, turns)
@@ -187,12 +194,16 @@ def is_current(fleet: Fleet, host: str) -> bool:
 
 
 def urgency(fleet: Fleet, instances: Instances, host: str) -> tuple[Harm, bool]:
-    """Return the sort key of a host: the least harm first, and then a host that others may be waiting for."""
+    """Return the sort key for hosts that all wait for each other.
+
+    The host whose update does the least harm is first. Among equals, one that still has to bring an application up is
+    first.
+    """
     return instances.harm(host), not fleet.wanted(host) - fleet.serving(host)
 
 
 def with_quiet_hosts(fleet: Fleet, last: Wave | None) -> Wave | None:
-    """Return the last wave with the hosts that need no turn of their own; they form one only if there is no other."""
+    """Return the last wave with the hosts added on which nothing restarts; without one, a wave of only those."""
     quiet = [name for name in fleet.changing if fleet.is_quiet(name)][: LARGEST - len(last.hosts if last else ())]
     counted = f"{count_of(len(quiet), 'host')} {QUIET}"
     if not quiet:
@@ -203,7 +214,10 @@ def with_quiet_hosts(fleet: Fleet, last: Wave | None) -> Wave | None:
 
 
 def with_quorums_of_quiet_servers(fleet: Fleet, wave: Wave, waiting: Sequence[str]) -> Wave:
-    """Return the first wave, which needs a leader of the servers that change without a turn, to find a fault early."""
+    """Return a wave that, if it is the first, also requires a leader of the servers on which nothing restarts.
+
+    Such servers change only in the last wave, so a missing leader would otherwise show only then.
+    """
     changing = dict.fromkeys(target.datacenter for target in fleet.changing.values() if target.is_server)
     quiet = [each for each in changing if not any(fleet.targets[name].datacenter == each for name in waiting)]
     if fleet.has_begun or not quiet:

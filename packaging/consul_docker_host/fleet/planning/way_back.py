@@ -14,7 +14,7 @@ from pyinfra_deploy.data import APPLICATIONS
 
 @dataclass(frozen=True, kw_only=True)
 class WayBack:
-    """The return of some hosts to a build whose applications are known."""
+    """Decides which applications each host runs once a rollback has installed the former build."""
 
     goal: Goal
     required: Mapping[str, Names]  # the build's applications, each with the variables that it needs
@@ -23,7 +23,7 @@ class WayBack:
 
     @property
     def is_complete(self) -> bool:
-        """Whether the build serves already, so that a change of applications is no part of a release to undo."""
+        """Whether all hosts have the goal's build already, and it is accepted; then no application moves."""
         goal = self.goal
         has_build = all(goal.histories[host].has(goal.build) for host in self.selections)
         return has_build and goal.revision.is_accepted and goal.build.is_same(goal.revision.build)
@@ -42,14 +42,14 @@ class WayBack:
         return tuple(name for name in self.required if name in names)
 
     def _last_hosts(self, name: str) -> list[str]:
-        """Return an application's hosts under the last accepted build that had it, for a goal that the record lacks."""
+        """Return the hosts that ran an application under the last accepted build that had it."""
         for entry in reversed(self.goal.revision.accepted):
             if hosts := [host for host, names in entry.placement.items() if name in names]:
                 return hosts
         return []
 
     def keeps_selection(self, host: str) -> bool:
-        """Return whether a host's setting leads to these applications; it would refuse a name that the build lacks."""
+        """Return whether a host's present APPLICATIONS already selects what it is to run, and so can stay."""
         return self._selected(host) == set(self.applications(host))
 
     def _selected(self, host: str) -> set[str]:
@@ -57,14 +57,17 @@ class WayBack:
         return set(self.required) if "all" in words else words - {"none"}
 
     def _dropped(self, host: str) -> set[str]:
-        """Return the build's applications that the host's package lacks, or the one that it was about to get."""
+        """Return the former build's applications that a later package has removed or renamed.
+
+        That package is the one that the host has, or the one of the last deploy.
+        """
         current = self.goal.histories[host].current
         later = (self.goal.revision.shipped, current.applications if current else None)
         return {name for name in self.required for names in later if names is not None and name not in names}
 
     @cached_property
     def _movable(self) -> set[str]:
-        """The applications that have no data, and whose former hosts all take part."""
+        """The applications that may move back: they are not pinned, and all of their former hosts take part."""
         entry = self.goal.entry
         absent = {name for host, names in entry.placement.items() if host not in self.selections for name in names}
         return set() if self.goal.is_guessed else set(self.required).difference(entry.pinned, absent)
@@ -84,7 +87,10 @@ class WayBack:
         yield from (f"warning: {self._unplaced_text(name)}" for name in self._unplaced(fleet))
 
     def require_successors(self, fleet: Fleet, allowed: Collection[str]) -> None:
-        """Refuse to stop an application that may be the new name of one whose hosts are unknown."""
+        """Refuse to stop an application while one of the former build would run on no host.
+
+        The two may be the same application under two names, which would then run nowhere.
+        """
         stopping = sorted({name for host in self.selections for name in fleet.stopping(host)})
         for name in self._unplaced(fleet):
             if stopping and name not in allowed:
