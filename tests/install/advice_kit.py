@@ -94,41 +94,47 @@ def faults(host):
     return [line for line in report["links"] if line["state"] != "ok"]
 
 
-def wait_for(host, ask, is_met):
+def wait_for(host, ask, is_met, seconds=SECONDS):
     """Return an answer as soon as it meets a condition; a failure shows the last one."""
     answers = []
     try:
-        host.wait_until(lambda: answers.append(ask(host)) or is_met(answers[-1]), SECONDS)
+        host.wait_until(lambda: answers.append(ask(host)) or is_met(answers[-1]), seconds)
     except AssertionError:
         pytest.fail(f"last: {answers[-1]}", pytrace=False)
     return answers[-1]
 
 
-def wait_until_well(host):
-    wait_for(host, faults, lambda lines: not lines)
+def wait_until_well(host, seconds=SECONDS):
+    wait_for(host, faults, lambda lines: not lines, seconds)
 
 
 def command_in(text, pattern, *fill):
     found = re.search(pattern, text, re.MULTILINE)
     assert found, text
-    command = found[1]
-    for placeholder, value in fill:
+    return filled(found[1], fill)
+
+
+def filled(command, values):
+    for placeholder, value in values:
         command = command.replace(placeholder, value)
     return command
 
 
-def follow(host, upstream, fault):
+def follow(host, upstream, fault, *, known=(), seconds=SECONDS):
+    """Break the host and repair it; ``known`` has the values of further placeholders, also of the damage."""
+
     def named(lines):
         return [line for line in lines if line["name"] == fault.item and fault.text in line["text"]]
 
     try:
-        host.run(fault.damage, check=False, seconds=120)
-        remedy = named(wait_for(host, faults, named))[0]["remedy"]
+        host.run(filled(fault.damage, known), check=False, seconds=120)
+        remedy = named(wait_for(host, faults, named, seconds))[0]["remedy"]
         print(remedy)
         host.run(fault.by_hand.replace("PATH", "".join(re.findall(r"/[\w./-]+\w", remedy)[:1])))
         if fault.command:
-            host.run(command_in(remedy, fault.command, *fault.fill, ("=UPSTREAM", f"={upstream.address}")), seconds=120)
+            values = (*fault.fill, *known, ("=UPSTREAM", f"={upstream.address}"))
+            host.run(command_in(remedy, fault.command, *values), seconds=120)
         host.run(fault.well_after)
-        wait_until_well(host)
+        wait_until_well(host, seconds)
     finally:
         host.run(fault.undo, seconds=120)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from tests.install import advice_faults, advice_faults_consul
+from tests.install import advice_faults, advice_faults_client, advice_faults_consul
 from tests.install.advice_kit import (
     ADD_LINK,
     DAEMON,
@@ -163,6 +163,19 @@ def test_the_drain_extends_dockers_timeout_and_never_shortens_it(docker_host, ti
     docker_host.run(f"rm {UNITS}/docker.service.d/60-own.conf; systemctl daemon-reload; systemctl start docker")
     docker_host.run([NAME, "set", "DRAIN_SECONDS=0"])
     assert (result, seconds > drain) == ("success", True)
+
+
+@pytest.fixture(scope="module")
+def cluster(lab, upstream, installer):
+    with advice_faults_client.advised_cluster(lab, upstream, installer) as made:
+        yield made
+
+
+@pytest.mark.parametrize("name", advice_faults_client.FAULTS)
+def test_the_remedy_of_check_repairs_a_client(cluster, upstream, name):
+    fault = advice_faults_client.FAULTS[name]
+    known = advice_faults_client.known_of(cluster.server)
+    follow(cluster.client, upstream, fault, known=known, seconds=advice_faults_client.SECONDS)
 
 
 @dataclass
