@@ -1,4 +1,4 @@
-"""A fleet that 0.6.0 has built and deployed is upgraded, rolled back and patched, while a customer places orders."""
+"""A fleet that 0.7.0 has built and deployed is upgraded, rolled back and patched, while a customer places orders."""
 
 import json
 
@@ -9,7 +9,7 @@ from consul_docker_host.testbed.shell import close_shells
 from tests.install.shop_site import DEPLOY, site
 from tests.support.documented import block_with
 from tests.support.packages import NAME
-from tests.support.releases import SEVENTH, export_release
+from tests.support.releases import EIGHTH, export_release
 
 pytestmark = [
     pytest.mark.only_on("debian-13"),
@@ -61,9 +61,9 @@ def lasting(site):
 
 @pytest.fixture(scope="module")
 def before(site, tmp_path_factory):
-    """Let 0.6.0 deploy two versions, and give the state of its hosts."""
-    source = export_release(SEVENTH, tmp_path_factory.mktemp("release") / "source")
-    site.shell("cp fleet.py ../named.py; sed -i '/cdh_fleet/d; /cdh_install_missing/d' fleet.py; rm -r dist")
+    """Let 0.7.0 deploy two versions, and give the state of its hosts."""
+    source = export_release(EIGHTH, tmp_path_factory.mktemp("release") / "source")
+    site.shell("rm -r dist")
     for version in ("1.0.0", "1.0.1"):
         site.shell(f"cdh build --version {version} && {DEPLOY}", source=source)
     site.open_shop()
@@ -90,9 +90,9 @@ def test_a_fresh_checkout_rolls_back_to_a_package_that_the_last_release_has_kept
     assert {"program": on_all(site, PROGRAM), "lasting": lasting(site)} == before
 
 
-def test_the_fleet_is_upgraded_again_with_the_new_keys_of_the_inventory(site, before):
+def test_the_fleet_is_upgraded_again(site, before):
     with site.requests("second upgrade") as failed:
-        site.shell(f"cp ../named.py fleet.py\n{DEPLOY}")
+        site.shell(DEPLOY)
     assert failed == []
     assert versions(site) == ["1.1.0"] * 3
     assert lasting(site) == before["lasting"]
