@@ -36,6 +36,7 @@ from tests.support.shop_example import copy_example
 
 GUIDE = ROOT / "docs/tutorial.md"
 SEQUELS = [ROOT / f"docs/operate/{name}.md" for name in ("database", "secrets", "monitoring")]
+PRODUCTION = ROOT / "docs/operate/production.md"
 CUSTOMER = ROOT / "tests/support/programs/customer.py"
 PROGRAMS = """
 ssh() { command ssh -F ssh_config "$@"; }
@@ -54,9 +55,9 @@ ROOTS_OWN = {"detachKeys": "ctrl-x,x", "auths": {"other.example.com": {"auth": "
 TESTED_CONSUL = {"2.1, pinned": f"{VERSION}, pinned", "https://apt.releases.hashicorp.com": bare.CONSUL_MIRROR}
 
 
-def step_with(text):
-    """Return the only step of the guides that has this text."""
-    (step,) = [step for page in (GUIDE, *SEQUELS) for step in steps(page) if text in step.block]
+def step_with(text, *pages):
+    """Return the only step that has this text, of these pages or else of the tutorial and its sequels."""
+    (step,) = [step for page in pages or (GUIDE, *SEQUELS) for step in steps(page) if text in step.block]
     return step
 
 
@@ -112,6 +113,13 @@ class Site:
         """Return the result of a step, whose output must be the one that the guide shows."""
         assert not step.output or is_shown(done.stdout, replaced(step.output, self.addresses | TESTED_CONSUL))
         return done
+
+    def release_with(self, block):
+        """Raise the version in cdh.toml, and run a block that builds and deploys."""
+        settings = self.project / "cdh.toml"
+        text = re.sub(r'(?<=version = "1\.)\d+', lambda minor: str(int(minor[0]) + 1), settings.read_text(), count=1)
+        settings.write_text(text)
+        return self.shell(block)
 
     def new_checkout(self, name):
         """Commit the project, and return a clone of it, which has neither dist/ nor secrets."""

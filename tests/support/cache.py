@@ -35,7 +35,7 @@ from consul_docker_host.testbed.smoke import WITH_DOCKER
 from consul_docker_host.testbed.with_docker import docker_recipe
 from tests.clients.hosts import RECIPE as WITH_CLIENTS
 from tests.repository.client import client_recipe
-from tests.support.containers import application, database
+from tests.support.containers import acme, application, database
 from tests.support.containers.settled import is_committed
 from tests.support.first_boot.guests import cloud_disk_name
 from tests.support.machines.disk import disk_name
@@ -58,6 +58,7 @@ def recipes() -> Iterator[Recipe]:
     """Yield every recipe that mmdebstrap makes a base of."""
     yield WITH_DOCKER
     yield from application.RECIPES.values()
+    yield acme.PARTS
     yield database.PARTS
     yield SLIM
     yield WITH_CLIENTS

@@ -35,10 +35,11 @@ OTHER_VARIABLES = re.compile(
     r"DOCKER_(AUTH_)?CONFIG|REGISTRY_(USER|PASSWORD)|DEPLOY_(INVENTORY|SSH_KEY|SECRETS)|"
     r"(SERVICE|CONSUL_HTTP|CONSUL_RPC|CONSUL_DOCKER_HOST|FPM|XDG|SOURCE|AWS|VERSION)_.*|KEY|DNS|HOME|BASE|CDH_SOURCE"
     "|(DB_)?PASSWORD|POSTGRES_USER|REPORT_TOKEN|SSH_ASKPASS|ANSIBLE_DEBUG|NO_PROXY|NAME|COMPOSE_.*"
+    "|POSTGRES_PASSWORD|RFC2136_.*"
 )
 # Files that a host has from the installation or later, and not from the package.
 MADE = re.compile(
-    r"/etc/default/consul-docker-host|/etc/apt/.*|/usr/share/keyrings/.*|/var/lib/node_exporter/.*"
+    r"/etc/default/consul-docker-host|/etc/apt/.*|/usr/share/keyrings/.*|/etc/pki/.*|/var/lib/node_exporter/.*"
     r"|/(run|var/lib|var/cache)/consul-docker-host(/.*)?|/etc/consul-docker-host/secrets"
     r"|/etc/consul-docker-host/(cluster.*|left-TIME|restored)|/var/backups/consul-docker-host.*"
     r"|/var/lib/consul-docker-host-(applications/.*|releases|secrets|data-id)|/etc/consul-docker-host/applications/.*"
@@ -46,7 +47,10 @@ MADE = re.compile(
     r"|/etc/systemd/system/consul\.service\.d/51-consul-docker-host-sandbox\.conf"
 )
 # What a build, a test run or a user makes in a checkout.
-PRODUCTS = re.compile(r"files/(etc/acme.*|README.md)|tests/golden/.*|packaging/images/(mkosi|bootc)/packages.*")
+PRODUCTS = re.compile(
+    r"files/(etc/acme.*|etc/systemd/system|usr/bin/shop-dump|README.md)|tests/golden/.*"
+    r"|packaging/images/(mkosi|bootc)/packages.*"
+)
 DEPRECATED = {"consul.write_access"}
 
 
@@ -93,6 +97,7 @@ def test_the_install_scenarios_run_every_block_of_commands(name: str) -> None:
 
 def test_the_tutorial_and_its_sequels_have_no_block_for_the_reader_alone_but_the_installation() -> None:
     guides = [ROOT / "docs" / name for name in ("tutorial.md", "operate/database.md", "operate/secrets.md")]
+    guides.append(ROOT / "docs/operate/production.md")
     run = {step.block for guide in guides for step in steps(guide)}
     unrun = [block for guide in guides for block in shell_blocks(guide) if block not in run]
     assert ["uv tool install" in block for block in unrun] == [True]

@@ -112,11 +112,12 @@ def load(host, tag, content, command):
     host.run(["docker", "import", "--change", f"CMD {command}", "/var/tmp/image.tar", tag], seconds=120)
 
 
-def load_traefik(host):
+def load_traefik(host, more_files=()):
     """Give Docker an image with the real program, which needs no library, but the system's loader."""
     program = conda.TRAEFIK.path().read_bytes()
     loader = re.search(rb"/lib[\w/]*/ld-linux[\w.-]+", program)[0].decode()
-    load(host, "traefik:v3.7", image_tar({"traefik": program, loader[1:]: Path(loader).read_bytes()}), '["/traefik"]')
+    files = {"traefik": program, loader[1:]: Path(loader).read_bytes(), **dict(more_files)}
+    load(host, "traefik:v3.7", image_tar(files), '["/traefik"]')
 
 
 def reboot(host):
