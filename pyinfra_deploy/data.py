@@ -63,7 +63,7 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
     ),
     PROTECT: (
         False,
-        "True: a risk in the deploy's plan, such as a downgrade, stops the deploy. False: it is a warning.",
+        "True: every risk in the deploy's plan stops the deploy. False: some, such as a downgrade, are only warnings.",
     ),
     FLEET: ("", "The name of the fleet. Hosts adopt it, and are then refused in an inventory with another name."),
     INSTALL_MISSING: (

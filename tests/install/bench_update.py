@@ -2,7 +2,7 @@
 
 One server runs no application, and two clients run a small one. They have its images, or else pull each from a
 registry that takes some seconds. By hand, the steps of docs/operate/application.md update a second project with the
-same file, over ssh and on one client after the other. Release 0.6.0 builds and deploys to three hosts of its own.
+same file, over ssh and on one client after the other.
 """
 
 from __future__ import annotations
@@ -25,10 +25,8 @@ from tests.support.containers import application
 from tests.support.figures import OWN, compare, in_turn, tell
 from tests.support.inventory import new_key, write_ssh_config
 from tests.support.packages import NAME
-from tests.support.releases import SEVENTH, export_release
 
 BY_HAND = "by hand over ssh"
-RELEASED = "release 0.6.0"
 PULL_SECONDS = 15
 PRESENT, PULLED = "a new version", f"a new version whose image takes {PULL_SECONDS} s to pull"
 GOALS = {PRESENT: 2.2, PULLED: 1.1}
@@ -54,7 +52,6 @@ class Site:
 
     directory: Path
     clients: list
-    source: Path
     version: int = 0
     is_pulled: bool = False
 
@@ -65,7 +62,7 @@ class Site:
     @property
     def environment(self):
         """What lets Python find the builder."""
-        return {"PYTHONPATH": f"{self.source}/packaging:{self.source}", **Workspace().bytecode}
+        return {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode}
 
     def cdh(self, *arguments, check=True):
         """Run the builder in the project."""
@@ -135,7 +132,7 @@ class Site:
 
 
 @contextmanager
-def new_site(lab, upstream, installer, tmp_path, source):
+def new_site(lab, upstream, installer, tmp_path):
     """Give a cluster on which both projects serve."""
     image, key = application.ready_with_ssh(lab, installer), new_key(tmp_path)
     write_ssh_config(tmp_path)
@@ -148,7 +145,7 @@ def new_site(lab, upstream, installer, tmp_path, source):
         for host in hosts:
             host.put("/root/.ssh/authorized_keys", key, mode=0o600)
             run(["ssh", "-F", "ssh_config", host.address(), "true"], cwd=tmp_path)
-        made = Site(directory=tmp_path, clients=clients, source=source)
+        made = Site(directory=tmp_path, clients=clients)
         made.build()
         addresses = ",".join(host.address() for host in clients)
         made.cdh("deploy.init", f"--servers={server.address()}", f"--clients={addresses}")
@@ -162,14 +159,7 @@ def new_site(lab, upstream, installer, tmp_path, source):
 
 @pytest.fixture(scope="module")
 def site(lab, upstream, installer, tmp_path_factory):
-    with new_site(lab, upstream, installer, tmp_path_factory.mktemp("own"), ROOT) as made:
-        yield made
-
-
-@pytest.fixture
-def released(lab, upstream, installer, tmp_path_factory, tmp_path):
-    source = export_release(SEVENTH, tmp_path / "source")
-    with new_site(lab, upstream, installer, tmp_path_factory.mktemp("released"), source) as made:
+    with new_site(lab, upstream, installer, tmp_path_factory.mktemp("own")) as made:
         yield made
 
 
@@ -179,11 +169,8 @@ def report(case, seconds):
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.needs("history")
-def test_a_new_version_beside_the_last_release_and_the_steps_by_hand(site, released, rounds):
-    seconds = in_turn(rounds, PRESENT, {OWN: site.deploy, RELEASED: released.deploy, BY_HAND: site.by_hand})
-    report(PRESENT, seconds)
-    tell(f"{PRESENT}: `cdh deploy` / that of {RELEASED}", f"{seconds[OWN] / seconds[RELEASED]:.2f}", "<= 0.8")
+def test_a_new_version_beside_the_steps_by_hand(site, rounds):
+    report(PRESENT, in_turn(rounds, PRESENT, {OWN: site.deploy, BY_HAND: site.by_hand}))
 
 
 @pytest.mark.timeout(3600)

@@ -1,6 +1,6 @@
 """Render settings and payload into one tree on disk and the plan that every artefact is built from.
 
-This is the last module that reads settings: later steps read only the tree and the plan, so deb, rpm, cloud-init and
+Later steps take their files from the tree, and the settings that they need from the plan, so deb, rpm, cloud-init and
 image cannot disagree.
 """
 

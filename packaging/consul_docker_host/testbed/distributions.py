@@ -115,7 +115,7 @@ def platform_rows(distributions: Sequence[Distribution]) -> list[tuple[str, str]
     shown = [each for each in distributions if each.title and not each.has_ended]
     rows = {
         "`./inv test --all` and `--long`, most scenarios on one system": [each for each in shown if each.has_passed],
-        "written (workflow `20-distributions.yml`), but not run yet": [each for each in shown if not each.has_passed],
+        "in the workflow `20-distributions.yml`, but not run": [each for each in shown if not each.has_passed],
         "not supported: past its end of life": [each for each in distributions if each.title and each.has_ended],
     }
     return [(titles(systems), state) for state, systems in rows.items() if systems]

@@ -71,7 +71,7 @@ def test_the_platforms_are_named_by_what_ran_on_them() -> None:
         ]
     )
     assert [names for names, _ in found] == ["Debian 9, 12", "Rocky Linux 10; Ubuntu 26.04"]
-    assert [state.endswith("not run yet") for _, state in found] == [False, True]
+    assert [state.endswith("not run") for _, state in found] == [False, True]
 
 
 def test_the_manual_has_the_table_of_platforms():

@@ -13,7 +13,7 @@ from host_program.system.files import locked, replace_file
 from host_program.system.output import Failure, shorten
 from host_program.system.process import run
 
-# Where `restore` puts the secrets of a cluster that was set up by hand.
+# Where `restore` puts the secrets of a manually configured cluster.
 RESTORED = "/etc/consul-docker-host/restored"
 # Marker: that cluster does not have its data yet.
 RESTORING = f"{RESTORED}/forming"

@@ -114,7 +114,7 @@ def _install_membership(host: Host, backup: Backup) -> Host:
 
 
 def _install_settings(host: Host, backup: Backup) -> Host:
-    """Make this host the only server of a cluster that was set up by hand."""
+    """Make this host the only server of a manually configured cluster."""
     saved = backup.manifest
     if saved.lacks or not effective.read(host).has_ours:
         raise Failure(
