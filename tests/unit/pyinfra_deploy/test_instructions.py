@@ -5,7 +5,6 @@ from importlib import import_module
 import pytest
 
 from consul_docker_host.fleet.executing.rollback import without_local_package
-from consul_docker_host.fleet.inventory import with_project
 from pyinfra_deploy._instructions import KEY, Entry, Instructions, instructions_in, with_instructions
 
 FLEET = "consul_docker_host.fleet"
@@ -47,10 +46,10 @@ def test_an_instruction_replaces_the_value_of_a_callers_key():
     assert instructions_in(data).uploaded == "/new.deb"
 
 
-def test_released_functions_return_the_keys_that_they_did():
-    data = without_local_package(with_project({"cdh_packages": "built"}))
-    assert data["consul_docker_host_source"] == "built"
-    assert data["consul_docker_host_consul_version"] == data["consul_docker_host_project"].consul_version
+def test_the_keys_that_released_functions_have_returned_are_still_there():
+    assert without_local_package({"cdh_packages": "built"})["consul_docker_host_source"] == "built"
+    data = with_instructions({}, Instructions(consul_version="", entry=Entry(cluster="c")))
+    assert (data["consul_docker_host_consul_version"], data["consul_docker_host_entry"].cluster) == ("", "c")
 
 
 def test_printed_instructions_have_no_join_token():
