@@ -57,6 +57,8 @@ def test_the_timer_dumps_only_on_the_host_of_the_database(site):
         host.put("/etc/systemd/system/shop-dump.timer.d/now.conf", "[Timer]\nOnActiveSec=1\nAccuracySec=1\n")
         host.run("systemctl daemon-reload && systemctl restart shop-dump.timer")
     site.database.wait_until(lambda: recorded_time(site) > before, 120)
+    # The next test's start would otherwise join this run.
+    site.database.wait_until("systemctl is-active shop-dump | grep -x inactive", 60)
     site.web.wait_until("journalctl --unit shop-dump | grep Finished", 30)
     assert not site.web.file("/var/backups/shop").exists
     assert site.web.run("systemctl is-failed shop-dump", check=False).returncode == 1
