@@ -42,14 +42,16 @@ FAULTS = {
     ),
     "a wrong file of Consul": Fault(
         item="consul",
-        text="/etc/consul.d/web.json",
+        text="cannot start",
+        mentions=("/etc/consul.d/web.json", "fix that file"),
         damage="echo '{' >/etc/consul.d/web.json; systemctl restart consul",
         by_hand="rm /etc/consul.d/web.json",
         command="",
     ),
     "a wrong line for dnsmasq": Fault(
         item="dnsmasq",
-        text=f"line 2 of {OWN}",
+        text="cannot start",
+        mentions=(f"line 2 of {OWN}", "fix or remove that line"),
         damage=f"printf '# own\\nfrobnicate=1\\n' >{OWN}; systemctl restart dnsmasq",
         by_hand=f"sed -i 2d {OWN}",
         command="",

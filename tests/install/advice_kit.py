@@ -39,7 +39,7 @@ class Fault:
 
     ``by_hand`` does what the remedy says in words; ``command`` finds the command in it, and ``fill`` has the values of
     its placeholders. Without a command the host must recover by itself. ``well_after`` ends what is broken
-    besides, and ``undo`` tidies up for the next test.
+    besides, and ``undo`` tidies up for the next test. Text or remedy must also have each of ``mentions``.
     """
 
     item: str
@@ -50,6 +50,7 @@ class Fault:
     fill: tuple[tuple[str, str], ...] = ()
     well_after: str = ""
     undo: str = ""
+    mentions: tuple[str, ...] = ()
 
 
 def drop_in(unit, name, *lines):
@@ -128,8 +129,10 @@ def follow(host, upstream, fault, *, known=(), seconds=SECONDS):
 
     try:
         host.run(filled(fault.damage, known), check=False, seconds=120)
-        remedy = named(wait_for(host, faults, named, seconds))[0]["remedy"]
+        line = named(wait_for(host, faults, named, seconds))[0]
+        remedy = line["remedy"]
         print(remedy)
+        assert [each for each in fault.mentions if each not in f"{line['text']} {remedy}"] == []
         host.run(fault.by_hand.replace("PATH", "".join(re.findall(r"/[\w./-]+\w", remedy)[:1])))
         if fault.command:
             values = (*fault.fill, *known, ("=UPSTREAM", f"={upstream.address}"))
