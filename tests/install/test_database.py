@@ -198,7 +198,7 @@ def test_the_commands_for_logs_and_one_off_commands_work(site):
 
 @pytest.mark.long
 def test_a_rollback_to_a_chosen_version_and_a_deploy_back_fail_no_request(site, fresh):
-    assert "among the versions that all hosts have kept: 1.0.0, 1.1.0" in (
+    assert "among the versions that the hosts have kept: 1.0.0, 1.1.0" in (
         site.shell(f"{ROLLBACK} --to 0.9.0", code=1, checkout=fresh).stdout
     )
     with site.requests("rollback to the first version") as failed:

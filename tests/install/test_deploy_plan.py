@@ -75,6 +75,12 @@ def build(site, version, tag):
     site.shell(f"cdh build --version {version} --set applications.shop.variables.TAG={tag}")
 
 
+def forget_deploys(site):
+    """Leave the hosts as the deploy of 0.5.0 did, which kept no package and no record."""
+    for host in (site.server, *site.clients):
+        host.run(["rm", "-rf", releases.DIRECTORY, releases.DATA_ID])
+
+
 def has(site, result, text):
     return replaced(text, site.addresses) in result.stdout
 
@@ -82,9 +88,7 @@ def has(site, result, text):
 def test_the_shop_runs_on_hosts_of_the_last_release(site, tmp_path):
     site.shell("rm -r dist; cdh build", source=export_release(SIXTH, tmp_path / "source"))
     site.shell(DEPLOY)
-    # The deploy of that release kept no package and no record.
-    for host in (site.server, *site.clients):
-        host.run(["rm", "-rf", releases.DIRECTORY, releases.DATA_ID])
+    forget_deploys(site)
     assert "code" not in json.loads(site.web.output([NAME, "check", "--json"]))["links"][0]
     site.open_shop()
 
@@ -124,6 +128,8 @@ def test_a_changed_secret_is_planned_by_its_name(site):
 
 
 def test_the_upgrade_runs_the_plan_of_its_dry_run(site):
+    # The deploy of the secret has given the hosts their package to keep.
+    forget_deploys(site)
     build(site, "1.0.1", 1)
     planned = json.loads(site.shell(f"{DEPLOY} --dry --json").stdout)["plan"]
     with site.requests("upgrade") as failed:
@@ -137,7 +143,7 @@ def test_the_upgrade_runs_the_plan_of_its_dry_run(site):
 def test_a_rollback_names_the_hosts_that_have_not_kept_the_package_of_the_last_release(site):
     before = state_of(site)
     refused = site.shell(ROLLBACK, code=1)
-    assert has(site, refused, f"{SERVER}, {WEB}, {DATABASE}: failed: there is no kept package of 1.0.0\n")
+    assert has(site, refused, f"the former version is 1.0.0, but {SERVER}, {WEB}, {DATABASE} cannot install it")
     assert f"build the former version from its commit, and deploy it with --allow {NAME}" in refused.stdout
     assert state_of(site) == before
 
