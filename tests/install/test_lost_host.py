@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 import pytest
 
 from pyinfra_deploy.releases import RECORD
-from tests.install.shop_site import DEPLOY, site, step_with
+from tests.install.shop_site import DEPLOY, bare_site, step_with
 from tests.support.packages import NAME
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.long, pytest.mark.timeout(1200)]
-__all__ = ["site"]  # pytest finds the fixture here
+__all__ = ["bare_site"]  # pytest finds the fixture `site` here
 
 RESTORE = "--name restore"
 ALLOW = "--allow db:outdated-data"
@@ -98,6 +98,7 @@ def test_the_host_dies_after_a_dump_and_a_blank_one_gets_its_address(site, loss)
     site.database = site.blank_host("database")
     assert site.database.address() == address
     site.follow("ssh-keygen -R")
+    site.follow("docker.io docker-cli")
     site.server.wait_until(lambda: not resolved(site, "db"), 60, what="Consul notices the loss")
     assert re.search(r"database +\S+ +failed", site.server.output(f"{NAME} consul members"))
 
