@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from contextlib import ExitStack, contextmanager
 
 import pytest
 
+from host_program.cluster.reconnect import SLOW_START_SECONDS
 from tests.install.init_kit import patched
 from tests.install.runbook_kit import DIE
 from tests.support import members
@@ -209,12 +211,16 @@ def test_a_server_that_answers_again_is_not_blamed(hosts, is_waiting):
     client.run(f"systemctl stop {WATCH}")
     with refused(client, 8300):
         client.run(f"{DIE}; systemctl start consul")
+        started = time.monotonic()
         assert "open their TCP port 8300" in remedy_for(client, "no server is reachable")
         # It stays in its pause, as for minutes after a long outage.
         client.run("systemctl kill --kill-whom=main --signal=STOP consul")
     remedy = remedy_for(client, "answers now, and has a leader")
     assert remedy.startswith("this host recovers by itself within 30 s")
-    if not is_waiting:
+    if is_waiting:
+        # The watch has not seen the outage, so it would take a young agent for one that starts slowly.
+        time.sleep(max(0, started + SLOW_START_SECONDS - time.monotonic()))
+    else:
         client.run(remedy.partition("or now: ")[2], seconds=SECONDS)
     client.run(f"systemctl start {WATCH}")
     client.wait_until(FIND_WEB, 30)
