@@ -264,7 +264,7 @@ def test_an_expelled_client_returns_with_a_new_join_token(hosts):
     server.run([NAME, "rotate", "--expel", "client"], seconds=members.SECONDS)
     server.run([NAME, "rotate", "--finish"], seconds=members.SECONDS)
     client.run(f"ip link set eth0 up && ip route replace {route}")
-    remedy = remedy_for(client, "was expelled")
+    remedy = remedy_for(client, "or was expelled: the servers refuse its token")
     on_server, on_host = remedy.removeprefix("on a server: ").split(" | ssh HOST ")
     client.put("/root/token", server.output(on_server), mode=0o600)
     client.run(f"{on_host} </root/token", seconds=members.SECONDS)
