@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from ipaddress import ip_address
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.testbed.lab import power_on, shut_down
 from consul_docker_host.testbed.speed import scaled
+from host_program.system.systemd import STARTING_SECONDS
 from tests.deploy.kit import USER, fleet_of, ready_ssh_image
 from tests.support.packages import NAME
 
@@ -76,13 +78,15 @@ def switch_on(fleet):
     # Docker gives a container the lowest free address.
     for host in sorted(fleet.hosts[2:], key=lambda each: ip_address(fleet.addresses[each.name])):
         power_on(host)
+    # For so long, a server that does not know its token is taken for starting.
+    time.sleep(STARTING_SECONDS)
 
 
 def diagnose_and_repair(fleet, sign):
     """Assert that the hosts and the tasks name the rotation, and type the commands that the deploy prints."""
     for host, option in zip(fleet.hosts[2:], (" --server", ""), strict=True):
-        line = await_line(host, "consul", MISSED)
-        assert re.search(sign, line["text"])
+        line = await_line(host, "consul", sign)
+        assert MISSED in line["text"]
         assert line["remedy"] == f"on a server: {NAME} token{option} | ssh HOST {NAME} join -"
         assert not re.search("recover|polic|force-leave", " ".join(each["remedy"] for each in check(host)))
     for host in fleet.hosts[:2]:
@@ -103,8 +107,7 @@ def test_hosts_that_were_off_during_two_rotations_get_a_command_that_repairs_the
     task(fleet, "deploy.rotate", "--force")
     task(fleet, "deploy.rotate", "--force")
     switch_on(fleet)
-    # Until Raft reaches the server again, only gossip shows the rotation.
-    diagnose_and_repair(fleet, "the servers refuse its token|another gossip key")
+    diagnose_and_repair(fleet, "the servers refuse its token")
 
 
 @pytest.mark.parametrize(
@@ -140,6 +143,20 @@ def test_running_hosts_that_a_forced_finish_has_left_out_lack_only_the_tokens(fl
     fleet.hosts[1].run(f"{NAME} join /root/token", seconds=180)
     fleet.server.run(f"{NAME} rotate --finish --force", seconds=180)
     diagnose_and_repair(fleet, "the servers refuse its token")
+
+
+def test_a_server_that_is_started_again_is_never_told_of_a_rotation(fleet):
+    server, reports = fleet.hosts[2], []
+
+    def is_well():
+        reports.append(check(server))
+        return all(line["state"] == "ok" for line in reports[-1] if line["name"] in {"consul", "api", "dns"})
+
+    # The leader's pause before its next try is up to 10 s after such an absence, so one start may miss the gap.
+    for seconds in (40, 43, 46):
+        server.run(f"systemctl stop consul; sleep {seconds}; systemctl start consul", seconds=120)
+        server.wait_until(is_well, 60, what="the server works")
+    assert MISSED not in json.dumps(reports)
 
 
 def test_a_server_that_is_cut_off_does_not_advise_recover_while_the_others_have_a_leader(fleet):

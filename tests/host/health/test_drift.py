@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 
 import pytest
 
@@ -33,12 +34,17 @@ def check(healthy, monkeypatch, capsys):
     return lines
 
 
-def test_a_server_whose_token_is_retired_is_told_of_the_rotation_and_of_no_policy(check, monkeypatch):
+@pytest.fixture
+def unknown_token(monkeypatch):
     refusal = b"HTTP/1.0 403 X\r\nContent-Length: 13\r\n\r\nACL not found"
     answer = network.answer_request
     monkeypatch.setattr(
         network, "answer_request", lambda data, sent: refusal if b"/agent/" in sent else answer(data, sent)
     )
+
+
+@pytest.mark.usefixtures("unknown_token")
+def test_a_server_whose_token_is_retired_is_told_of_the_rotation_and_of_no_policy(check):
     found = check(2, answers=(*servers(), ("dns-8600-name", "2 0")), files=membership("server"))
     assert (found["consul"]["text"], found["consul"]["code"]) == (
         f"{MISSED}the servers refuse its token",
@@ -48,15 +54,31 @@ def test_a_server_whose_token_is_retired_is_told_of_the_rotation_and_of_no_polic
     assert {found[name]["remedy"] for name in ("api", "dns")} == {'fix "consul" first'}
 
 
-def test_a_restarted_server_without_a_leader_knows_no_token_and_has_missed_nothing(check, monkeypatch):
-    refusal = b"HTTP/1.0 403 X\r\nContent-Length: 13\r\n\r\nACL not found"
-    answer = network.answer_request
-    monkeypatch.setattr(
-        network, "answer_request", lambda data, sent: refusal if b"/agent/" in sent else answer(data, sent)
-    )
+@pytest.mark.usefixtures("unknown_token")
+def test_a_restarted_server_without_a_leader_knows_no_token_and_has_missed_nothing(check):
     found = check(2, answers=(*NO_LEADER, *servers()), files=membership("server"))
     assert found["consul"]["code"] != "missed-rotation"
     assert found["joined"]["text"] == "no quorum: the 3 servers have no leader"
+
+
+def started(seconds_ago):
+    since = f"Id=consul.service\nStateChangeTimestampMonotonic={int((time.monotonic() - seconds_ago) * 1e6)}\n"
+    return "units", units().replace("Id=consul.service\n", since)
+
+
+@pytest.mark.usefixtures("unknown_token")
+def test_a_server_that_has_just_started_knows_the_leader_before_the_tokens_and_has_missed_nothing(check):
+    found = check(1, answers=(*servers(), ("dns-8600-name", "2 0"), started(4)), files=membership("server"))
+    assert found["consul"]["text"] == "has just started, and does not know its token yet"
+    for line in (found["consul"], found["api"], found["dns"]):
+        assert (line["state"], line["remedy"], line["code"]) == ("starting", "run the check again in a few seconds", "")
+
+
+@pytest.mark.usefixtures("unknown_token")
+@pytest.mark.parametrize(("role", "age"), [("server", 31), ("client", 4)])
+def test_only_a_server_gets_time_to_learn_its_token_and_only_half_a_minute(check, role, age):
+    found = check(2, answers=(*servers(), started(age)), files=membership(role))
+    assert found["consul"]["text"] == f"{MISSED}the servers refuse its token"
 
 
 def test_a_client_believes_the_cluster_and_not_a_server_that_is_cut_off_itself(check):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from host_program.health import codes
 from host_program.health.checks import Line, reasons
-from host_program.health.finding import OK, broken, coded
+from host_program.health.finding import OK, broken, coded, starting
 from host_program.health.probes import Facts, _isolation_of
 
 # These items cannot work without the cluster's gossip key and tokens.
@@ -16,6 +16,8 @@ MISLEADING = {"joined", "servers"}
 def explain(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line, ...]:
     """Return the lines; after a missed rotation the item "consul" names it, and dependent items refer to that."""
     isolation = _isolation_of(facts)
+    if isolation.is_token_retired and _may_be_catching_up(facts):
+        return tuple(dict.fromkeys(map(_ask_to_wait, lines)))
     if isolation.is_token_retired:
         sign = "the servers refuse its token"
     elif isolation.other_key:
@@ -26,6 +28,20 @@ def explain(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line, ...]:
     cause = Line("consul", coded(finding, codes._MISSED_ROTATION))
     kept = (line for line in lines if line.item not in MISLEADING)
     return tuple(dict.fromkeys(cause if line.item == "consul" else _refer_to_cause(line) for line in kept))
+
+
+def _may_be_catching_up(facts: Facts) -> bool:
+    """Return whether this is a server that has just started, which knows its leader up to 10 s before its tokens."""
+    member = facts.host.member
+    return member is not None and member.is_server and facts.consul_unit.is_starting
+
+
+def _ask_to_wait(line: Line) -> Line:
+    if line.item == "consul":
+        return Line(line.item, starting("has just started, and does not know its token yet"))
+    if line.item not in DEPENDENT or line.finding.state == OK:
+        return line
+    return Line(line.item, starting(line.finding.text))
 
 
 def _refer_to_cause(line: Line) -> Line:
