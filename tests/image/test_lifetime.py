@@ -121,8 +121,8 @@ def test_a_short_name_resolves_by_the_search_domain(site, name):
 
 def assert_shop_serves(site):
     """Fail unless the client finds both instances by name, and gets the page from the other host."""
-    site.secure.wait_until('[ "$(dig +short shop.service.consul | wc -l)" = 2 ]')
-    assert set(site.secure.run("dig +short shop.service.consul").split()) == {STATIC, address_of(2)}
+    both = " ".join(sorted((STATIC, address_of(2))))
+    site.secure.wait_until(f'[ "$(dig +short shop.service.consul | sort | xargs)" = "{both}" ]')
     assert site.secure.run(f"curl --fail --silent http://{STATIC}/") == SHOP_TEXT
 
 
@@ -226,6 +226,7 @@ def test_the_serial_console_still_has_the_kernel_cloud_init_and_a_login(site, na
 @pytest.mark.usefixtures("upgraded")
 def test_the_cluster_serves_again_under_secure_boot(site):
     assert site.secure.run(SECURE_BOOT) == "1"
-    assert_shop_serves(site)
+    # Until the hosts are well again, the catalog may still have the instances of the former boot.
     for guest in (site.wizard, site.secure):
         guest.wait_until("consul-docker-host check")
+    assert_shop_serves(site)
