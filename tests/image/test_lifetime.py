@@ -54,6 +54,9 @@ config:
       - 'example'
 """
 SECURE_BOOT = "od -An -j4 -tu1 /sys/firmware/efi/efivars/SecureBoot-*"
+# AppArmor compiles all its profiles for a new kernel. Beside that, an emulated udev can need more than systemd's 90 s
+# to report the EFI partition and the serial port.
+WAIT_FOR_DEVICES = "[Manager]\nDefaultDeviceTimeoutSec=900\n"
 BOTH = pytest.mark.parametrize("name", ["wizard", "secure"])
 
 
@@ -186,13 +189,14 @@ def upgraded(site):
     def upgrade(guest):
         guest.mount_cd(upgrades, "upgrades")
         output = guest.run("DEBIAN_FRONTEND=noninteractive apt-get install --yes /mnt/*.deb", seconds=1500)
+        guest.run("install -D -m 644 /dev/stdin /etc/systemd/system.conf.d/emulated.conf", stdin=WAIT_FOR_DEVICES)
         guest.shut_down()
         return output
 
     outputs = on_both(site, upgrade)
     for guest in (site.wizard, site.secure):
         guest.switch_on(SERIAL_PORT)
-    on_both(site, Guest.wait_for_boot)
+    on_both(site, lambda guest: guest.wait_for_boot(seconds=1200))
     after = versions_of(site.wizard)
     assert [name for name in UPGRADED if after[name] == before[name]] == []
     return SimpleNamespace(versions=after, outputs=outputs)
