@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 import threading
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -161,6 +162,13 @@ def units(**states: str) -> str:
         since = "ActiveEnterTimestampMonotonic=1000000"
         text += f"Id={name}\nLoadState={load}\nActiveState={active}\nSubState={sub}\n{since}\n\n"
     return text.rstrip("\n") + "\n"
+
+
+def consul_started(*, seconds_ago: int, restarts: int = 0) -> tuple[str, str]:
+    """Return the name and the text of systemctl's answer on a host whose Consul has run for so long."""
+    since = int((time.monotonic() - seconds_ago) * 1_000_000)
+    properties = f"Id=consul.service\nStateChangeTimestampMonotonic={since}\nNRestarts={restarts}\n"
+    return "units", units().replace("Id=consul.service\n", properties)
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,7 +21,18 @@ from tests.host import faults_cluster, faults_consul, faults_docker, faults_exis
 from tests.host.conftest import REPOSITORY
 from tests.host.faults import LOOPING, NO_REGISTRATOR, Fault, held
 from tests.host.faults_docker import THE_IMAGE, engine_info
-from tests.host.healthy import ADDRESS, DATA, RESOLV_CONF, UNKNOWN, HealthyHost, build, in_process, inspected, units
+from tests.host.healthy import (
+    ADDRESS,
+    DATA,
+    RESOLV_CONF,
+    UNKNOWN,
+    HealthyHost,
+    build,
+    consul_started,
+    in_process,
+    inspected,
+    units,
+)
 
 SCHEMA = json.loads((REPOSITORY / "tests/host/check.schema.json").read_text())
 FAULTS = (
@@ -431,9 +442,7 @@ def test_a_consul_that_was_just_started_is_starting_unless_it_crashes(
 ) -> None:
     for name, text in LOOPING[:2]:
         healthy.set_answer(name, text)
-    changed = int((time.monotonic() - age) * 1_000_000)
-    fresh = f"Id=consul.service\nStateChangeTimestampMonotonic={changed}\nNRestarts={restarts}\n"
-    healthy.set_answer("units", units().replace("Id=consul.service\n", fresh))
+    healthy.set_answer(*consul_started(seconds_ago=age, restarts=restarts))
     states = {item["name"]: item["state"] for item in check(state)["links"]}
     assert (states["consul"], states["dns"]) == (("starting", "starting") if state == "starting" else ("ok", "broken"))
     assert ("api" in states) is (state == "broken")
@@ -444,9 +453,7 @@ def test_the_first_server_of_a_cluster_may_wait_for_the_others(
     healthy: HealthyHost, check: Check, age: int, state: str
 ) -> None:
     FAULTS["a server whose peers do not answer"].inject(healthy)
-    changed = int((time.monotonic() - age) * 1_000_000)
-    fresh = f"Id=consul.service\nStateChangeTimestampMonotonic={changed}\n"
-    healthy.set_answer("units", units().replace("Id=consul.service\n", fresh))
+    healthy.set_answer(*consul_started(seconds_ago=age))
     (line,) = [item for item in check(state)["links"] if item["name"] == "joined"]
     text = "no leader yet: 3 servers elect one" if state == "starting" else "not joined: 10.0.0.9:8301"
     assert (line["state"], line["text"][: len(text)]) == (state, text)

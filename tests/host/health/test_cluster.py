@@ -30,7 +30,7 @@ from tests.host.faults_cluster import (
     with_unit,
 )
 from tests.host.faults_consul import CLIENT
-from tests.host.healthy import DATA, in_process, units
+from tests.host.healthy import DATA, consul_started, in_process
 
 HOUR = 3600
 
@@ -76,16 +76,14 @@ def test_a_server_that_does_not_vote_yet_is_not_needed_for_the_quorum():
 @pytest.mark.parametrize(("states", "state"), [((ALIVE,), "starting"), ((ALIVE, FAILED, FAILED), "broken")])
 def test_a_server_that_has_just_started_waits_for_those_that_it_has_not_seen(healthy, command, states, state):
     FAULTS["two of three servers are down"].inject(healthy)
-    fresh = f"Id=consul.service\nStateChangeTimestampMonotonic={int(time.monotonic() * 1e6)}\n"
-    arrange(healthy, answers=(*servers(*states), ("units", units().replace("Id=consul.service\n", fresh))))
+    arrange(healthy, answers=(*servers(*states), consul_started(seconds_ago=0)))
     assert [each[0] for each in lines(command, "joined", 1 + (state == "broken"))] == [state]
 
 
 @pytest.mark.parametrize(("age", "state"), [(30, "starting"), (61, "broken")])
 def test_a_client_without_a_leader_is_broken_after_a_minute(healthy, command, age, state):
     FAULTS["two of three servers are down"].inject(healthy)
-    since = f"Id=consul.service\nStateChangeTimestampMonotonic={int((time.monotonic() - age) * 1e6)}\n"
-    unit = "units", units().replace("Id=consul.service\n", since)
+    unit = consul_started(seconds_ago=age)
     arrange(healthy, answers=(*servers(ALIVE), described(Config={"Server": False}), unit))
     assert [each[0] for each in lines(command, "joined", 1 + (state == "broken"))] == [state]
 

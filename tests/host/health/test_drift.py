@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import time
 
 import pytest
 
@@ -12,7 +11,7 @@ from tests.host import network
 from tests.host.faults import LOOPING, Fault, settings
 from tests.host.faults_cluster import ALIVE, FAILED, membership, servers
 from tests.host.faults_consul import NO_LEADER
-from tests.host.healthy import in_process, units
+from tests.host.healthy import consul_started, in_process, units
 
 MISSED = "this host has missed a rotation of the cluster's secrets, or was expelled: "
 NEW_TOKEN = "on a server: consul-docker-host token%s | ssh HOST consul-docker-host join -"  # noqa: S105 - no secret
@@ -61,14 +60,10 @@ def test_a_restarted_server_without_a_leader_knows_no_token_and_has_missed_nothi
     assert found["joined"]["text"] == "no quorum: the 3 servers have no leader"
 
 
-def started(seconds_ago):
-    since = f"Id=consul.service\nStateChangeTimestampMonotonic={int((time.monotonic() - seconds_ago) * 1e6)}\n"
-    return "units", units().replace("Id=consul.service\n", since)
-
-
 @pytest.mark.usefixtures("unknown_token")
 def test_a_server_that_has_just_started_knows_the_leader_before_the_tokens_and_has_missed_nothing(check):
-    found = check(1, answers=(*servers(), ("dns-8600-name", "2 0"), started(4)), files=membership("server"))
+    answers = (*servers(), ("dns-8600-name", "2 0"), consul_started(seconds_ago=4))
+    found = check(1, answers=answers, files=membership("server"))
     assert found["consul"]["text"] == "has just started, and does not know its token yet"
     for line in (found["consul"], found["api"], found["dns"]):
         assert (line["state"], line["remedy"], line["code"]) == ("starting", "run the check again in a few seconds", "")
@@ -77,7 +72,7 @@ def test_a_server_that_has_just_started_knows_the_leader_before_the_tokens_and_h
 @pytest.mark.usefixtures("unknown_token")
 @pytest.mark.parametrize(("role", "age"), [("server", 31), ("client", 4)])
 def test_only_a_server_gets_time_to_learn_its_token_and_only_half_a_minute(check, role, age):
-    found = check(2, answers=(*servers(), started(age)), files=membership(role))
+    found = check(2, answers=(*servers(), consul_started(seconds_ago=age)), files=membership(role))
     assert found["consul"]["text"] == f"{MISSED}the servers refuse its token"
 
 
