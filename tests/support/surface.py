@@ -1,8 +1,8 @@
 """List the public surface of the checkout on Python's path: the names that users' files and programs rely on.
 
-To record a release, run this in the root of its source. It leaves out what the records in tests/released/ already have:
+To record a release, run this in the root of its source, and replace the record in tests/released/:
 
-    PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python PATH/surface.py --new >surface-VERSION.toml
+    PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python -m tests.support.surface >surface-VERSION.toml
 """
 
 from __future__ import annotations
@@ -12,10 +12,8 @@ import importlib
 import inspect
 import json
 import re
-import sys
 import tomllib
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import tasks
@@ -105,21 +103,9 @@ def surface() -> dict[str, Section]:
     }
 
 
-def without(sections: dict[str, Section], record: dict[str, Section]) -> dict[str, Section]:
-    """Return the names and members that a record lacks."""
-    left: dict[str, Section] = {}
-    for kind, section in sections.items():
-        known = record.get(kind, {})
-        for name, members in section.items():
-            new = [member for member in members if member not in known.get(name, ())]
-            if new or name not in known:
-                left.setdefault(kind, {})[name] = new
-    return left
-
-
 def toml_lines(sections: dict[str, Section]) -> Iterator[str]:
     """Yield a surface as sorted TOML."""
-    yield "# What no other record has of a release's public surface; tests/support/surface.py printed it."
+    yield "# The public surface of a release; tests/support/surface.py printed it."
     for kind, section in sections.items():
         yield f"\n[{kind}]"
         for name, members in sorted(section.items()):
@@ -130,7 +116,4 @@ def toml_lines(sections: dict[str, Section]) -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    found = surface()
-    for path in Path(__file__).parents[1].glob("released/surface-*.toml") if "--new" in sys.argv else ():
-        found = without(found, tomllib.loads(path.read_text(encoding="utf-8")))
-    print("\n".join(toml_lines(found)))
+    print("\n".join(toml_lines(surface())))

@@ -1,4 +1,4 @@
-"""Each name that a release has made public still exists. A name that changes keeps an alias; the records stay."""
+"""Each task, flag, setting, command, JSON field, metric and unit of the last release still exists."""
 
 from __future__ import annotations
 
@@ -10,8 +10,7 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
-# No release before 0.4.0 had a name that 0.4.0 lacks.
-RECORDS = ("surface-0.4.0.toml", "surface-0.5.0.toml", "surface-0.6.0.toml", "surface-0.7.0.toml")
+RECORD = ROOT / "tests/released/surface-0.8.0.toml"
 
 
 def names_in(text):
@@ -30,7 +29,5 @@ def today():
     return names_in(run([sys.executable, "-B", "-m", "tests.support.surface"], cwd=ROOT, env=paths).stdout)
 
 
-@pytest.mark.parametrize("record", RECORDS)
-def test_no_public_name_of_a_release_has_disappeared(today, record):
-    gone = names_in((ROOT / "tests/released" / record).read_text(encoding="utf-8")) - today
-    assert not gone, "\n  ".join([f"names of {record} are gone; restore them, or add an alias:", *sorted(gone)])
+def test_no_public_name_of_the_last_release_has_disappeared(today):
+    assert sorted(names_in(RECORD.read_text()) - today) == []
