@@ -25,7 +25,7 @@ def test_scripts_and_units_name_only_listed_files() -> None:
 
 def test_no_other_module_makes_the_path_of_a_state_file() -> None:
     made = re.compile(r"\{(state\.)?(RUN|STATE)\}/[a-z]")
-    modules = [path for path in PROGRAM.rglob("*.py") if path.name != "state.py" and path.parent.name != "compat"]
+    modules = [path for path in PROGRAM.rglob("*.py") if path.name != "state.py"]
     assert [path.name for path in modules if made.search(path.read_text(encoding="utf-8"))] == []
 
 

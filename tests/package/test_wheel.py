@@ -48,7 +48,7 @@ def wheel(source):
 
 def shipped():
     tops = ("docs/pipelines/", "files/", "packaging/", "pyinfra_deploy/", "CHANGELOG.md", "locks/fpm.sha256")
-    return {name for name in (*project_files(ROOT), *NEW) if name.startswith(tops) and "/devtools/" not in name}
+    return {name for name in (*project_files(ROOT), *NEW) if name.startswith(tops)}
 
 
 def place_of(name):

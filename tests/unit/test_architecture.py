@@ -57,7 +57,7 @@ def graph():
 
 def test_import_linter_sees_every_module_and_subpackages_are_flat(graph):
     assert graph.find_descendants(PREFIX) == {f"{PREFIX}.{name}" for name in MODULES}, "an __init__.py is missing"
-    assert {name.partition(".")[0] for name in MODULES if name.count(".") > 1} == {"compat", "fleet", "maintainers"}
+    assert {name.partition(".")[0] for name in MODULES if name.count(".") > 1} == {"fleet", "maintainers"}
 
 
 def test_no_import_cycle_passes_through_an_init_file(graph):
@@ -70,7 +70,7 @@ def test_upper_layers_take_the_settings_only_to_make_plans(graph):
     takers = graph.find_modules_that_directly_import(f"{PREFIX}.settings.model")
     planners = graph.find_modules_that_directly_import(f"{PREFIX}.package.plans")
     # The tables [image] and [test] are no part of a package, so no plan has them.
-    readers = {"settings", "package", "image", "compat", "maintainers"}
+    readers = {"settings", "package", "image", "maintainers"}
     assert not [name for name in takers - planners if name.split(".")[1] not in readers]
 
 

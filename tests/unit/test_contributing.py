@@ -57,7 +57,7 @@ def test_the_table_of_the_builder_has_its_layers_from_the_lowest_up() -> None:
     contracts = tomllib.loads(text_of("pyproject.toml"))["tool"]["importlinter"]["contracts"]
     (layers,) = [each["layers"] for each in contracts if each.get("containers") == ["consul_docker_host"]]
     listed = re.findall(r"\| `(\w+)/` \|$", text_of("CONTRIBUTING.md"), re.MULTILINE)
-    assert [*listed, "maintainers", "compat"] == layers[::-1]
+    assert [*listed, "maintainers"] == layers[::-1]
 
 
 def test_the_page_of_the_host_program_names_its_files_and_layers() -> None:
@@ -68,7 +68,7 @@ def test_the_page_of_the_host_program_names_its_files_and_layers() -> None:
     assert {path for path in named if not any((each / path).exists() for each in directories)} == set()
     subpackages = {path.parent.name for path in program.glob("*/__init__.py")}
     assert subpackages <= {path.partition("/")[0] for path in named}
-    assert subpackages - {"compat"} <= set(re.findall(r">(\w+)</text>", text_of("docs/pictures/program.svg")))
+    assert subpackages <= set(re.findall(r">(\w+)</text>", text_of("docs/pictures/program.svg")))
 
 
 def test_every_task_that_contributors_read_of_exists() -> None:

@@ -62,7 +62,7 @@ def input_files(work: Workspace) -> Iterator[Path]:
     """Yield every file that an artefact may depend on, sorted."""
     for folder in INPUT_FOLDERS:
         for parent, folders, names in os.walk(work.root / folder):
-            folders[:] = sorted(name for name in folders if name not in {"__pycache__", "compat", "maintainers"})
+            folders[:] = sorted(name for name in folders if name not in {"__pycache__", "maintainers"})
             yield from (Path(parent, name) for name in sorted(names))
     yield from (work.root / name for name in INPUT_FILES if (work.root / name).exists())
 

@@ -85,7 +85,6 @@ def commands(work: Workspace, *, without: Collection[str] = ()) -> dict[str, lis
     mypy, ruff = (str(cache_folder(name, memory_name(work))) for name in REMEMBERING)
     return {
         "mypy": [sys.executable, "-m", "mypy", "--cache-dir", mypy],
-        "public names": [sys.executable, "-B", "-Wignore", "-m", "tests.support.new_names"],
         "ruff check": [python_program("ruff"), "check", "--cache-dir", ruff, *present],
         "ruff format": [python_program("ruff"), "format", "--check", "--quiet", "--cache-dir", ruff, *present],
         "import-linter": [python_program("lint-imports"), "--no-cache", "--no-logo"],

@@ -111,8 +111,6 @@ def make_checkout(parent: Path, name: str = "checkout") -> Checkout:
     index.mkdir()
     builder = Path("packaging", "consul_docker_host", "core")
     shutil.copytree(ROOT / builder, root / builder, ignore=shutil.ignore_patterns("__pycache__"))
-    compat = builder.with_name("compat")
-    shutil.copytree(ROOT / compat, root / compat, ignore=shutil.ignore_patterns("__pycache__"))
     shutil.copy(ROOT / builder.parent / "__init__.py", root / builder.parent)
     shutil.copy(ROOT / "inv", root / "inv")
     (root / "pyproject.toml").write_text(PROJECT, encoding="utf-8")

@@ -1,1 +1,0 @@
-"""The names that the modules of ``backends`` have lost."""

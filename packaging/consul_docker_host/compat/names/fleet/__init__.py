@@ -1,1 +1,0 @@
-"""The names that the modules of ``fleet`` have lost."""
