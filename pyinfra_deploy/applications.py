@@ -9,10 +9,10 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import operations
-from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS, NOT_SET, SETTINGS, applications_of, key_of, settings_lines
 from pyinfra_deploy.facts import Check, LacksCompose
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.steps import CHOOSE, COMPOSE
 
 # The state of each application before the steps, by which `cdh deploy` plans its waves.

@@ -16,10 +16,10 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import operations, script
-from pyinfra_deploy._instructions import Entry, instructions_in
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import DECIDED, SECURE, role_of
 from pyinfra_deploy.facts import HostSettings
+from pyinfra_deploy.instructions import Entry, instructions_in
 from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.sources import command
 from pyinfra_deploy.steps import INIT, JOIN

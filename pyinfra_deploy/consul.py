@@ -11,11 +11,11 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import _consul_key, operations, script, steps
-from pyinfra_deploy._instructions import instructions_in
+from pyinfra_deploy import consul_key, operations, script, steps
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import CONSUL_LATER
 from pyinfra_deploy.facts import ConsulPin, ConsulProgramVersion, Installed, OfferedConsul
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.versions import is_within, newest_within, version_key
 
 INSTALL, PIN = steps.INSTALL_CONSUL, steps.PIN_CONSUL
@@ -48,7 +48,7 @@ def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
             source = ""  # that step may add the repository first, and the pin chooses the version
     if source and not host.state.is_executing:
         if source != CONSUL_LATER and not source.endswith((".deb", ".rpm")) and not is_within(have.version, source):
-            _consul_key.require_verified(data)
+            consul_key.require_verified(data)
         require_change(have, source, is_setting=not given)
     done = [operations.install_consul(source=source, manager=manager, name=INSTALL)] if source else []
     can_pin = given != CONSUL_LATER and not have.is_zypper
@@ -92,7 +92,7 @@ def require_change(have: Installed, source: str, *, is_setting: bool) -> None:
     if have.version and not known(ConsulPin, family=have.family):
         raise refusal(have.version, source, f'it was never pinned: {keep}; to upgrade it, set cdh_consul = "{source}"')
     # With the former key, the host cannot read which releases there are.
-    if _consul_key.is_outdated():
+    if consul_key.is_outdated():
         return
     offers = (known(OfferedConsul, family=have.family, lists=lists) for lists in ("present", "temporary"))
     if not any(newest_within(versions, source) for versions in offers):

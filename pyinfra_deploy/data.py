@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from pyinfra_deploy import host_code
-from pyinfra_deploy._instructions import instructions_in
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.project import FILE, Project, read_project
 from pyinfra_deploy.repository import CHANNELS, NAME
 from pyinfra_deploy.sources import ROOT, command

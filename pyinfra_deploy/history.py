@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from pyinfra_deploy._numbers import number_of, revision_of
+from pyinfra_deploy.numbers import number_of, revision_of
 from pyinfra_deploy.revision import Build, Record
 
 # A host keeps so many packages that have served, and remembers so many other deploys.

@@ -12,17 +12,16 @@ from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
 from pyinfra_deploy import (
-    _consul_key,
-    _spared,
     application_secrets,
     applications,
     cluster,
     consul,
+    consul_key,
     operations,
     programs,
     secret_data,
+    spared,
 )
-from pyinfra_deploy._instructions import Instructions, instructions_in, with_instructions
 from pyinfra_deploy.additions import COMPOSE, CONSUL
 from pyinfra_deploy.comparison import Question, ask_at_once, known
 from pyinfra_deploy.content import package_files
@@ -56,6 +55,7 @@ from pyinfra_deploy.facts import (
     RunsServer,
 )
 from pyinfra_deploy.index import package_version
+from pyinfra_deploy.instructions import Instructions, instructions_in, with_instructions
 from pyinfra_deploy.program_facts import FoundPrograms, installs_missing, needs_of, spares_compose
 from pyinfra_deploy.project import ProjectError, read_project
 from pyinfra_deploy.repository import CHANNELS, KEY_FILES, channels, source_file, source_files, source_text
@@ -136,7 +136,7 @@ def consul_docker_host(**arguments: object) -> None:
     application_secrets.require_fit(data)
     family = operations.installed(data["cdh_manager"], package_name(data)).family
     needs = needs_of(data, family)
-    _consul_key.renew(data)
+    consul_key.renew(data)
     done = programs.install(data, family, needs)
     if CONSUL not in needs.programs:
         done += consul.install_and_pin(data)
@@ -165,7 +165,7 @@ def wait_until_healthy(data: dict[str, Any]) -> None:
     """Add the last step of a deploy."""
     health = operations.healthy(
         patience=data["cdh_patience"],
-        may_break=(*data["cdh_may_break"], *_spared.spared_lines()),
+        may_break=(*data["cdh_may_break"], *spared.spared_lines()),
         must_be_ok=must_be_ok(data),
         name=WAIT,
     )
@@ -194,7 +194,7 @@ def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Questi
         yield LacksCompose, {}
     if installs_missing(data):
         yield FoundPrograms, {}
-    yield _consul_key.question(data)
+    yield consul_key.question(data)
     yield PlacedFiles, {"paths": operations.WRITTEN}
     yield HostSettings, {}
     yield IsApplied, {"paths": applied}

@@ -24,7 +24,7 @@ MODULES = (
     "containers.registrar.keys",
     "dns.options",
     "firewall.rules",
-    "health._postponed",
+    "health.postponed",
     "health.checks",
     "health.codes",
     "health.items",
@@ -49,10 +49,10 @@ if TYPE_CHECKING:
     from host_program.containers.registrar import keys as keys
     from host_program.dns import options as options
     from host_program.firewall import rules as rules
-    from host_program.health import _postponed as _postponed
     from host_program.health import checks as checks
     from host_program.health import codes as codes
     from host_program.health import items as items
+    from host_program.health import postponed as postponed
     from host_program.settings import membership as membership
     from host_program.settings import parser as parser
     from host_program.settings import protections as protections

@@ -19,8 +19,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import _drift, host_code, script
-from pyinfra_deploy._instructions import instructions_in
+from pyinfra_deploy import drift, host_code, script
 from pyinfra_deploy.additions import SUBJECTS, Kind
 from pyinfra_deploy.check_report import FINE, lines_of
 from pyinfra_deploy.comparison import known
@@ -53,6 +52,7 @@ from pyinfra_deploy.facts import (
 )
 from pyinfra_deploy.index import file_pattern, local_packages
 from pyinfra_deploy.index import package_version as package_version  # noqa: PLC0414 - a released name
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.repository import KEY_FILES, NAME, source_files
 from pyinfra_deploy.sources import command
 from pyinfra_deploy.versions import is_within, newest_within
@@ -222,7 +222,7 @@ def has_other_content(have: Installed, digest: str, package_name: str = NAME) ->
 
 def _has_lost_files(have: Installed) -> bool:
     """Return whether the check before the steps has missed files of the installed package, and report it."""
-    has_lost = _drift.has_lost_files(host.connector_data.get(_LAST_CHECK))
+    has_lost = drift.has_lost_files(host.connector_data.get(_LAST_CHECK))
     if has_lost:
         note_difference("package", f"{have.version} -> {have.version} to restore its deleted files")
     return has_lost

@@ -9,12 +9,12 @@ from typing import Any
 from pyinfra.api.facts import FactBase
 
 from pyinfra_deploy import application_secrets, consul, script
-from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.additions import COMPOSE, CONSUL, DOCKER, Addition, Kind, Needs
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS, CONSUL_LATER, INSTALL_MISSING, applications_of
 from pyinfra_deploy.facts import LacksCompose
 from pyinfra_deploy.index import applications_index
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.project import HASHICORP, read_project
 
 # With one of these in cdh_extra_packages, the user has chosen another engine or version than ours.

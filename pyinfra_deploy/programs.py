@@ -38,7 +38,7 @@ def install(data: Mapping[str, Any], family: str, needs: Needs) -> list[Operatio
 def finish_docker(data: Mapping[str, Any], needs: Needs) -> None:
     """Add the steps for a Docker that we have installed, and for what the host has postponed; they need our package."""
     lines = (known(Check) or {}).get("links", ())
-    due = {line["name"] for line in lines if line.get("code") == host_code._postponed.DUE}
+    due = {line["name"] for line in lines if line.get("code") == host_code.postponed.DUE}
     if due:
         _run(script="apply.sh", arguments=(APPLIED,), name=_RESUME)
     is_new = installs_missing(data) and (DOCKER in needs.programs or "new-docker" in known(FoundPrograms))

@@ -10,7 +10,7 @@ from typing import Annotated
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, ValidationError
 
-from pyinfra_deploy._numbers import number_of
+from pyinfra_deploy.numbers import number_of
 from pyinfra_deploy.script import printable
 
 Text = Annotated[str, AfterValidator(printable)]

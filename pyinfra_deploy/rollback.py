@@ -9,12 +9,12 @@ from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
 from pyinfra_deploy import application_secrets, applications, operations
-from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import ask_at_once, known
 from pyinfra_deploy.data import APPLICATIONS, SETTINGS, text_of
 from pyinfra_deploy.facts import SETTINGS_FILE, Check, HostSettings, IsApplied
 from pyinfra_deploy.history import Release
 from pyinfra_deploy.host import host_data, wait_until_healthy
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.releases import DIRECTORY
 from pyinfra_deploy.steps import APPLY, INSTALL
 

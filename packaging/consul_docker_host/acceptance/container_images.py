@@ -9,7 +9,7 @@ from typing import Any
 from docker.errors import DockerException, ImageNotFound
 
 from consul_docker_host.acceptance.host import InstalledHost, members
-from consul_docker_host.core._incomplete import path_fault
+from consul_docker_host.core.incomplete import path_fault
 from consul_docker_host.testbed.feed import feed
 from consul_docker_host.testbed.speed import scaled
 

@@ -11,7 +11,7 @@ from docker.models.containers import Container
 from consul_docker_host.acceptance import SCRIPTS
 from consul_docker_host.acceptance.consul import Consul
 from consul_docker_host.acceptance.subject import Subject, package_names
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import network_environment
@@ -106,9 +106,9 @@ def _with_downloads(client: docker.DockerClient, base: str, subject: Subject) ->
             prepare(container, command, seconds=PREPARE_SECONDS)
         except BuildError as error:
             said = "\n".join(f"    {line}" for line in error.message.splitlines()[-8:])
-            proxy = _proxy.note_of(network_environment())
+            note = proxy.note_of(network_environment())
             raise BuildError(
-                f"{subject.distribution.name}: the package's dependencies cannot be downloaded {proxy}\n{said}",
+                f"{subject.distribution.name}: the package's dependencies cannot be downloaded {note}\n{said}",
                 hint="package.depends must name packages of the distribution's own archive, which must be reachable",
             ) from error
 

@@ -11,19 +11,19 @@ from typing import Any
 
 from consul_docker_host.backends import Choice
 from consul_docker_host.build import last
-from consul_docker_host.core._moving import move_file
 from consul_docker_host.core.invocation import command
+from consul_docker_host.core.moving import move_file
 from consul_docker_host.core.report import fitted, say, stage, table, warn_fitted
 from consul_docker_host.core.run import end_running
 from consul_docker_host.core.workspace import Workspace, content_key, file_digest, fresh_folder, only_one
 from consul_docker_host.package import control
-from consul_docker_host.package._secret_names import name_warnings
 from consul_docker_host.package.advice import advice
 from consul_docker_host.package.application_review import review
 from consul_docker_host.package.applications import notes_of
 from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.plans import make_keyring_plan, make_plan
+from consul_docker_host.package.secret_names import name_warnings
 from consul_docker_host.package.standalone import UnsupportedError
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Source

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from consul_docker_host.build.last import USER_DATA
-from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import Workspace, file_digest, only_one, write_text

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from consul_docker_host.commands.build import ALL, build_into, read_settings
-from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import fitted, say, warn
 from consul_docker_host.core.workspace import PROJECT, Workspace, only_one

@@ -291,7 +291,7 @@ def make_ignition(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
 
 def make_confext(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
     """Write the configuration as a confext, for hosts with a read-only /etc, into dist/confext/."""
-    from consul_docker_host.core._moving import move_file
+    from consul_docker_host.core.moving import move_file
     from consul_docker_host.core.workspace import fresh_folder
     from consul_docker_host.snippets.confext import write_confext
 
@@ -306,8 +306,8 @@ def make_confext(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
 
 
 def _planned(settings: Given, out: str) -> tuple[Workspace, Plan]:
-    from consul_docker_host.package._secret_names import name_warnings
     from consul_docker_host.package.plans import make_plan
+    from consul_docker_host.package.secret_names import name_warnings
 
     work = Workspace().into(out)
     chosen = read_settings(work, settings)

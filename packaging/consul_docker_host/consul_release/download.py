@@ -13,7 +13,7 @@ from pathlib import Path
 
 from consul_docker_host.consul_release import index
 from consul_docker_host.consul_release.release import Archive
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.download import CONNECT_SECONDS, check_digest, fetch
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import stage, warn
@@ -70,7 +70,7 @@ def _get(url: str, folder: Path, seconds: float = CONNECT_SECONDS) -> Path:
     try:
         return fetch(url, folder / url.rpartition("/")[2], connect=seconds)
     except OSError as error:
-        reason = f"{url}: {getattr(error, 'reason', error)} {_proxy.note(url)}"
+        reason = f"{url}: {getattr(error, 'reason', error)} {proxy.note(url)}"
         raise BuildError(f"the image would contain no Consul: cannot download {reason}", hint=WITHOUT) from error
 
 

@@ -8,7 +8,7 @@ import re
 import tempfile
 from pathlib import Path
 
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.download import fetch, is_address
 from consul_docker_host.core.errors import BuildError
 
@@ -48,12 +48,12 @@ def _newest(prefix: str, *, what: str, exact: str) -> str:
             index = json.loads(fetch(url, Path(scratch, "index.json"), connect=FIRST_ANSWER_SECONDS).read_bytes())
         names: list[str] = list(index["versions"].keys())
     except OSError as error:
-        cause = f"{getattr(error, 'reason', error)} {_proxy.note(url)}"
+        cause = f"{getattr(error, 'reason', error)} {proxy.note(url)}"
         reason = f"cannot find the newest release of {what}: {url}: {cause}"
         raise BuildError(reason, hint=f"set {MIRROR_VARIABLE} to a mirror of the site, or {exact}") from error
     except (ValueError, LookupError, TypeError, AttributeError) as error:
         raise BuildError(
-            f"{url}: is not an index of releases {_proxy.note(url)}", hint=f"check the proxy or mirror, or {exact}"
+            f"{url}: is not an index of releases {proxy.note(url)}", hint=f"check the proxy or mirror, or {exact}"
         ) from error
     # Enterprise builds and previews have a suffix: 2.0.5+ent, 2.1.0-rc1.
     free = [name for name in names if name.startswith(prefix) and re.fullmatch(r"\d+\.\d+\.\d+", name, re.ASCII)]

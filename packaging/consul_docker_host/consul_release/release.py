@@ -16,12 +16,12 @@ from pathlib import Path
 
 from consul_docker_host.backends import choose_backend
 from consul_docker_host.consul_release.index import RELEASES, release_of
-from consul_docker_host.core import _proxy
-from consul_docker_host.core._moving import move_file
+from consul_docker_host.core import proxy
 from consul_docker_host.core.architectures import ARCHITECTURES, architecture_of, own_architecture
 from consul_docker_host.core.download import check_digest, fetch, is_address
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
+from consul_docker_host.core.moving import move_file
 from consul_docker_host.core.report import say, stage, table, warn
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one
@@ -219,7 +219,7 @@ def fetch_file(source: str, folder: Path) -> Path:
             return fetch(source, folder / source.rpartition("/")[2])
         except OSError as error:
             hint = "without network access: download the files elsewhere and use --archive FILE"
-            raise BuildError(f"{source}: {error} {_proxy.note(source)}", hint=hint) from error
+            raise BuildError(f"{source}: {error} {proxy.note(source)}", hint=hint) from error
     path = Path(source)
     if not path.is_file():
         hint = "put the archive, consul_VERSION_SHA256SUMS and consul_VERSION_SHA256SUMS.sig into one directory"

@@ -9,7 +9,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError
 
 CONNECT_SECONDS = 20.0
@@ -41,7 +41,7 @@ def fetch(url: str, target: Path, *, connect: float = CONNECT_SECONDS, seconds: 
         raise
     except (http.client.HTTPException, ValueError) as error:
         # The error for a malformed proxy quotes it, or a part of its password.
-        may_quote = isinstance(error, ValueError | http.client.InvalidURL) and _proxy.by_scheme()
+        may_quote = isinstance(error, ValueError | http.client.InvalidURL) and proxy.by_scheme()
         raise OSError(
             "the proxy or the address is malformed" if may_quote else f"{type(error).__name__}: {error}"
         ) from None
@@ -50,7 +50,7 @@ def fetch(url: str, target: Path, *, connect: float = CONNECT_SECONDS, seconds: 
 
 def _opener() -> urllib.request.OpenerDirector:
     """Return an opener for the environment's proxies."""
-    return urllib.request.build_opener(urllib.request.ProxyHandler(_proxy.by_scheme()))
+    return urllib.request.build_opener(urllib.request.ProxyHandler(proxy.by_scheme()))
 
 
 def check_digest(file: Path, *, name: str, sums: Path, source: str, hint: str) -> None:

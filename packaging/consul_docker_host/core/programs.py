@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import find_program, network_environment, run
 from consul_docker_host.core.workspace import ROOT, cache_path, file_digest
@@ -114,8 +114,8 @@ def verified_gems(program: Path, scratch: Path) -> Path:
             result = run(argv, cwd=fetched, env=network_environment(), check=False)
             # `gem fetch` may exit with 0 although it got nothing.
             if result.returncode or not (fetched / name).is_file():
-                said = _proxy.masked(result.output, network_environment())
-                reason = f"{' '.join(said.split())} {_proxy.note_of(network_environment())}"
+                said = proxy.masked(result.output, network_environment())
+                reason = f"{' '.join(said.split())} {proxy.note_of(network_environment())}"
                 raise BuildError(f"{name}: download failed: {reason}", hint=GEMS_HINT)
         actual = file_digest(fetched / name)
         if actual != digest:

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError
 
 if TYPE_CHECKING:
@@ -123,10 +123,10 @@ def run(
         argv=tuple(argv),
         returncode=returncode,
         stdout=stdout.decode(errors="replace"),
-        stderr=_proxy.masked(stderr.decode(errors="replace"), env or {}),
+        stderr=proxy.masked(stderr.decode(errors="replace"), env or {}),
     )
     if check and result.returncode != 0:
-        raise BuildError(_proxy.masked(failure_text(result), env or {}), hint=hint)
+        raise BuildError(proxy.masked(failure_text(result), env or {}), hint=hint)
     return result
 
 

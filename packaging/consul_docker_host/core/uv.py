@@ -14,7 +14,7 @@ import zipfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import cache_path
@@ -105,4 +105,4 @@ def _pip(path: Path, *arguments: str) -> str:
 
 
 def _again(variables: Mapping[str, str]) -> str:
-    return f"{AGAIN} {_proxy.note_of(variables)}"
+    return f"{AGAIN} {proxy.note_of(variables)}"

@@ -27,7 +27,7 @@ from consul_docker_host.fleet.outcome import as_json, summary
 from consul_docker_host.fleet.planning.placement import multiplied_data
 from consul_docker_host.fleet.planning.plan import NO_LEADER, Plan
 from consul_docker_host.fleet.planning.risks import Verdict
-from consul_docker_host.fleet.reports import _inventory_keys
+from consul_docker_host.fleet.reports import inventory_keys
 from consul_docker_host.fleet.reports.closing import INTERRUPTED, closing_lines, command_line, rollback_command
 from consul_docker_host.fleet.reports.failures import EarlyFailures
 from consul_docker_host.fleet.reports.left import left_lines
@@ -172,7 +172,7 @@ def report(asked: Asked, rollout: Rollout, messages: Sequence[str], left: Sequen
     risks = rollout.plan.risks
     stopped = [*risk_lines(risks, Verdict.REFUSED), *filter(None, [rollout.stopped])]
     closing = closing_lines(asked, rollout.plan, outcomes, rollout.stopped, has_former=has_former)
-    left = [*left, *_inventory_keys.lines_of_deploy(outcomes, rollout.hosts)]
+    left = [*left, *inventory_keys.lines_of_deploy(outcomes, rollout.hosts)]
     if asked.json:
         say(
             as_json(

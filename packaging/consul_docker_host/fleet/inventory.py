@@ -24,9 +24,9 @@ from consul_docker_host.fleet.clusters.new_key import use_made_keys
 from consul_docker_host.fleet.planning.waves import by_datacenter, parse_sizes
 from consul_docker_host.fleet.ssh.ssh_config import file_mistakes
 from pyinfra_deploy import secret_data
-from pyinfra_deploy._instructions import Instructions, with_instructions
 from pyinfra_deploy.data import DEFAULTS, Hosts, mistakes, name_mistakes, package_name
 from pyinfra_deploy.index import local_packages
+from pyinfra_deploy.instructions import Instructions, with_instructions
 from pyinfra_deploy.project import read_project
 
 

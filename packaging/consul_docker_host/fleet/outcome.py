@@ -9,7 +9,7 @@ from enum import StrEnum
 from typing import Any
 
 from consul_docker_host.core.report import table
-from pyinfra_deploy import _drift, host_code
+from pyinfra_deploy import drift, host_code
 from pyinfra_deploy.script import printable
 
 
@@ -119,12 +119,12 @@ class HostWarning:
 
 def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
     """Return the warnings of a host's check about applications, data, services, disks, settings and postponed steps."""
-    codes = (host_code._postponed.POSTPONED, host_code._postponed.DUE, host_code.codes._UNFIT_SETTING)
+    codes = (host_code.postponed.POSTPONED, host_code.postponed.DUE, host_code.codes._UNFIT_SETTING)
     return tuple(
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())
         if ((item["name"] in WARNING_ITEMS or item.get("code") in codes) and item["state"] == "warn")
-        or item.get("code") in _drift.stopped_codes()
+        or item.get("code") in drift.stopped_codes()
     )
 
 

@@ -16,18 +16,18 @@ from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import say, stage, table
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.image._freshness import recorded_date
-from consul_docker_host.image._grub import has_bios_loader
-from consul_docker_host.image._updates import Updates
 from consul_docker_host.image.bake import WITH_US, Root, clamp_times, fill_root
 from consul_docker_host.image.boot_test import run_boot_test
 from consul_docker_host.image.bootstrap import base_key, base_of, lay_over
 from consul_docker_host.image.disk import convert, place_boot_files, plan_layout, write_disk
 from consul_docker_host.image.emulation import emulating
 from consul_docker_host.image.foreign import Disk, copy_disk, has_consul, open_root, put_back
+from consul_docker_host.image.freshness import recorded_date
+from consul_docker_host.image.grub import has_bios_loader
 from consul_docker_host.image.machine import check_machine
 from consul_docker_host.image.manifest import Manifest, digest_of, read_tree, spdx
 from consul_docker_host.image.request import ImageFormat, Request
+from consul_docker_host.image.updates import Updates
 from consul_docker_host.package.changelog import read_changelog, source_date_epoch
 
 SCRATCH = ".making-"

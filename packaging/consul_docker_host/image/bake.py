@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, stage, warn
@@ -78,7 +78,7 @@ class Root:
         if is_online:
             argv.remove("--net")
             environment |= network_environment()
-        hint = f"this step may download packages {_proxy.note_of(environment)}" if is_online else ""
+        hint = f"this step may download packages {proxy.note_of(environment)}" if is_online else ""
         return run(argv, timeout=seconds, env=environment, check=check, hint=hint)
 
 

@@ -12,15 +12,15 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import say, stage, warn
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import cache_folder, content_key
-from consul_docker_host.image import _freshness
-from consul_docker_host.image._apt import counted
+from consul_docker_host.image import freshness
+from consul_docker_host.image.apt import counted
 from consul_docker_host.image.bake import ISOLATED, SCRIPTS, Root, clamp_times, timeout_factor
 from consul_docker_host.image.namespace import hold_root
 from consul_docker_host.image.request import Request
@@ -86,14 +86,14 @@ def base_of(
                 warn("--cached: the cache has no base for this image, so it gets today's packages")
             if fresh or not tree.exists():
                 bootstrap(request, tree, epoch, emulated)
-        elif not cached and _freshness.find_updates(request, tree):
+        elif not cached and freshness.find_updates(request, tree):
             lock.acquire()
             _renew(request, tree, epoch, emulated)
         lock.acquire(shared=True)
         if not tree.exists():
             raise BuildError(f"{tree}: was removed a moment ago", hint="run the command again")
         os.utime(lock.path)
-        _freshness.warn_without_security(request, tree)
+        freshness.warn_without_security(request, tree)
         yield tree
     finally:
         lock.release()
@@ -101,12 +101,12 @@ def base_of(
 
 def _renew(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...]) -> None:
     """Replace a base that had updates, unless another build has done so while this one waited for the lock."""
-    if updates := _freshness.find_updates(request, tree):
+    if updates := freshness.find_updates(request, tree):
         say(f"the archive has {counted(updates, 'update')} for the cached base")
         try:
             bootstrap(request, tree, epoch, emulated)
         except BuildError as error:
-            date = _freshness.recorded_date(tree) or "an unknown date"
+            date = freshness.recorded_date(tree) or "an unknown date"
             hint = f"try again, or add --cached to build with the packages of {date}, without these updates"
             raise BuildError(error.message, hint=hint) from error
 
@@ -128,7 +128,7 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
     forget_old(tree)
     beside, former = unfinished(tree)
     hint = "mmdebstrap needs the distribution's package archive; --mirror names another one"
-    hint += f" {_proxy.note_of(network_environment())}"
+    hint += f" {proxy.note_of(network_environment())}"
     environment = {**network_environment(), **QUICKLY, "SOURCE_DATE_EPOCH": str(epoch)}
     program, *options = mmdebstrap_command(request, beside)
     own = (*foreign_options(request), f"--customize-hook={INITRAMFS}", "--skip=cleanup/apt/lists")
@@ -140,14 +140,14 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
             run(argv, timeout=BOOTSTRAP_SECONDS * timeout_factor(request), env=environment, hint=hint)
         if emulated:
             run(["sh", str(DEVICES), str(beside)])
-        _freshness.keep_lists(beside, tree)
+        freshness.keep_lists(beside, tree)
         clamp_times(beside, epoch)
         run(["sync", "--file-system", str(beside)], timeout=BOOTSTRAP_SECONDS)
-        _freshness.forget_date(tree)
+        freshness.forget_date(tree)
         if tree.exists():
             tree.rename(former)
         beside.rename(tree)
-        _freshness.record_date(tree)
+        freshness.record_date(tree)
     finally:
         clear(beside, former)
 
@@ -174,7 +174,7 @@ def forget_old(tree: Path) -> None:
         if lock.try_acquire():
             clear(*unfinished(old), *([old] if path in complete[: -KEPT + 1] else []))
             if not old.exists():
-                clear(_freshness.state_of(old))
+                clear(freshness.state_of(old))
         lock.release()
 
 

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from consul_docker_host.core import _proxy
-from consul_docker_host.core._incomplete import refuse_incomplete
+from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.report import stage, warn
 from consul_docker_host.core.run import Result, find_program, network_environment, run
 from consul_docker_host.core.workspace import Workspace
@@ -164,7 +164,7 @@ def _copy(name: str, target: Path, architecture: str) -> str:
     done = _fetch("skopeo", f"--override-arch={architecture}", "copy", f"docker://{name}", archive, cwd=target.parent)
     if done.returncode:
         reason = "skopeo cannot get it: " + done.stderr.strip().rpartition("\n")[2]
-        reason += f" {_proxy.note_of(network_environment())}"
+        reason += f" {proxy.note_of(network_environment())}"
     elif (other := container_architecture(target)) not in ("", architecture):
         reason = f"its registry has it for {other}, not for {architecture}"
     else:

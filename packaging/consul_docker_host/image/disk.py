@@ -17,8 +17,8 @@ from consul_docker_host.core.architectures import ROOT_TYPES
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.image._grub import has_bios_loader, prepare_upgrades
 from consul_docker_host.image.bake import WITH_US, Root
+from consul_docker_host.image.grub import has_bios_loader, prepare_upgrades
 from consul_docker_host.image.request import ImageFormat, Request
 
 SECTOR = 512

@@ -19,8 +19,8 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.spdx import document
 from consul_docker_host.core.workspace import content_key
-from consul_docker_host.image._inventory import Inventory, Package, read_inventory
-from consul_docker_host.image._sbom import describe
+from consul_docker_host.image.inventory import Inventory, Package, read_inventory
+from consul_docker_host.image.sbom import describe
 
 VERSION = 1
 ZEROS = memoryview(bytes(1 << 20))

@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
-from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.report import warn_fitted
 from consul_docker_host.core.workspace import Workspace, only_one
-from consul_docker_host.package._secret_names import name_warnings
 from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY, render_overlay
 from consul_docker_host.package.plan import Rendered
 from consul_docker_host.package.plans import make_plan
+from consul_docker_host.package.secret_names import name_warnings
 from consul_docker_host.settings.model import Settings
 
 

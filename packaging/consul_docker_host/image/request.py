@@ -16,7 +16,6 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
 
-from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.architectures import (
     ARCHITECTURES,
     ROOT_TYPES,
@@ -25,6 +24,7 @@ from consul_docker_host.core.architectures import (
     own_architecture,
 )
 from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.run import find_program, run
 from consul_docker_host.core.workspace import PROJECT, Workspace

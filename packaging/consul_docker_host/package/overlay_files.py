@@ -14,8 +14,8 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from consul_docker_host.core._incomplete import content_fault, find_gaps
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.incomplete import content_fault, find_gaps
 from consul_docker_host.core.workspace import content_key, file_digest
 from pyinfra_deploy import host_code
 

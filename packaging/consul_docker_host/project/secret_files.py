@@ -8,12 +8,12 @@ from pathlib import Path
 
 from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.run import find_program, run
-from consul_docker_host.package import _secret_names
+from consul_docker_host.package import secret_names
 
 HEADING = "# Secrets, and files that contain them"
-DIRECTORIES = _secret_names.DIRECTORIES
-FILES = _secret_names.FILES
-PATTERNS = _secret_names.PATTERNS
+DIRECTORIES = secret_names.DIRECTORIES
+FILES = secret_names.FILES
+PATTERNS = secret_names.PATTERNS
 
 
 def ignore_secrets(directory: Path) -> None:

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
-from consul_docker_host.core._incomplete import path_fault
+from consul_docker_host.core.incomplete import path_fault
 from consul_docker_host.settings.model import Fault, Settings
 from pyinfra_deploy import host_code
 

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from consul_docker_host.core._incomplete import refuse_incomplete
 from consul_docker_host.core.checkout import tagged_version
 from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.limits import check_structure, read_limited

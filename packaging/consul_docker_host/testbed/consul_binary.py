@@ -14,7 +14,7 @@ import zipfile
 from pathlib import Path
 
 from consul_docker_host.consul_release import index
-from consul_docker_host.core import _proxy, run
+from consul_docker_host.core import proxy, run
 from consul_docker_host.core.architectures import ARCHITECTURES, own_architecture
 from consul_docker_host.core.download import check_digest, fetch
 from consul_docker_host.core.errors import BuildError
@@ -93,7 +93,7 @@ def download(version: str, target: Path, machine: str = "", *, product: str = "c
             try:
                 fetch(url, path, connect=CONNECT_SECONDS, seconds=DOWNLOAD_SECONDS)
             except OSError as error:  # no route, no such name, refused, too slow
-                return f"{url}: {getattr(error, 'reason', error)} {_proxy.note(url)}"
+                return f"{url}: {getattr(error, 'reason', error)} {proxy.note(url)}"
         check_digest(archive, name=name, sums=sums, source=f"{place}/{name}", hint="try again later")
         with zipfile.ZipFile(archive) as opened, opened.open(product) as program, target.open("wb") as output:
             shutil.copyfileobj(program, output)

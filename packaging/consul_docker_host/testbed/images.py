@@ -23,7 +23,7 @@ import docker
 from docker.errors import APIError, ImageNotFound
 from docker.models.containers import Container
 
-from consul_docker_host.core import _proxy, run
+from consul_docker_host.core import proxy, run
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import cache_folder, content_key, replacing
@@ -204,13 +204,13 @@ def make_tar(recipe: Recipe, tar: Path) -> None:
     # Other users need subordinate IDs for mmdebstrap.
     if not run.find_program("newuidmap") and os.geteuid() != 0:
         raise NeedsRootError("mmdebstrap needs root or subordinate IDs", hint="run: sudo apt-get install uidmap")
-    proxy = _proxy.note_of(run.network_environment())
+    note = proxy.note_of(run.network_environment())
     with replacing(tar) as beside:
         run.run(
             recipe.command(beside),
             timeout=MMDEBSTRAP_SECONDS,
             env=run.network_environment(),
-            hint=f"it needs mmdebstrap, debian-archive-keyring and the distribution's package archive {proxy}",
+            hint=f"it needs mmdebstrap, debian-archive-keyring and the distribution's package archive {note}",
         )
 
 

@@ -10,7 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from host_program.applications import _edits, unit
+from host_program.applications import edits, unit
 from host_program.health.checks import application as item
 from host_program.health.probes import applications as probe
 from host_program.system.systemd import Unit
@@ -101,7 +101,7 @@ def test_a_file_that_is_edited_in_both_directories_is_saved_before_a_reinstallat
 
 def test_a_second_check_reads_only_changed_files_of_the_same_size(host, shop, monkeypatch):
     lines(shop)
-    monkeypatch.setattr(_edits, "digest_of", read := Mock(wraps=_edits.digest_of))
+    monkeypatch.setattr(edits, "digest_of", read := Mock(wraps=edits.digest_of))
     host.write(f"{COPY}/shop/conf/a b", "b")
     host.write(f"{COPY}/shop/one.conf", "a log that keeps growing")
     lines(shop)

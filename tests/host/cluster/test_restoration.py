@@ -7,7 +7,7 @@ import pytest
 
 from host_program import state
 from host_program.applications import plan, project, serving
-from host_program.cluster import _new_server, enrol, restoration
+from host_program.cluster import enrol, new_server, restoration
 from host_program.cluster.archive import Backup, Manifest
 from host_program.cluster.join_token import JoinToken
 from host_program.consul.rendering.member import cluster_id
@@ -86,7 +86,7 @@ def host(rendered, tmp_path, monkeypatch):
 
 def remaining(host, backup):
     """Return the applications that still run, which must be those of the next boot."""
-    _new_server.limit_applications(host, backup)
+    new_server.limit_applications(host, backup)
     assert project.started(host) == project.selected(load_host(host.root))
     return project.started(host)
 
@@ -126,4 +126,4 @@ def test_only_a_former_member_of_that_cluster_keeps_its_applications(host, cas, 
 def test_containers_that_stay_stop_the_restore(host, cas, monkeypatch):
     monkeypatch.setattr(plan, "restart", lambda _: Change("application", "remove", lambda: None))
     with pytest.raises(Failure, match="the containers of db are not removed, so the cluster is not restored yet"):
-        _new_server.limit_applications(host, backup_of(cas["first"]))
+        new_server.limit_applications(host, backup_of(cas["first"]))

@@ -8,7 +8,7 @@ from consul_docker_host.commands.build import build_into
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image.provision import read_files
-from consul_docker_host.package._secret_names import secret_pattern
+from consul_docker_host.package.secret_names import secret_pattern
 from consul_docker_host.project.secret_files import ignore_secrets
 from consul_docker_host.settings.load import project_settings
 

@@ -5,7 +5,7 @@ from importlib import import_module
 import pytest
 
 from consul_docker_host.fleet.executing.rollback import without_local_package
-from pyinfra_deploy._instructions import KEY, Entry, Instructions, instructions_in, with_instructions
+from pyinfra_deploy.instructions import KEY, Entry, Instructions, instructions_in, with_instructions
 
 FLEET = "consul_docker_host.fleet"
 # Each constant of release 0.7.0, with its instruction.

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.run import run
-from pyinfra_deploy._past_secrets import PATH, Past, past_in
+from pyinfra_deploy.past_secrets import PATH, Past, past_in
 from pyinfra_deploy.plan_facts import FileDigests, MissingImages, StoredApplications
 from tests.unit.kit import fake_program, path_with
 

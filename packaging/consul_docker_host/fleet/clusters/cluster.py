@@ -13,9 +13,9 @@ from dataclasses import replace
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.session import ask, first_answer, names_of, silent
-from pyinfra_deploy._instructions import Entry, Instructions, instructions_in, with_instructions
 from pyinfra_deploy.cluster import TOKEN_TTL, HostMember, Member, NewToken, RevokedToken
 from pyinfra_deploy.data import SECURE, Hosts, has_membership, role_of
+from pyinfra_deploy.instructions import Entry, Instructions, instructions_in, with_instructions
 
 # By host; None for one that gives no answer.
 Members = Mapping[str, Member | None]

@@ -13,10 +13,10 @@ from typing import Any
 from consul_docker_host.fleet.clusters.cluster import NoTokenError, entry_for, invited, members_of
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.session import Tell, ask, first_answer, names_of, silent
-from pyinfra_deploy._instructions import Entry, Instructions, instructions_in, with_instructions
 from pyinfra_deploy.cluster import CommandResult
 from pyinfra_deploy.data import Hosts
 from pyinfra_deploy.facts import Api
+from pyinfra_deploy.instructions import Entry, Instructions, instructions_in, with_instructions
 
 NAMING_KEYS = ("ssh_hostname", "cdh_node_name", "cdh_host_ip")
 

@@ -17,9 +17,9 @@ from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.fleet.clusters.lock import deployer
-from consul_docker_host.fleet.executing._secret_record import SecretRecord
 from consul_docker_host.fleet.executing.preparation import package_of_host, send
 from consul_docker_host.fleet.executing.rollout import Rollout
+from consul_docker_host.fleet.executing.secret_record import SecretRecord
 from consul_docker_host.fleet.observing.new_package import new_package
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning import revisions
@@ -34,13 +34,13 @@ from consul_docker_host.fleet.ssh.session import (
     silent,
 )
 from pyinfra_deploy import operations, releases
-from pyinfra_deploy._instructions import instructions_in
-from pyinfra_deploy._numbers import revision_of
 from pyinfra_deploy.content import content_digest
 from pyinfra_deploy.data import FLEET, Hosts, package_name, with_defaults
 from pyinfra_deploy.history import History, Release, Result
 from pyinfra_deploy.host import host_data
 from pyinfra_deploy.index import local_packages, package_version
+from pyinfra_deploy.instructions import instructions_in
+from pyinfra_deploy.numbers import revision_of
 from pyinfra_deploy.revision import Build, Revision
 from pyinfra_deploy.steps import INSTALL
 

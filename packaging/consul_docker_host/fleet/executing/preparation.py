@@ -24,10 +24,10 @@ from consul_docker_host.fleet.ssh.session import (
     session,
 )
 from pyinfra_deploy import application_secrets, host_code, operations
-from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import Hosts, package_name, secret_text
 from pyinfra_deploy.host import host_data
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.plan_facts import MissingImages
 from pyinfra_deploy.secret_owners import ENV_FILE
 from pyinfra_deploy.steps import LOG_IN

@@ -19,7 +19,7 @@ from consul_docker_host.fleet.observing.host_state import HostState, chosen_appl
 from consul_docker_host.fleet.observing.kept_package import add_kept_packages
 from consul_docker_host.fleet.outcome import NOT_KEPT, Outcome, State
 from consul_docker_host.fleet.planning import former_release
-from consul_docker_host.fleet.planning._choice import Choice, CommandFor, require_served
+from consul_docker_host.fleet.planning.choice import Choice, CommandFor, require_served
 from consul_docker_host.fleet.planning.hosts import Observed, PackageChange
 from consul_docker_host.fleet.planning.plan import Plan
 from consul_docker_host.fleet.planning.revisions import by_package
@@ -28,13 +28,13 @@ from consul_docker_host.fleet.planning.rollback_goal import REBUILD, Goal, NoWay
 from consul_docker_host.fleet.planning.way_back import WayBack
 from consul_docker_host.fleet.ssh.session import Session, ask, silent
 from pyinfra_deploy import application_secrets
-from pyinfra_deploy._instructions import Instructions, instructions_in, with_instructions
 from pyinfra_deploy.applications import note_states
 from pyinfra_deploy.comparison import ask_with_next, known
 from pyinfra_deploy.data import APPLICATIONS, Hosts
 from pyinfra_deploy.facts import HostSettings, UnsetVariables
 from pyinfra_deploy.history import History, Release
 from pyinfra_deploy.host import host_data
+from pyinfra_deploy.instructions import Instructions, instructions_in, with_instructions
 from pyinfra_deploy.releases import read_history
 from pyinfra_deploy.rollback import deployed_selection
 from pyinfra_deploy.secret_owners import ENV_FILE

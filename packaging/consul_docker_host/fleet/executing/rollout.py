@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import reduce
 from typing import Any
 
-from consul_docker_host.fleet.clusters import _missed_rotation
+from consul_docker_host.fleet.clusters import missed_rotation
 from consul_docker_host.fleet.clusters.cluster import NoTokenError, invited
 from consul_docker_host.fleet.executing.preparation import prepare_hosts
 from consul_docker_host.fleet.executing.set_up import find_extra_packages, install_programs
@@ -23,7 +23,7 @@ from consul_docker_host.fleet.observing.observation import Observer, has_other_p
 from consul_docker_host.fleet.observing.server_watch import ServerWatch, view_of
 from consul_docker_host.fleet.observing.witness import confirmed
 from consul_docker_host.fleet.outcome import Outcome, State, bad_names
-from consul_docker_host.fleet.planning import _drift
+from consul_docker_host.fleet.planning import drift
 from consul_docker_host.fleet.planning.fleet_warnings import (
     differing_versions,
     found_versions,
@@ -41,9 +41,9 @@ from consul_docker_host.fleet.planning.schedule import Kind, Wave, after, count_
 from consul_docker_host.fleet.planning.waves import is_sound
 from consul_docker_host.fleet.reports.plan_report import plan_lines, risk_lines
 from consul_docker_host.fleet.ssh.session import Tell, ask, node_of, run_steps, silent
-from pyinfra_deploy._instructions import Instructions, with_instructions
-from pyinfra_deploy._spared import sparing
 from pyinfra_deploy.data import APPLICATIONS, Hosts
+from pyinfra_deploy.instructions import Instructions, with_instructions
+from pyinfra_deploy.spared import sparing
 from pyinfra_deploy.steps import APPLY, INSTALL, JOIN
 
 QUORUM_SECONDS = 90.0
@@ -144,7 +144,7 @@ class Rollout:
         if self.dry and not self.stopped:
             versions |= planned_versions(self.fleet)
         differing = differing_versions(self.all_hosts, versions, self.plan.left_out)
-        self.plan = replace(self.plan, warnings=(*_drift.lasting(self.plan.warnings, self.done), *differing))
+        self.plan = replace(self.plan, warnings=(*drift.lasting(self.plan.warnings, self.done), *differing))
 
     def observe(self, names: Sequence[str]) -> dict[str, Observed]:
         """Return the state of these hosts, and how each differs from the inventory; change none."""
@@ -153,7 +153,7 @@ class Rollout:
         hosts = {name: self.hosts[name] for name in names}
         outcomes = run_steps(hosts, observer.steps, dry=True, tell=silent, checks=self.checks)
         self.tell("", "")
-        marked = outcomes if self.is_removal else _missed_rotation.mark_hosts(outcomes, self.checks, self.all_hosts)
+        marked = outcomes if self.is_removal else missed_rotation.mark_hosts(outcomes, self.checks, self.all_hosts)
         return {outcome.host: observer.observed(outcome) for outcome in marked}
 
     def read_state(self) -> Observed:
@@ -199,7 +199,7 @@ class Rollout:
             self.plan = plan_with_risks(self.fleet, found.observed, self.sizes)
         else:
             plan = make_plan(self.fleet, self.sizes, self.allowed)
-            warnings = (*inventory_warnings(self.fleet, self.all_hosts), *_drift.drift_warnings(self.fleet))
+            warnings = (*inventory_warnings(self.fleet, self.all_hosts), *drift.drift_warnings(self.fleet))
             self.plan = replace(plan, warnings=warnings)
         self.pending = list(self.plan.waves)
         for line in plan_lines(self.plan):
@@ -298,7 +298,7 @@ class Rollout:
         self.fresh_until = 0.0
         chosen = {name: with_instructions(data, self._known_by_plan(name)) for name, data in chosen.items()}
         joining = {name: data for name, data in chosen.items() if JOIN in self.fleet.steps(name)}
-        steps = sparing(self.steps, {name: seen._drift for name, seen in self.fleet.observed.items()})
+        steps = sparing(self.steps, {name: seen.drift for name, seen in self.fleet.observed.items()})
         with invited(joining, self.secure_servers, self.say) as with_tokens:
             outcomes = run_steps(
                 {**chosen, **with_tokens}, steps, dry=self.dry, tell=self.tell_step, checks=self.checks
@@ -306,7 +306,7 @@ class Rollout:
         if self.dry or self.is_removal:
             return list(outcomes)
         ready = [name for name, outcome in self.done.items() if outcome.is_good]
-        return confirmed(_missed_rotation.add_commands(outcomes, self.all_hosts), self.hosts, ready, self.tell)
+        return confirmed(missed_rotation.add_commands(outcomes, self.all_hosts), self.hosts, ready, self.tell)
 
     def _known_by_plan(self, name: str) -> Instructions:
         """Return what the plan has decided for a host's steps."""

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pyinfra_deploy._instructions import Instructions, with_instructions
 from pyinfra_deploy.data import APPLICATION_SECRETS, LOGINS, SECRET_FILES, SECRETS, package_name, with_defaults
 from pyinfra_deploy.index import local_packages
+from pyinfra_deploy.instructions import Instructions, with_instructions
 
 PACKAGE = "package"
 OWN_SECRETS = "secrets"

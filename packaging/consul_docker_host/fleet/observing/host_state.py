@@ -10,17 +10,17 @@ from typing import Any
 
 from pyinfra.context import host
 
-from consul_docker_host.fleet.observing._host_secrets import found_secrets, with_wanted
+from consul_docker_host.fleet.observing.host_secrets import found_secrets, with_wanted
 from consul_docker_host.fleet.observing.new_package import APPLICATIONS, NewPackage, application_at, new_package
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning.hosts import Names, Observed, PackageChange
-from pyinfra_deploy import _consul_key, application_secrets, host_code, operations
-from pyinfra_deploy._drift import drift_of
+from pyinfra_deploy import application_secrets, consul_key, host_code, operations
 from pyinfra_deploy.additions import SUBJECTS, Addition, Kind, Needs
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS as KEY
 from pyinfra_deploy.data import SETTINGS, applications_of, key_of, must_be_ok, package_name, secret_text, text_of
+from pyinfra_deploy.drift import drift_of
 from pyinfra_deploy.facts import SETTINGS_FILE, Check, Installed, IsApplied, Itself, RunsServer
 from pyinfra_deploy.host import applied_paths, host_data
 from pyinfra_deploy.index import applications_index, package_version
@@ -39,7 +39,7 @@ _BESIDE_CONSUL = (
     "Docker Compose 2",
     "applications with changed files or secrets",
     "consul's pin",
-    _consul_key.SUBJECT,
+    consul_key.SUBJECT,
     SUBJECTS[Kind.REPOSITORY],
     SUBJECTS[Kind.PACKAGE],
 )
@@ -181,7 +181,7 @@ class HostState:
 
     def keeps_programs(self, files: set[str]) -> bool:
         """Return whether the host is healthy, and nothing changes on it but what belongs to applications."""
-        harmless = {"package", "registry logins", _consul_key.SUBJECT, *map(ENV_FILE.format, self.secrets)}
+        harmless = {"package", "registry logins", consul_key.SUBJECT, *map(ENV_FILE.format, self.secrets)}
         has_same_settings = self.package is not None and self.package.has_settings(self.stored.built_in)
         has_same_files = all(path.startswith(APPLICATIONS) for path in files) and not self.installed.other
         # Half an installation has unpacked files that have not taken effect yet.

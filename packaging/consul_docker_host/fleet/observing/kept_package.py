@@ -13,9 +13,9 @@ from consul_docker_host.fleet.observing.new_package import NewPackage
 from consul_docker_host.fleet.planning.former_release import own_copy
 from consul_docker_host.fleet.planning.rollback_goal import Goal
 from consul_docker_host.fleet.ssh.session import TRIES, Session, ask, connector_arguments, silent
-from pyinfra_deploy._instructions import Instructions, with_instructions
 from pyinfra_deploy.content import files_in
 from pyinfra_deploy.data import Hosts
+from pyinfra_deploy.instructions import Instructions, with_instructions
 from pyinfra_deploy.releases import DIRECTORY
 
 

@@ -9,8 +9,8 @@ from consul_docker_host.fleet.planning.hosts import Fleet, Names, is_known
 from consul_docker_host.fleet.planning.revisions import by_package
 from consul_docker_host.fleet.planning.risks import grouped, listed
 from consul_docker_host.fleet.planning.schedule import count_of
-from pyinfra_deploy._numbers import number_of
 from pyinfra_deploy.data import APPLICATIONS, Hosts, package_name
+from pyinfra_deploy.numbers import number_of
 from pyinfra_deploy.script import printable
 from pyinfra_deploy.versions import version_key
 

@@ -8,14 +8,14 @@ from functools import cached_property
 from typing import Any
 
 from consul_docker_host.fleet.outcome import Outcome, State
-from consul_docker_host.fleet.planning._secret_values import Secrets
 from consul_docker_host.fleet.planning.placement import Application, order_of
 from consul_docker_host.fleet.planning.quorum import View
+from consul_docker_host.fleet.planning.secret_values import Secrets
 from consul_docker_host.fleet.planning.waves import datacenter_of
-from pyinfra_deploy._drift import Drift
 from pyinfra_deploy.additions import COMPOSE, DOCKER, Needs
 from pyinfra_deploy.check_report import FINE
 from pyinfra_deploy.data import PROTECT, applications_of, must_be_ok, with_defaults
+from pyinfra_deploy.drift import Drift
 from pyinfra_deploy.history import History
 from pyinfra_deploy.index import applications_index
 from pyinfra_deploy.steps import CHOOSE, WAIT

@@ -8,7 +8,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from consul_docker_host.fleet.outcome import State, bad_names
-from consul_docker_host.fleet.planning._drift import stopped_risks
+from consul_docker_host.fleet.planning.drift import stopped_risks
 from consul_docker_host.fleet.planning.fleet_warnings import FleetWarning
 from consul_docker_host.fleet.planning.hosts import Fleet, Names, PackageChange, RemovedPackage
 from consul_docker_host.fleet.planning.quorum import FEWEST, leaderless_servers, quorum_of, why_none_to_spare

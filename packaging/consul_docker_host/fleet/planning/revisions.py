@@ -10,9 +10,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from consul_docker_host.fleet.planning.former_release import Histories, _is_disproved, _served_releases, last_deploy
-from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.data import Hosts, package_name
 from pyinfra_deploy.history import KEPT_PACKAGES, History, Release, Result
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.revision import Accepted, Build, Revision
 from pyinfra_deploy.versions import version_key
 

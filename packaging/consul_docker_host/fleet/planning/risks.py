@@ -8,10 +8,10 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from typing import TypeVar
 
-from consul_docker_host.fleet.planning._replaced_secrets import Memory
 from consul_docker_host.fleet.planning.holders import id_of, is_spread, recalled, without_data
 from consul_docker_host.fleet.planning.hosts import Fleet, Names, is_known
 from consul_docker_host.fleet.planning.instances import Instances
+from consul_docker_host.fleet.planning.replaced_secrets import Memory
 from consul_docker_host.fleet.planning.schedule import Wave, after
 from pyinfra_deploy.data import APPLICATIONS
 from pyinfra_deploy.revision import Holding

@@ -9,8 +9,8 @@ from consul_docker_host.fleet.planning import former_release, revisions
 from consul_docker_host.fleet.planning.former_release import Histories
 from consul_docker_host.fleet.planning.plan import Refusal
 from consul_docker_host.fleet.planning.risks import listed
-from pyinfra_deploy._numbers import revision_of
 from pyinfra_deploy.history import Release, Result
+from pyinfra_deploy.numbers import revision_of
 from pyinfra_deploy.revision import Accepted, Build, Revision
 from pyinfra_deploy.versions import version_key
 

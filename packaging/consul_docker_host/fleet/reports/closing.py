@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from consul_docker_host.core.invocation import command
-from consul_docker_host.fleet.clusters import _missed_rotation
+from consul_docker_host.fleet.clusters import missed_rotation
 from consul_docker_host.fleet.outcome import NOT_KEPT, Outcome, State
 from consul_docker_host.fleet.planning.fleet_warnings import warning_lines
 from consul_docker_host.fleet.planning.plan import NO_LEADER, Fallback, Plan
@@ -43,7 +43,7 @@ def closing_lines(
     lines = [*warnings, f"{title} {result}: {counts}", f"next: {step}"]
     if plan.fallback and not plan.refusal:
         lines.append(f"  {_fallback_step(asked, plan.fallback)}")
-    if has_former and not is_ok and asked.action == "deploy" and not _missed_rotation.is_only_fault(outcomes):
+    if has_former and not is_ok and asked.action == "deploy" and not missed_rotation.is_only_fault(outcomes):
         lines.append(f"  or to go back to the former version, run: {rollback_command(asked, plan)}")
     return lines
 

@@ -12,7 +12,7 @@ from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.core.report import say, table
-from consul_docker_host.fleet.clusters import _missed_rotation
+from consul_docker_host.fleet.clusters import missed_rotation
 from consul_docker_host.fleet.observing.comparable import EVERYTHING, comparable
 from consul_docker_host.fleet.observing.members import inventory_warnings
 from consul_docker_host.fleet.observing.observation import with_other_hosts
@@ -26,10 +26,10 @@ from consul_docker_host.fleet.planning.fleet_warnings import (
 from consul_docker_host.fleet.planning.hosts import Fleet, Observed, target_of
 from consul_docker_host.fleet.planning.placement import names_on
 from consul_docker_host.fleet.planning.risks import grouped, listed
-from consul_docker_host.fleet.reports import _inventory_keys, running
+from consul_docker_host.fleet.reports import inventory_keys, running
 from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.session import Session, ask, run_steps, silent
-from pyinfra_deploy import _drift, host_code, operations
+from pyinfra_deploy import drift, host_code, operations
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.data import APPLICATIONS, NOT_SET, Hosts
 from pyinfra_deploy.facts import Check, Itself
@@ -68,8 +68,8 @@ def report_status(hosts: Hosts, *, as_json: bool, everyone: Hosts | None = None)
         *running.differing_image_lines(rows),
         *kept_files(list(compared.values())),
         *(line for row in rows for line in reason_lines(row)),
-        *_missed_rotation.status_lines(rows, {**(everyone or {}), **hosts}),
-        *_inventory_keys.lines_of_status(rows, hosts),
+        *missed_rotation.status_lines(rows, {**(everyone or {}), **hosts}),
+        *inventory_keys.lines_of_status(rows, hosts),
         *root_shell_lines(advised),
         *warning_lines(warnings),
         *closing,
@@ -142,7 +142,7 @@ def look(opened: Session, host: Host) -> dict[str, Any]:
         "health": one_line(state),
         "reason": one_line(reason),
         "warnings": warnings_of(check),
-        "edits": [each.text for each in _drift.drift_of(check) if not each.is_stopped],
+        "edits": [each.text for each in drift.drift_of(check) if not each.is_stopped],
         "notes": [printable(each["text"]) for each in lines_of(check, "application") if each["code"] == writable],
         "applications": running.applications_as_json(states, opened.fact(host, RunningImages) if states else {}),
         "deploys": running.deploys_as_json(history),

@@ -35,11 +35,11 @@ from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.connector import Connector
 from consul_docker_host.fleet.ssh.openssh import CONNECT_SECONDS
 from consul_docker_host.fleet.ssh.shell import TAIL
-from pyinfra_deploy import _consul_key, comparison
-from pyinfra_deploy._instructions import instructions_in
+from pyinfra_deploy import comparison, consul_key
 from pyinfra_deploy.applications import LAST_CHECK, STATES
 from pyinfra_deploy.data import Hosts, package_name, with_defaults
 from pyinfra_deploy.facts import AgentStart, Check, Itself
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.operations import DIFFERENCES, installed, is_health_check
 from pyinfra_deploy.script import UnusableHostError, one_line, printable
 from pyinfra_deploy.unknown import UnknownAnswerError
@@ -391,7 +391,7 @@ def differences_of(host: Host) -> tuple[str, ...]:
 
 
 def _key_warnings(host: Host) -> tuple[HostWarning, ...]:
-    found = _consul_key.warning_of(host.connector_data)
+    found = consul_key.warning_of(host.connector_data)
     return (HostWarning(name="repository", text=found[0], remedy=found[1]),) if found else ()
 
 

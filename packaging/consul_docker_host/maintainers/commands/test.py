@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 def lint() -> None:
-    """Check style, types, imports and new public names, with ruff, mypy, import-linter, shellcheck and shfmt."""
+    """Check style, types and imports, with ruff, mypy, import-linter, shellcheck and shfmt."""
     _test("lint")
 
 

@@ -1,6 +1,6 @@
 # Functions that tell a running host from an image under construction. A chroot may have the /run,
 # /proc and /sys of its build machine, and always has its network. The maintainer scripts include
-# this file, and host_program/system/_chroot.py decides the same.
+# this file, and host_program/system/chroot.py decides the same.
 # shellcheck shell=sh
 
 # is_chroot: like systemd, compare our root with that of the first process, and take a missing /proc

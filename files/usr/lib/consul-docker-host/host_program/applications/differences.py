@@ -6,7 +6,7 @@ import os
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from host_program.applications import _edits, env_file, memory, serving, variables
+from host_program.applications import edits, env_file, memory, serving, variables
 from host_program.applications.compose import Config
 from host_program.applications.project import Application, Difference
 from host_program.containers.registrar import engine, held
@@ -112,7 +112,7 @@ def current(application: Application, *, is_serving: bool = True) -> list[Differ
 def _of_files(application: Application, containers: list[serving.Container]) -> Iterator[Difference]:
     """Yield the edits of the package's files, and the other mounted files that a container has not got."""
     replaced = {serving.name_of(each): _replaced_sources(application, each) for each in containers}
-    comparison = _edits.Comparison(application, containers, {path for paths in replaced.values() for path in paths})
+    comparison = edits.Comparison(application, containers, {path for paths in replaced.values() for path in paths})
     yield from comparison.differences()
     for name, sources in replaced.items():
         # A restart would give the container the edit.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 
-from host_program.applications import _edits, differences, left_data, progress
+from host_program.applications import differences, edits, left_data, progress
 from host_program.applications.project import Application, Difference
 from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
@@ -27,7 +27,7 @@ def report(application: Application, unit: systemd.Unit | None) -> bool:
         say(f"{name} serves")
         with contextlib.suppress(UnansweredError):
             found = differences.current(application)
-            _warn((each for each in found if not isinstance(each, _edits.PossibleEdit)), f"{name}: ")
+            _warn((each for each in found if not isinstance(each, edits.PossibleEdit)), f"{name}: ")
     else:
         left = ", ".join(left_data.of_application(application))
         say(f"{name} does not run on this host any more{left and '; its data stays in '}{left}")

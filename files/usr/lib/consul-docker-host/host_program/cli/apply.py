@@ -6,14 +6,14 @@ import os
 
 from host_program.applications import plan as applications
 from host_program.applications.project import Application
-from host_program.consul import _own_address
+from host_program.consul import own_address
 from host_program.consul.config import effective
 from host_program.consul.restarting.restart import wait_until_ready
-from host_program.health import _unfit_settings
+from host_program.health import unfit_settings
 from host_program.reconcile import Mode, Reconciliation
 from host_program.settings import Host
 from host_program.system import changes, systemd
-from host_program.system._chroot import is_chroot
+from host_program.system.chroot import is_chroot
 from host_program.system.output import PROGRAM, report, warn
 from host_program.system.process import run, timeout_factor
 
@@ -52,7 +52,7 @@ def main(host: Host, arguments: list[str]) -> int:
     if is_awaited:
         _wait_for_consul(reconciliation.host)
     if reconciliation.mode is Mode.ADMINISTRATOR and systemd.is_booted(host):
-        for unfit in _unfit_settings.find(reconciliation.host):
+        for unfit in unfit_settings.find(reconciliation.host):
             warn("; ".join(unfit))
     # So that hosts which are changed one after the other are never drained together.
     if is_upgrade or reconciliation.mode is Mode.ADMINISTRATOR:
@@ -63,7 +63,7 @@ def main(host: Host, arguments: list[str]) -> int:
 
 def _wait_for_consul(host: Host) -> None:
     """Wait until Consul is ready, unless it lacks its address; it starts by itself as soon as the host has that."""
-    if fault := _own_address.find_fault(host, effective.read(host).config.text("bind_addr")):
+    if fault := own_address.find_fault(host, effective.read(host).config.text("bind_addr")):
         warn(f"Consul cannot start: {'; '.join(fault)}")
     elif not wait_until_ready(host, WAIT_SECONDS * timeout_factor()):
         warn(f"Consul is not ready yet; see {PROGRAM} check")

@@ -17,7 +17,7 @@ from host_program.settings.edit import edit
 from host_program.settings.membership import NO_LINE
 from host_program.settings.parser import decode, format_line, parse_line, split_lines
 from host_program.settings.values import shown
-from host_program.system._chroot import is_chroot
+from host_program.system.chroot import is_chroot
 from host_program.system.files import locked, read_bytes, replace_file
 from host_program.system.output import PROGRAM, Failure, warn
 

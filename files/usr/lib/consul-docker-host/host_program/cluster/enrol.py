@@ -6,8 +6,8 @@ from host_program.cluster import activate, fetch, peers, pki, preconditions, sto
 from host_program.cluster.join_token import JoinToken
 from host_program.settings import Host, membership
 from host_program.settings.membership import Member
-from host_program.system._public_key import public_key
 from host_program.system.output import PROGRAM, Failure
+from host_program.system.public_key import public_key
 
 
 def enrol(host: Host, token: JoinToken) -> Host:

@@ -16,7 +16,7 @@ from host_program.consul import account
 from host_program.consul.config import effective
 from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
-from host_program.consul.outage import _rejoin, cache, lookout, servers
+from host_program.consul.outage import cache, lookout, rejoin, servers
 from host_program.consul.rendering import autojoin
 from host_program.consul.restarting import restart_checks
 from host_program.settings import APPLY, Host, load_host, membership
@@ -158,7 +158,7 @@ def _pause_after_probe(seconds: float) -> float:
 def _join(host: Host, config: Effective, addresses: list[str]) -> None:
     """Let the agent join one of these servers, unless it has found one meanwhile."""
     address = random.choice(addresses)  # noqa: S311 - it spreads a fleet's joins
-    if lookout.leader(host) is None and _rejoin.join(host, config, address):
+    if lookout.leader(host) is None and rejoin.join(host, config, address):
         say(f"consul reached no server, and has joined {address} again")
 
 

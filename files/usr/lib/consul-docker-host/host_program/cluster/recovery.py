@@ -15,7 +15,7 @@ from host_program.cluster import activate, local, manage, peers, preconditions, 
 from host_program.consul import quorum
 from host_program.consul.client import Client
 from host_program.consul.config import effective
-from host_program.consul.outage import _other_servers
+from host_program.consul.outage import other_servers
 from host_program.settings import Host
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten
@@ -64,7 +64,7 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
 
 def _require_no_leader_elsewhere(host: Host) -> None:
     """Raise Failure if the cluster works without this host. This needs no token, which such a host may not verify."""
-    if leading := _other_servers.find_leading(host, effective.read(host)):
+    if leading := other_servers.find_leading(host, effective.read(host)):
         raise Failure(
             f"the server {leading[0]} has a leader, so there is nothing to recover; if this host has none,"
             f" {PROGRAM} check reports why"

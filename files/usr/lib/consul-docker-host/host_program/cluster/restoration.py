@@ -7,15 +7,15 @@ from collections.abc import Callable
 from functools import partial
 
 from host_program.cluster import (
-    _expired_ca,
-    _new_server,
     acl,
     activate,
     archive,
     backups,
+    expired_ca,
     invitations,
     local,
     manage,
+    new_server,
     peers,
     pki,
     preconditions,
@@ -31,9 +31,9 @@ from host_program.consul.config import effective
 from host_program.consul.credentials import MANAGEMENT
 from host_program.settings import SET, Host, membership
 from host_program.settings.membership import Member
-from host_program.system._public_key import public_key
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.public_key import public_key
 from host_program.system.threads import Future
 
 LEADER_SECONDS = 60
@@ -106,10 +106,10 @@ def _install_membership(host: Host, backup: Backup) -> Host:
     if missing := [name for name, text in files.items() if not text]:
         raise Failure(f"{backup.path} lacks {archive.MEMBERSHIP}/{missing[0]}; {UNCHANGED}")
     preconditions.require_free(host, member)
-    files[membership.CA] = _expired_ca.extend_if_expired(host, files[membership.CA], files[membership.CA_KEY])
+    files[membership.CA] = expired_ca.extend_if_expired(host, files[membership.CA], files[membership.CA_KEY])
     certificate = pki.server_certificate(host, member.datacenter, files[membership.CA], files[membership.CA_KEY])
     own = {membership.RECORD: f"{member.record}\n", membership.FORMING: "", membership.CERTIFICATE: certificate}
-    host = _new_server.limit_applications(host, backup)
+    host = new_server.limit_applications(host, backup)
     return store.create(host, files | own)
 
 
@@ -127,7 +127,7 @@ def _install_settings(host: Host, backup: Backup) -> Host:
     if values["ACL"] != "off" and MANAGEMENT not in secrets and not subcommands.token(()):
         raise Failure(f"{backup.path} has no management token, and {UNCHANGED}; set CONSUL_HTTP_TOKEN to the cluster's")
     values.update(dict.fromkeys(host.built_in.secrets, ""), ROLE="server", BOOTSTRAP_EXPECT="1", RETRY_JOIN="")
-    host = _new_server.limit_applications(host, backup)
+    host = new_server.limit_applications(host, backup)
     os.makedirs(host.path(local.RESTORED), exist_ok=True)
     for key, content in secrets.items():
         values[key] = f"{local.RESTORED}/{key.lower().removesuffix('_file')}"
@@ -241,7 +241,7 @@ def _report(host: Host, backup: Backup) -> None:
     address = agent.read("agent/self").text("Member", "Addr")
     add = f"{PROGRAM} token --server" if host.member else f"ROLE=server and RETRY_JOIN={address}"
     say(f"This host is the only server, with the data of {backup.manifest.created}. Add others with {add}.")
-    _new_server.report_applications(host, backup)
+    new_server.report_applications(host, backup)
     if names := missing():
         say(f"These clients are not back: {shorten(', '.join(names))}.")
         if host.member:

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from host_program import state
 from host_program.settings import Host, load_host, membership
 from host_program.settings.membership import DIRECTORY
-from host_program.system._chroot import is_chroot
+from host_program.system.chroot import is_chroot
 from host_program.system.files import read_bytes, write_private
 from host_program.system.output import Failure, warn
 

@@ -13,7 +13,7 @@ from host_program.consul import advertise, api, missing
 from host_program.containers import docker_dns
 from host_program.settings import SET, Host, is_ipv4
 from host_program.system import docker, json_files
-from host_program.system._chroot import is_chroot
+from host_program.system.chroot import is_chroot
 from host_program.system.files import read_text, replace_file
 from host_program.system.output import PROGRAM, Failure, say, shorten, warn
 from host_program.system.process import run

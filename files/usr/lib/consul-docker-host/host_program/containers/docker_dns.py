@@ -19,8 +19,8 @@ from host_program.consul import missing
 from host_program.firewall.trace.result import Blocked
 from host_program.settings import APPLY, Host
 from host_program.system import docker, json_files, systemd
-from host_program.system._chroot import is_chroot
 from host_program.system.changes import Change, remove
+from host_program.system.chroot import is_chroot
 from host_program.system.files import read_bytes, read_text, replace_file
 from host_program.system.output import PROGRAM, Failure, clean, say, warn
 from host_program.system.process import have, run

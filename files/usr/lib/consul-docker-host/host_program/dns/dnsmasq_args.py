@@ -11,13 +11,13 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from host_program import state
-from host_program.dns import _order, resolv_conf
+from host_program.dns import order, resolv_conf
 from host_program.dns.backends import Upstreams
 from host_program.dns.dnsmasq_conf import ARGUMENTS, OUR_FILE, VARIABLE, Config, forwarded_domains
 from host_program.dns.options import OPTIONS
 from host_program.dns.port53 import LOOPBACK, STUBS, Port53
 from host_program.settings import LIBRARY, Host
-from host_program.system._chroot import is_chroot
+from host_program.system.chroot import is_chroot
 from host_program.system.files import read_text
 from host_program.system.process import run
 
@@ -204,23 +204,27 @@ def _has_late_addresses(host: Host, facts: Facts) -> bool:
 def _upstreams(host: Host, facts: Facts, found: Upstreams) -> tuple[list[str], list[str], list[str]]:
     """Return the vendor's arguments that remain, ours for the servers of outside names, and these as they are saved."""
     config, vendor = facts.config, facts.vendor
-    servers = _order.list_servers(host, found, vendor)
-    order = _order.choose_arguments(host, config, servers)
+    servers = order.list_servers(host, found, vendor)
+    ordering = order.choose_arguments(host, config, servers)
     if host.values["UPSTREAMS"]:
-        words = ["--no-resolv", *_name_servers(host, servers), *order]
+        words = ["--no-resolv", *_name_servers(host, servers), *ordering]
         return vendor, words, words
     # A file without servers may be that of a program which is gone. One with resolved's stub leads back to us.
     if config.has("no-resolv") or any(each not in ([], [STUBS[0]]) for each in facts.own_files):
         return vendor, [], []
     if not found.path:
-        return vendor, order, order
+        return vendor, ordering, ordering
     # Debian's helper mistakes resolved's "resolvconf" for the real one, which would write this file.
     vendor = f" {' '.join(vendor)} ".replace(f" -r {DEBIAN_FILE} ", " ", 1).split()
     # Of several files dnsmasq reads only the newest, which may lead back to us. Without polling it accepts only one.
     leads_back = resolv_conf.FILE in config.values("resolv-file") or [STUBS[0]] in facts.own_files
     if leads_back or facts.is_confined or (config.has("no-poll") and config.has("resolv-file")):
-        return vendor, ["--no-resolv", *_name_servers(host, servers), *order], ["--no-resolv", PLACEHOLDER, *order]
-    words = [f"--resolv-file={host.path(found.path)}", *order]
+        return (
+            vendor,
+            ["--no-resolv", *_name_servers(host, servers), *ordering],
+            ["--no-resolv", PLACEHOLDER, *ordering],
+        )
+    words = [f"--resolv-file={host.path(found.path)}", *ordering]
     return vendor, words, words
 
 

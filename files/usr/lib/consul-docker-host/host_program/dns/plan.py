@@ -9,13 +9,13 @@ from typing import NamedTuple
 
 from host_program import restarts, state
 from host_program.dns import (
-    _order,
     blockers,
     dnsmasq_args,
     dnsmasq_conf,
     files,
     hosts,
     mode,
+    order,
     port53,
     resolv_conf,
     vendor_args,
@@ -128,7 +128,7 @@ def follow(host: Host) -> DnsmasqPlan | None:
     if (
         state.DNSMASQ_COMPLETE.read(host) != _upstream_file(host, names)
         or has_listed_servers
-        or _order.may_change(_order.list_servers(host, names.upstreams, words), words)
+        or order.may_change(order.list_servers(host, names.upstreams, words), words)
         or (has_listed_domains and names.domain_servers != state.DOMAIN_SERVERS.read(host))
         or (names.has_loopback_name and not _reads_hosts_copy(host, words))
     ):

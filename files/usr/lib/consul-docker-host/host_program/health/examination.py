@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from host_program.health import _logged, _missed_rotation
+from host_program.health import logged, missed_rotation
 from host_program.health.checks import Line, walk
 from host_program.health.finding import BROKEN, OK, is_timeout, timed_out
 from host_program.health.probes import Facts, gather
@@ -29,7 +29,7 @@ def examine(host: Host) -> tuple[Facts, tuple[Line, ...]]:
     if any(is_timeout(each) or (each.state == BROKEN and "systemctl restart" in each.remedy) for _, each in lines):
         time.sleep(0 if host.root else PAUSE)
         facts, lines = _probe(host)
-    return facts, _logged.explain(facts, lines)
+    return facts, logged.explain(facts, lines)
 
 
 def _probe(host: Host) -> tuple[Facts, tuple[Line, ...]]:
@@ -40,6 +40,6 @@ def _probe(host: Host) -> tuple[Facts, tuple[Line, ...]]:
         Line(item, timed_out(f"cannot be checked: {late[item]}")._replace(state=finding.state))
         if item in late and finding.state != OK
         else Line(item, finding)
-        for item, finding in _missed_rotation.explain(facts, walk(facts))
+        for item, finding in missed_rotation.explain(facts, walk(facts))
     )
     return facts, tuple(dict.fromkeys(lines))

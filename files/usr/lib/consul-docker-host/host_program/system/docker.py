@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from host_program.system import http
-from host_program.system._chroot import is_chroot
+from host_program.system.chroot import is_chroot
 from host_program.system.files import Prefixed
 from host_program.system.output import clean
 from host_program.system.process import TIMED_OUT, have, run

@@ -7,7 +7,7 @@ import os
 import time
 from typing import NamedTuple
 
-from host_program.system._chroot import is_chroot
+from host_program.system.chroot import is_chroot
 from host_program.system.files import Prefixed
 from host_program.system.process import TIMED_OUT, Done, have, run
 from host_program.system.queries import ask

@@ -12,7 +12,7 @@ import re
 import stat
 from typing import NamedTuple
 
-from host_program.system._chroot import is_chroot
+from host_program.system.chroot import is_chroot
 from host_program.system.files import Prefixed, matching, read_text
 
 # In the order of precedence: https://www.freedesktop.org/software/systemd/man/latest/systemd.unit.html

@@ -9,7 +9,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import _own_address, api, private_api
+from host_program.consul import api, own_address, private_api
 from host_program.consul.config import agent_config, effective, endpoints, flags
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.config.effective import Effective
@@ -181,7 +181,7 @@ def find_other_address(host: Host, effective_config: Effective) -> str:
 
 
 def _find_fault(host: Host, theirs: AgentConfig, config: AgentConfig) -> str:
-    if fault := _own_address.find_fault(host, config.text("bind_addr")):
+    if fault := own_address.find_fault(host, config.text("bind_addr")):
         return "; ".join(fault)
     absence = offline_too_long(host, config)
     return f"{absence}, {SLEPT}; in an hour: {APPLY}" if absence else find_mistake(host, theirs)

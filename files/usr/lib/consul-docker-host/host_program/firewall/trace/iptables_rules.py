@@ -6,7 +6,6 @@ import shlex
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from host_program.firewall.trace._tracked import FORWARD, Tracked, match_option, weigh
 from host_program.firewall.trace.packet import (
     DEPTH_LIMIT,
     INPUT,
@@ -20,6 +19,7 @@ from host_program.firewall.trace.packet import (
     is_named,
     is_within,
 )
+from host_program.firewall.trace.tracked import FORWARD, Tracked, match_option, weigh
 
 TOOL = "iptables"
 # The tables that have a chain for the hook, in the kernel's order.

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from host_program.firewall.trace._tracked import Tracked, lacks_header, nft_value, weigh
 from host_program.firewall.trace.packet import (
     DEPTH_LIMIT,
     LOCAL,
@@ -18,6 +17,7 @@ from host_program.firewall.trace.packet import (
     is_named,
     is_within,
 )
+from host_program.firewall.trace.tracked import Tracked, lacks_header, nft_value, weigh
 
 TOOL = "nft"
 FAMILIES = {"ip", "inet"}

@@ -10,11 +10,9 @@ from host_program.health.finding import BROKEN, OK, STATES, Finding
 from host_program.health.items import NAMES
 from host_program.health.probes import Facts
 
-_MODULES = {name: name for name in NAMES} | {"services": "_services"}
 CHECKS: dict[str, Callable[[Facts], Iterable[Finding]]] = {
-    name: import_module(f"{__name__}.{module}").check for name, module in _MODULES.items()
+    name: import_module(f"{__name__}.{name}").check for name in NAMES
 }
-LINKS = CHECKS  # its name in release 0.2
 
 
 class Line(NamedTuple):

@@ -28,12 +28,12 @@ def check(facts: Facts) -> Iterator[Finding]:
 
 
 def _of_difference(difference: Difference, prefix: str) -> Finding:
-    from host_program.applications import _edits  # noqa: PLC0415 - most hosts have no application
+    from host_program.applications import edits  # noqa: PLC0415 - most hosts have no application
 
     text = f"{prefix}{difference.text}"
-    if isinstance(difference, _edits.PossibleEdit):
+    if isinstance(difference, edits.PossibleEdit):
         return coded(ok(f"{text}; {difference.remedy}"), codes._APPLICATION_WRITABLE)
-    kinds = {_edits.Edit: codes._APPLICATION_EDITED, _edits.LostFiles: codes._APPLICATION_FILES_LOST}
+    kinds = {edits.Edit: codes._APPLICATION_EDITED, edits.LostFiles: codes._APPLICATION_FILES_LOST}
     code = next((code for kind, code in kinds.items() if type(difference) is kind), "")
     return coded(warn(text, difference.remedy), code)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from host_program.consul import _own_address, access, advertise, private_api, releases, version
+from host_program.consul import access, advertise, own_address, private_api, releases, version
 from host_program.consul.admin import blocked_units, subcommands
 from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
@@ -63,7 +63,7 @@ def _is_address_missing(facts: Facts) -> bool:
 
 
 def _find_address_fault(facts: Facts) -> tuple[str, str] | None:
-    return _own_address.find_fault(facts.host, facts.consul.effective.config.text("bind_addr"))
+    return own_address.find_fault(facts.host, facts.consul.effective.config.text("bind_addr"))
 
 
 def _blocked_commands(facts: Facts) -> Iterator[Finding]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from host_program.health import _postponed
+from host_program.health import postponed
 from host_program.health.checks.guard import allow
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
@@ -69,7 +69,7 @@ def _cut_off(facts: Facts, asked: Asked) -> Finding:
         return broken(f"{text}: {blocked.reason}", f"{blocked.remedy}{again}")
     if again:
         refused = broken(f"{text}: the guard refuses its DNS queries, because a firewall dropped them", APPLY)
-        return _postponed.mark(refused, facts.firewall)
+        return postponed.mark(refused, facts.firewall)
     if guard and (guard.refused or guard.unknown):
         return broken(f"{text}: the guard blocks its bridge", allow(facts.host, guard.refused + guard.unknown))
     return broken(

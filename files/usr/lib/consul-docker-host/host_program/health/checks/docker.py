@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from host_program import state
-from host_program.health import _postponed
+from host_program.health import postponed
 from host_program.health.checks import reasons
 from host_program.health.finding import Finding, broken, coded, ok, warn
 from host_program.health.probes import Facts
@@ -74,8 +74,8 @@ def _answering(facts: Facts) -> Finding:
     if facts.docker.invalid:
         return warn(f"answers, but would fail to restart: not valid JSON: {facts.docker.invalid}", "fix that line")
     blocked = facts.firewall.containers
-    if postponed := _without_dns(facts):
-        return postponed
+    if finding := _without_dns(facts):
+        return finding
     if blocked.is_blocked:
         return warn(f"answers, but containers do not reach {address}: {blocked.reason}", blocked.remedy)
     if facts.docker.lacks_rules:
@@ -100,13 +100,13 @@ def _without_dns(facts: Facts) -> Finding | None:
     text, invocation = "Docker's DNS is postponed, so containers may lack Consul's names", marker.read(facts.host)
     restart = f"systemctl restart {_name(facts.docker_unit)}"
     if facts.docker.is_leading and invocation and invocation == facts.docker_unit.invocation:
-        code = _postponed.POSTPONED if facts.docker.containers else _postponed.DUE
+        code = postponed.POSTPONED if facts.docker.containers else postponed.DUE
         return coded(warn(f"{text}: Docker has not been restarted since its file was changed", restart), code)
     if facts.docker.is_leading or invocation:
         return None
     reason = blocked.reason or "a firewall dropped their queries when Docker was installed"
     remedy = f"{blocked.remedy}, then: " if blocked.is_blocked else ""
-    return _postponed.mark(warn(f"{text}: {reason}", f"{remedy}{APPLY} && {restart}"), facts.firewall)
+    return postponed.mark(warn(f"{text}: {reason}", f"{remedy}{APPLY} && {restart}"), facts.firewall)
 
 
 def _known(facts: Facts) -> Finding:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.dns.mode import Mode, Owner
-from host_program.health import _postponed
+from host_program.health import postponed
 from host_program.health.finding import Finding, ok, warn
 from host_program.health.probes import Facts, names
 from host_program.settings import APPLY, SET
@@ -30,7 +30,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     else:
         reason, remedy = _why_not_found(facts)
         finding = warn(f"{facts.consul_name} is not found: {reason}", remedy)
-        yield _postponed.mark(finding, facts.firewall) if facts.resolver.decision.cause == "firewall" else finding
+        yield postponed.mark(finding, facts.firewall) if facts.resolver.decision.cause == "firewall" else finding
 
 
 def _why_not_found(facts: Facts) -> tuple[str, str]:

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator
 
 from host_program.consul.config.effective import KEYS, assignment
-from host_program.health import _unfit_settings, codes
+from host_program.health import codes, unfit_settings
 from host_program.health.finding import Finding, broken, coded, ok, warn
 from host_program.health.probes import Facts
 from host_program.settings import APPLY, FILE, SET, UNSET, Problem
@@ -22,7 +22,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     if not facts.settings_file.is_readable:
         yield warn(f"only root can read {FILE}", "sudo consul-docker-host check")
         return
-    unfit = [coded(warn(*each), codes._UNFIT_SETTING) for each in _unfit_settings.find(facts.host)]
+    unfit = [coded(warn(*each), codes._UNFIT_SETTING) for each in unfit_settings.find(facts.host)]
     yield from unfit
     if not facts.settings_file.problems:
         without_effect = _without_effect(facts) or _without_role(facts)

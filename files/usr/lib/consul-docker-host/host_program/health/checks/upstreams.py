@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.dns import dnsmasq_conf
-from host_program.health import _upstream_order
+from host_program.health import upstream_order
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.settings import SET
@@ -20,7 +20,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     """Check whether outside names are answered; if dnsmasq does not answer, the item "dnsmasq" reports it."""
     if facts.upstreams is None or not facts.has_dns:
         return
-    if findings := list(_upstream_order.check(facts, facts.upstreams)):
+    if findings := list(upstream_order.check(facts, facts.upstreams)):
         yield from findings
         return
     answered = "outside names are answered"

@@ -12,8 +12,6 @@ from host_program.consul.rendering import upstream_fallback
 from host_program.consul.stored import data
 from host_program.firewall.trace.result import Firewall
 from host_program.health.probes import (
-    _isolation,
-    _services,
     applications,
     backup,
     cache,
@@ -21,6 +19,7 @@ from host_program.health.probes import (
     consul,
     disk,
     docker,
+    isolation,
     join,
     journal,
     names,
@@ -32,6 +31,7 @@ from host_program.health.probes import (
     published,
     reach,
     servers,
+    services,
     settings,
     units,
 )
@@ -128,19 +128,19 @@ class Facts(NamedTuple):
 class _AllFacts(Facts):
     """The facts with those about the host's services and its isolation. It remains a tuple with the fields of Facts."""
 
-    services: _services.Services
-    isolation: _isolation.Isolation
+    services: services.Services
+    isolation: isolation.Isolation
 
-    def _with_more(self, services: _services.Services, isolation: _isolation.Isolation) -> Facts:
+    def _with_more(self, services: services.Services, isolation: isolation.Isolation) -> Facts:
         """Return these facts with those that are no fields of the tuple."""
         self.services = services
         self.isolation = isolation
         return self
 
 
-def _isolation_of(facts: Facts) -> _isolation.Isolation:
+def _isolation_of(facts: Facts) -> isolation.Isolation:
     """Return what is known of the cluster apart from this host's own view."""
-    return getattr(facts, "isolation", _isolation.Isolation())
+    return getattr(facts, "isolation", isolation.Isolation())
 
 
 def gather(host: Host) -> Facts:
@@ -164,7 +164,7 @@ def gather(host: Host) -> Facts:
     http, dns = endpoints.http(host, config), endpoints.dns(host, config)
     agent = consul.ask_agent(host, http, config)
     servers_future = Future(lambda: servers.look(host, agent))
-    services_future = Future(lambda: _services.look(host, agent) if is_root else _services.Services())
+    services_future = Future(lambda: services.look(host, agent) if is_root else services.Services())
     certificates_future = Future(lambda: certificates.look(host, agent, config))
     has_backups = bool(of_backups) and consul.is_server(host, agent, config)
     name = consul.own_name(host, agent, config)
@@ -182,7 +182,7 @@ def gather(host: Host) -> Facts:
         lambda: consul.look(host, agent=agent, replies=replies, unit=unit, is_root=is_root, effective_config=config)
     )
     outage_future = Future(lambda: _probe_outage(host, consul_future.get(), servers_future.get()))
-    isolation_future = Future(lambda: _isolation.look(host, consul_future.get(), servers_future.get(), unit))
+    isolation_future = Future(lambda: isolation.look(host, consul_future.get(), servers_future.get(), unit))
     port = consul.dns_port(host, dns)
     cache_future = Future(lambda: cache.look(host, agent, unit, port) if has_cache and reply else Cache())
     # A name that nobody answers is not looked up elsewhere.
@@ -200,7 +200,7 @@ def gather(host: Host) -> Facts:
         has_api = agent.is_at_ours and access.level(host) != access.NAMES_ONLY
         engine = docker.ask_inside(host, engine, answered, has_api=has_api)
     is_host_answered = has_dns and (consul_future.get().is_served or not has_usual_port)
-    services = published_future.get()
+    registered = published_future.get()
     return _AllFacts(
         host=host,
         is_root=is_root,
@@ -217,7 +217,7 @@ def gather(host: Host) -> Facts:
         has_variable=names.has_variable(host),
         proxies=proxies.look(host),
         docker=engine,
-        published=services,
+        published=registered,
         firewall=_probe_firewall(host, engine, is_host_answered=is_host_answered) if is_root else Firewall(),
         consul_name=name,
         servers=servers_future.get(),
@@ -226,7 +226,7 @@ def gather(host: Host) -> Facts:
         last_backup=backup.newest(host) if has_backups else None,
         node=node_future.get(),
         listening=listening,
-        reach=reach.look(host, engine.asked or (), services.targets) if services and engine.are_answered else None,
+        reach=reach.look(host, engine.asked or (), registered.targets) if registered and engine.are_answered else None,
         applications=applications_future.get(),
         failed_units=failed_future.get(),
         outage=outage_future.get(),

@@ -63,7 +63,7 @@ def look_at_left_data(host: Host, *, is_root: bool) -> tuple[Difference, ...]:
 
 def _inside(application: Application, seen: Seen) -> Seen:
     # Most hosts have no application.
-    from host_program.applications import _stopped, differences, progress, serving  # noqa: PLC0415
+    from host_program.applications import differences, progress, serving, stopped  # noqa: PLC0415
     from host_program.containers.registrar import UnansweredError  # noqa: PLC0415
 
     error, _, remedy = application.error.read(application.host).partition("\n")
@@ -81,13 +81,11 @@ def _inside(application: Application, seen: Seen) -> Seen:
             seen = seen._replace(differences=tuple(differences.current(application, is_serving=not faults)))
         elif not seen.awaited:
             seen = seen._replace(differences=tuple(differences._of_files(application, serving.containers(application))))
-        stopped = None if seen.is_queued else _stopped.find(application, record.services, seen.unit)
+        stop = None if seen.is_queued else stopped.find(application, record.services, seen.unit)
     except UnansweredError as unanswered:
         return seen._replace(fault=str(unanswered))
-    if stopped:
-        return _Stopped(
-            *seen._replace(error=stopped.text, remedy=stopped.remedy, fault=faults[0].text if faults else "")
-        )
+    if stop:
+        return _Stopped(*seen._replace(error=stop.text, remedy=stop.remedy, fault=faults[0].text if faults else ""))
     # Compose would wait for ever for a job that Docker keeps restarting.
     if seen.awaited != progress.PREPARING and any(each.rank == serving.OF_RESTARTING_JOB for each in faults):
         seen = seen._replace(awaited="")

@@ -9,13 +9,13 @@ from functools import cached_property
 from typing import Union
 
 from host_program.consul.private_network import INNER
-from host_program.firewall import _sysctl
-from host_program.firewall.trace import _crossing, drops
-from host_program.firewall.trace._crossing import End
-from host_program.firewall.trace._openings import Openings
-from host_program.firewall.trace._tracked import Connection
+from host_program.firewall import sysctl
+from host_program.firewall.trace import crossing, drops
+from host_program.firewall.trace.crossing import End
+from host_program.firewall.trace.openings import Openings
 from host_program.firewall.trace.packet import Drop
-from host_program.health.probes._obstacles import Effect, Obstacle, Port
+from host_program.firewall.trace.tracked import Connection
+from host_program.health.probes.obstacles import Effect, Obstacle, Port
 from host_program.settings import Host
 from host_program.system import sockets
 from host_program.system.files import matching, read_text
@@ -68,7 +68,7 @@ class _Network:
         """Yield what stops the callers of a port at one of this host's own addresses."""
         subject = f"{port.name} at {with_port(port.address, port.number)}"
         if port.address not in self._own:
-            reason, commands = _sysctl.find_disabled_ipv6(self._host) if ":" in port.address else ("", [])
+            reason, commands = sysctl.find_disabled_ipv6(self._host) if ":" in port.address else ("", [])
             if reason:
                 yield Obstacle(Effect.SOME, subject, reason, tuple(commands))
             return
@@ -92,12 +92,12 @@ class _Network:
             return
         other = self._callers(own)[0]
         end = End(other, ANY_PORT, self._route(other, own))
-        reason, commands = _sysctl.find_forwarding_fault(self._host, (end.interface, bridge), is_ipv6=False)
+        reason, commands = sysctl.find_forwarding_fault(self._host, (end.interface, bridge), is_ipv6=False)
         if reason:
             yield Obstacle(Effect.OUTGOING, bridge, reason, tuple(commands))
         rules, openings = self._firewall(is_ipv6=False)
         connection = Connection(str(inner.ip + 1), other, "tcp", ANY_PORT)
-        for drop in _crossing.find_forwarded_drops(rules, connection, bridge, end):
+        for drop in crossing.find_forwarded_drops(rules, connection, bridge, end):
             if drop.is_certain and drop.rule.startswith("policy"):
                 yield Obstacle(Effect.OUTGOING, bridge, drops._reason(drop), *openings.for_containers(drop, bridge))
 
@@ -115,19 +115,19 @@ class _Network:
         incoming = self._route(caller, own)
         connection = Connection(caller, port.address, port.protocol or "tcp", port.number)
         rules, _ = self._firewall(is_ipv6=connection.is_ipv6)
-        end = _crossing.find_translation(rules, connection, incoming)
+        end = crossing.find_translation(rules, connection, incoming)
         if end is None:
             connection = connection._replace(protocol=port.protocol or self._find_protocol(port.number))
-            found = _crossing.find_drops_to_host(rules, connection, incoming) if connection.protocol else iter(())
+            found = crossing.find_drops_to_host(rules, connection, incoming) if connection.protocol else iter(())
         elif end.address in self._own or not _parse(end.address):
             return
         else:
             end = end._replace(interface=self._route(end.address, own))
             interfaces = (incoming, end.interface)
-            reason, commands = _sysctl.find_forwarding_fault(self._host, interfaces, is_ipv6=connection.is_ipv6)
+            reason, commands = sysctl.find_forwarding_fault(self._host, interfaces, is_ipv6=connection.is_ipv6)
             if reason:
                 yield Obstacle(Effect.ALL, subject, reason, tuple(commands))
-            found = _crossing.find_drops_to_container(rules, connection, incoming, end)
+            found = crossing.find_drops_to_container(rules, connection, incoming, end)
         # A host without a cluster does well to keep the internet out.
         if caller in self._members or not own.ip.is_global:
             yield from (self._of_drop(drop, subject, connection, own) for drop in found)

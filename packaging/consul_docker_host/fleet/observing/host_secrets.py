@@ -8,12 +8,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from consul_docker_host.fleet.planning._secret_values import VARIABLES, Secrets, is_file
 from consul_docker_host.fleet.planning.hosts import Observed
+from consul_docker_host.fleet.planning.secret_values import VARIABLES, Secrets, is_file
 from pyinfra_deploy import operations
-from pyinfra_deploy._past_secrets import Past, Value, past_in
 from pyinfra_deploy.check_report import FINE
 from pyinfra_deploy.data import APPLICATION_SECRETS, SECRET_FILES, secret_text
+from pyinfra_deploy.past_secrets import Past, Value, past_in
 from pyinfra_deploy.plan_facts import Stored
 from pyinfra_deploy.secret_owners import ENV_FILE
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from pyinfra_deploy._past_secrets import KEPT_VALUES, Past, Value
+from pyinfra_deploy.past_secrets import KEPT_VALUES, Past, Value
 
 # In ``sources``, this stands for all variables, which share one file.
 VARIABLES = ""

@@ -1,4 +1,4 @@
-"""What stands between other hosts and this one's services; _paths.py finds it out."""
+"""What stands between other hosts and this one's services; paths.py finds it out."""
 
 from __future__ import annotations
 

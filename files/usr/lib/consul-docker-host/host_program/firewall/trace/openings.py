@@ -6,9 +6,9 @@ import re
 from typing import NamedTuple
 
 from host_program.firewall.trace import drops, nft_rules
-from host_program.firewall.trace._tracked import FORWARD, Connection
 from host_program.firewall.trace.drops import Rules
 from host_program.firewall.trace.packet import INPUT, OUTPUT, Drop
+from host_program.firewall.trace.tracked import FORWARD, Connection
 from host_program.settings import Host
 from host_program.system.process import run
 

@@ -10,9 +10,9 @@ import hashlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from consul_docker_host.fleet.planning._secret_values import Secrets, is_file, last_served, with_served, with_values
 from consul_docker_host.fleet.planning.hosts import Fleet
-from pyinfra_deploy._past_secrets import Past, Value
+from consul_docker_host.fleet.planning.secret_values import Secrets, is_file, last_served, with_served, with_values
+from pyinfra_deploy.past_secrets import Past, Value
 
 _EMPTY = hashlib.sha256().hexdigest()
 

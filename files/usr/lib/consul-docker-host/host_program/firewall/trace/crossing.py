@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from host_program.firewall.trace import drops, iptables_rules, nft_rules
-from host_program.firewall.trace._tracked import CALLERS_PORT, FORWARD, Connection, Tracked, Tracking, track
 from host_program.firewall.trace.drops import Rules
 from host_program.firewall.trace.packet import DEPTH_LIMIT, INPUT, OUTPUT, PREROUTING, Drop, Packet
+from host_program.firewall.trace.tracked import CALLERS_PORT, FORWARD, Connection, Tracked, Tracking, track
 
 
 class End(NamedTuple):

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, stage, warn_fitted
 from consul_docker_host.core.run import TAIL_LINES, Result
-from consul_docker_host.image._apt import LISTS, counted, date_of, reason_of, security_releases
+from consul_docker_host.image.apt import LISTS, counted, date_of, reason_of, security_releases
 from consul_docker_host.image.bake import SCRIPT_SECONDS, SCRIPTS, Root, timeout_factor
 from consul_docker_host.image.request import Request
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts, _AllFacts
-from host_program.health.probes._obstacles import Effect, Obstacle
+from host_program.health.probes.obstacles import Effect, Obstacle
 from host_program.system.output import shorten
 
 

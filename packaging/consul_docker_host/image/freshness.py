@@ -11,13 +11,13 @@ import shlex
 import shutil
 from pathlib import Path
 
-from consul_docker_host.core import _proxy
+from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import stage, warn_fitted
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import write_text
-from consul_docker_host.image._apt import LISTS, date_of, reason_of, security_releases
+from consul_docker_host.image.apt import LISTS, date_of, reason_of, security_releases
 from consul_docker_host.image.bake import SCRIPTS, WITH_US
 from consul_docker_host.image.request import Request
 
@@ -108,10 +108,10 @@ def apt_get(*arguments: str) -> str:
         result = run([*WITH_US, "apt-get", *arguments], env=environment, timeout=CHECK_SECONDS, check=False)
     except BuildError as error:
         raise BuildError(
-            f"the archive did not answer within {CHECK_SECONDS:g} s {_proxy.note_of(environment)}"
+            f"the archive did not answer within {CHECK_SECONDS:g} s {proxy.note_of(environment)}"
         ) from error
     if result.returncode:
-        raise BuildError(f"{reason_of(result)} {_proxy.note_of(environment)}")
+        raise BuildError(f"{reason_of(result)} {proxy.note_of(environment)}")
     return result.stdout
 
 

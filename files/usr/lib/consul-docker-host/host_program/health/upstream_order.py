@@ -8,7 +8,7 @@ from host_program.dns import resolv_conf
 from host_program.dns.dnsmasq_conf import ARGUMENTS
 from host_program.dns.port53 import is_loopback
 from host_program.health.finding import Finding, warn
-from host_program.health.probes import Facts, _upstreams, names
+from host_program.health.probes import Facts, names, upstreams
 from host_program.settings import APPLY, SET
 from host_program.system.dns_client import _ERROR_NAMES
 from host_program.system.files import read_text
@@ -16,18 +16,18 @@ from host_program.system.files import read_text
 GIVE_UP_ORDER = f"if the servers know the same names: echo all-servers >/etc/dnsmasq.d/all-servers.conf && {APPLY}"
 
 
-def check(facts: Facts, upstreams: names.Upstreams) -> Iterator[Finding]:
+def check(facts: Facts, found: names.Upstreams) -> Iterator[Finding]:
     """Yield the warnings; a host whose servers all stay silent gets none, because that is a fault of its own."""
     keys = {option.key for option in facts.dnsmasq.options}
-    if upstreams.code is not None and not upstreams.is_resolved:
+    if found.code is not None and not found.is_resolved:
         yield from _check_other_servers(facts)
-    if "strict-order" not in keys or "all-servers" in keys or not upstreams.servers[1:]:
+    if "strict-order" not in keys or "all-servers" in keys or not found.servers[1:]:
         return
-    domains = _upstreams.list_search_domains(facts.host)
-    codes = _upstreams.ask_each(upstreams.servers, [_upstreams.ROOT, *domains])
-    yield from _check_silence(codes[_upstreams.ROOT])
-    if upstreams.code is None:
-        yield from _check_errors("outside names", codes[_upstreams.ROOT])
+    domains = upstreams.list_search_domains(facts.host)
+    codes = upstreams.ask_each(found.servers, [upstreams.ROOT, *domains])
+    yield from _check_silence(codes[upstreams.ROOT])
+    if found.code is None:
+        yield from _check_errors("outside names", codes[upstreams.ROOT])
     forwarded = [domain for option in facts.dnsmasq.options if option.key == "server" for domain in option.domains]
     for domain in domains:
         if domain.lower().rstrip(".") not in forwarded:
@@ -54,7 +54,7 @@ def _check_other_servers(facts: Facts) -> Iterator[Finding]:
             return
 
 
-def _check_silence(codes: _upstreams.Codes) -> Iterator[Finding]:
+def _check_silence(codes: upstreams.Codes) -> Iterator[Finding]:
     servers = list(codes)
     first = next((server for server in servers if codes[server] is not None), servers[0])
     if silent := servers[: servers.index(first)]:
@@ -64,7 +64,7 @@ def _check_silence(codes: _upstreams.Codes) -> Iterator[Finding]:
         )
 
 
-def _check_errors(subject: str, codes: _upstreams.Codes) -> Iterator[Finding]:
+def _check_errors(subject: str, codes: upstreams.Codes) -> Iterator[Finding]:
     errors = [f"{server}: {_ERROR_NAMES[code]}" for server, code in codes.items() if code in _ERROR_NAMES]
     if errors and all(code is None or code in _ERROR_NAMES for code in codes.values()):
         yield warn(

@@ -8,7 +8,7 @@ from consul_docker_host.fleet.outcome import Outcome
 from consul_docker_host.fleet.planning.fleet_warnings import FleetWarning
 from consul_docker_host.fleet.planning.hosts import Fleet
 from consul_docker_host.fleet.planning.risks import Code, Risk
-from pyinfra_deploy._drift import Drift
+from pyinfra_deploy.drift import Drift
 from pyinfra_deploy.steps import APPLY, INSTALL
 
 EDITED, STOPPED = "edited-files", "stopped-application"

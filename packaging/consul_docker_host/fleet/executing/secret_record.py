@@ -10,10 +10,10 @@ from pyinfra.api.host import Host
 from consul_docker_host.fleet.clusters.lock import deployer
 from consul_docker_host.fleet.executing.rollout import Rollout
 from consul_docker_host.fleet.outcome import Outcome, State
-from consul_docker_host.fleet.planning._replaced_secrets import Memory
+from consul_docker_host.fleet.planning.replaced_secrets import Memory
 from consul_docker_host.fleet.ssh.session import Session, ask, complaint_of, connector_arguments, silent
 from pyinfra_deploy import operations
-from pyinfra_deploy._past_secrets import PATH, Past
+from pyinfra_deploy.past_secrets import PATH, Past
 from pyinfra_deploy.steps import APPLY, INSTALL
 
 # By application and host.

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from consul_docker_host.core.report import warn
 from consul_docker_host.core.run import run
-from consul_docker_host.image._go_program import GoProgram, read_go_program
-from consul_docker_host.image._saved_images import SavedImage, read_saved_images
+from consul_docker_host.image.go_program import GoProgram, read_go_program
+from consul_docker_host.image.saved_images import SavedImage, read_saved_images
 
 CONSUL_PATHS = ("usr/bin/consul", "usr/local/bin/consul")
 CONSUL_PACKAGES = ("consul", "consul-enterprise")

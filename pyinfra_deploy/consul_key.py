@@ -11,8 +11,8 @@ from pyinfra.api.operation import operation
 from pyinfra.context import host
 
 from pyinfra_deploy import operations, script
-from pyinfra_deploy._instructions import instructions_in
 from pyinfra_deploy.comparison import Question, known
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.project import HASHICORP, read_project
 from pyinfra_deploy.steps import _RENEW_KEY
 

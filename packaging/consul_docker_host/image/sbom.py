@@ -15,8 +15,8 @@ from typing import Any
 from packageurl import PackageURL
 
 from consul_docker_host.core.spdx import DOCUMENT, package_reference
-from consul_docker_host.image._inventory import Consul, Inventory, Package, System
-from consul_docker_host.image._saved_images import SavedImage
+from consul_docker_host.image.inventory import Consul, Inventory, Package, System
+from consul_docker_host.image.saved_images import SavedImage
 
 CONSUL_MODULE = "github.com/hashicorp/consul"
 IMAGE_ID = "The version is the image's ID, the digest of its configuration. It is not the digest in a registry."

@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 from host_program.consul import api
 from host_program.consul.admin.maintenance import OF_NODE, OF_SERVICE
 from host_program.consul.api import Answer
-from host_program.health.probes._obstacles import Obstacle, Port
 from host_program.health.probes.consul import Agent
+from host_program.health.probes.obstacles import Obstacle, Port
 from host_program.settings import Host
 from host_program.system.output import shorten
 
@@ -81,9 +81,9 @@ def _ports_of_consul(agent: Agent) -> list[Port]:
 
 
 def _find_obstacles(host: Host, agent: Agent, ports: list[Port], members: list[str]) -> tuple[Obstacle, ...]:
-    from host_program.health.probes import _paths  # noqa: PLC0415 - importing it takes time, which this thread has
+    from host_program.health.probes import paths  # noqa: PLC0415 - importing it takes time, which this thread has
 
-    return _paths.find_obstacles(host, agent.advertised, ports, members)
+    return paths.find_obstacles(host, agent.advertised, ports, members)
 
 
 def _explain(host: Host, failing: list[Answer], services: dict[str, Answer]) -> tuple[Hidden, ...]:
@@ -91,12 +91,12 @@ def _explain(host: Host, failing: list[Answer], services: dict[str, Answer]) -> 
     checks = [each for each in failing if not each.text("CheckID").startswith((OF_NODE, OF_SERVICE))]
     if not checks:
         return ()
-    from host_program.health.probes import _check_output  # noqa: PLC0415 - a healthy host does not need it
+    from host_program.health.probes import check_output  # noqa: PLC0415 - a healthy host does not need it
 
     return tuple(
         Hidden(
             shorten(check.text("ServiceName") or check.text("ServiceID")),
-            _check_output.explain(host, check, services.get(check.text("ServiceID"))),
+            check_output.explain(host, check, services.get(check.text("ServiceID"))),
         )
         for check in checks[:SHOWN_CHECKS]
     )

@@ -19,10 +19,10 @@ from host_program.containers.registrar import UnansweredError
 from host_program.settings import FILE, SET, Host, membership
 from host_program.settings.parser import decode
 from host_program.system import changes
-from host_program.system._public_key import public_key
 from host_program.system.files import matching, read_text
 from host_program.system.output import PROGRAM, Failure, say
 from host_program.system.process import timeout_factor
+from host_program.system.public_key import public_key
 
 STOP_SECONDS = 120
 # What `leave` keeps of a membership.

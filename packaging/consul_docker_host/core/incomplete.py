@@ -9,8 +9,8 @@ import stat
 from collections.abc import Iterator
 from pathlib import Path
 
-from consul_docker_host.core._git_index import SUBMODULE, SYMLINK, Entry, find_root, special_entries
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.git_index import SUBMODULE, SYMLINK, Entry, find_root, special_entries
 
 # https://github.com/git-lfs/git-lfs/blob/main/docs/spec.md
 LFS_POINTER = re.compile(

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Mapping
 
 from pyinfra.context import host
 
-from pyinfra_deploy._drift import Drift
+from pyinfra_deploy.drift import Drift
 
 _SPARED = "consul_docker_host_spared"
 
