@@ -1,7 +1,5 @@
 """The tasks of a checkout, for ./inv and for plain `invoke`. There is no logic here."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Sphinx's settings for the site; ./inv docs builds it."""
 
-from __future__ import annotations
-
 import html
 import re
 import tomllib

@@ -1,7 +1,5 @@
 """Put the builder into the wheel. pyproject.toml maps the rest of packaging/ to the builder's data/."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface

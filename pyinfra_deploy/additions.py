@@ -1,7 +1,5 @@
 """What a deploy adds to a host besides our package. No host is asked here."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -3,8 +3,6 @@
 A weak password can be guessed from its digest, so digests travel like the secrets themselves: on standard input.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterator, Mapping

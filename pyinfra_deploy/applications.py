@@ -1,7 +1,5 @@
 """The steps for a host's applications: choose them before the package starts one, and install Compose."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Read the lines of a host's `check --json` by their codes. Only those of releases up to 0.5 are read as English."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -3,8 +3,6 @@
 A host's steps cannot ask other hosts, so `cdh deploy` adds an Entry to its instructions (fleet/clusters/cluster.py).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -60,7 +58,7 @@ class HostMember(FactBase[Member | None]):
         try:
             record = json.loads("".join(output[3:]))
             role, datacenter = (script.one_line(record[key]) for key in ("role", "datacenter"))
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             role = datacenter = ""
         return Member(cluster=output[1], role=role, datacenter=datacenter, is_forming=output[2] == "forming")
 

@@ -4,8 +4,6 @@ While steps are only compared, a host's answers are kept, because an operation i
 steps run, they change the host, and each fact is asked for when it is needed.
 """
 
-from __future__ import annotations
-
 import secrets
 import shlex
 from collections.abc import Iterator, Mapping, Sequence

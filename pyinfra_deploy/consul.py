@@ -1,7 +1,5 @@
 """Decide which Consul a host gets, by cdh_consul or else by consul.version of the project, and pin it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Renew the key of Consul's repository where we have written it, and report a source that a host cannot verify."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ dpkg and rpm keep the digest's bytes in their databases, so it does not matter w
 does not change them.
 """
 
-from __future__ import annotations
-
 import functools
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Define the keys of a host in an inventory with their defaults, and validate their values."""
 
-from __future__ import annotations
-
 import difflib
 import os
 import re

@@ -1,7 +1,5 @@
 """The entry point for pyinfra's own command, which deploys to all hosts at once; `cdh deploy` deploys in waves."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Warn about names that remain only for deploys written against version 0.1.0."""
 
-from __future__ import annotations
-
 import functools
 import sys
 

@@ -1,7 +1,5 @@
 """Read from a host's check which applications somebody has stopped or edited there."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Facts about a host, read before anything is changed; a fact never contains a secret, only its digest."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import Any
@@ -200,7 +198,7 @@ class OutdatedAgent(FactBase[list[str]]):
         """Return the reasons."""
         try:
             return [script.one_line(reason) for reason in json.loads(output[-1])["value"]]
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             return []
 
     @staticmethod

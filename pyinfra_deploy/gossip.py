@@ -4,8 +4,6 @@ A restarted agent has only the key of its file, and agents with different keys c
 keys that sends with the new one can communicate with all agents.
 """
 
-from __future__ import annotations
-
 from pyinfra.api.facts import FactBase
 
 from pyinfra_deploy import script

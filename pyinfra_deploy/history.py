@@ -1,7 +1,5 @@
 """What a host tells of its past: its releases, its fleet and its cluster. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum

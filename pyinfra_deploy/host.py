@@ -1,7 +1,5 @@
 """The deploy of a Consul Docker host, for import: ``from pyinfra_deploy.host import consul_docker_host``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any

@@ -6,7 +6,6 @@ interpreter, and a test compares the two.
 """
 
 # ruff: noqa: PLC0414 - `import x as x` tells mypy that the name is exported
-from __future__ import annotations
 
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Read to which fleet and to which cluster a host belongs."""
 
-from __future__ import annotations
-
 import json
 
 from pyinfra.api.facts import FactBase
@@ -42,7 +40,7 @@ class _Peers(FactBase[frozenset[str] | None]):
         """Return the addresses."""
         try:
             return frozenset(map(script.one_line, json.loads(output[-1])))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return None
 
 

@@ -1,7 +1,5 @@
 """Find the local package files, and read what their applications need, which may differ from today's cdh.toml."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import json

@@ -3,8 +3,6 @@
 pyinfra gives a host's steps nothing but that host's data, so the instructions travel in it, under one key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """An example with three servers, and Docker hosts that join them; `cdh deploy.keys` lists all keys."""
 
-from __future__ import annotations
-
 servers = (
     ["server-1.example", "server-2.example", "server-3.example"],
     {"cdh_role": "server", "cdh_bootstrap_expect": 3},

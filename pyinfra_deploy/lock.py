@@ -4,8 +4,6 @@ The session is on the leader's node and has no health check, so a restart of an 
 lock is released, or by its TTL if the deploy's machine has crashed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -138,7 +136,7 @@ def is_dead(text: str, who: str) -> bool:
         os.kill(int(holder["process"]), 0)
     except ProcessLookupError:
         return True
-    except (OSError, ValueError, KeyError, TypeError, OverflowError):
+    except OSError, ValueError, KeyError, TypeError, OverflowError:
         return False
     return False
 
@@ -149,5 +147,5 @@ def holder_of(text: str) -> str:
         holder = json.loads(text)
         # Any container in the cluster may write this key, and JSON can hide control characters.
         return script.one_line(f"{holder['who']} since {holder['since']} ({holder['action']})")
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return text or "somebody"

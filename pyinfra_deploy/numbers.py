@@ -1,7 +1,5 @@
 """Split the version of our deb or rpm into the number that both have, and the rpm's revision."""
 
-from __future__ import annotations
-
 import re
 
 _REVISION = re.compile(r"-[0-9][^-]*$")

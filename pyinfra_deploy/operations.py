@@ -3,8 +3,6 @@
 Each operation compares first and yields commands only if something differs, so that a second run reports no change.
 """
 
-from __future__ import annotations
-
 import difflib
 import hashlib
 import json
@@ -73,7 +71,7 @@ SHOWN_DIGITS = 12
 DIFFERENCES = "consul_docker_host_differences"
 _LAST_CHECK = "consul_docker_host_check"
 _health_checks: WeakSet[OperationMeta] = WeakSet()
-Commands = Generator[StringCommand | FileUploadCommand, None, None]
+Commands = Generator[StringCommand | FileUploadCommand]
 
 
 class NoAnswerError(DeployError):

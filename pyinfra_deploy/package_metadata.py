@@ -1,7 +1,5 @@
 """Cut a package file down to its metadata, which is all that apt, dnf and zypper read for a simulation."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 from typing import BinaryIO
@@ -17,7 +15,7 @@ def metadata_of(package: Path) -> bytes:
     try:
         with package.open("rb") as file:
             return _of_rpm(file) if package.suffix == ".rpm" else _of_deb(file)
-    except (OSError, ValueError, struct.error):
+    except OSError, ValueError, struct.error:
         return b""
 
 

@@ -4,8 +4,6 @@ A weak password can be guessed even from such a digest, so only root can read th
 application gets one. Like the secrets, it outlasts a removal.
 """
 
-from __future__ import annotations
-
 import hashlib
 from typing import Annotated
 

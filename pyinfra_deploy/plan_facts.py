@@ -1,7 +1,5 @@
 """Facts about a host's applications, for the plan of `cdh deploy`, its preparation, and the status."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Find out which of Docker, Compose and Consul a host with cdh_install_missing lacks. Nothing is changed here."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any

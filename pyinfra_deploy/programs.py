@@ -1,7 +1,5 @@
 """The steps of cdh_install_missing: install the Docker, Compose and Consul that a host lacks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Read what a deploy follows from the project's cdh.toml: package name, datacenter, Consul and applications."""
 
-from __future__ import annotations
-
 import functools
 import re
 import tomllib

@@ -1,7 +1,5 @@
 """The packages that a host keeps for a rollback, and its record of the deploys that have brought them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping
@@ -52,7 +50,7 @@ def releases_in(text: str, files: list[str]) -> Iterator[Release]:
     """Yield the entries of a history.json; a damaged file has none, and an entry loses a file that is gone."""
     try:
         entries = [_release_of(each) for each in json.loads(text)["releases"]]
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except ValueError, TypeError, KeyError, AttributeError:
         return
     for each in entries:
         yield each if each.file in files and FILE.fullmatch(each.file) else replace(each, file="")

@@ -1,7 +1,5 @@
 """Ask a host's package manager which packages an installation would remove, before anything is uploaded."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from dataclasses import dataclass, field

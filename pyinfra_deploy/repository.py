@@ -4,8 +4,6 @@ Paths and bytes are those of the archive's keyring package, so that dpkg and rpm
 later. The builder writes the same texts. This package may run without the builder, so a test compares the two.
 """
 
-from __future__ import annotations
-
 NAME = "consul-docker-host"
 CHANNELS = ("stable", "testing")
 KEY_FILES = {

@@ -4,8 +4,6 @@ It is a file of its own, because release 0.6.0 drops from history.json what it d
 secrets, and neither their values nor their digests.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, ValidationError

@@ -1,7 +1,5 @@
 """The steps of a rollback on one host: choose its former applications, and install a package that it has kept."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Run the scripts beside this module on a host: their text is sent, with values as arguments."""
 
-from __future__ import annotations
-
 import functools
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Validate the keys that name the secrets of applications and registries; no message has a part of a secret."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The rules for `secret_owners` in [[applications]], which the build and the deploy both read."""
 
-from __future__ import annotations
-
 import re
 
 # The paths that cdh_secret_files accepts.

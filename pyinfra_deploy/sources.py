@@ -1,7 +1,5 @@
 """Find what the deploy shares with the builder, in a checkout and in an installation."""
 
-from __future__ import annotations
-
 import importlib
 import importlib.util
 import sys

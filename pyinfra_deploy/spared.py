@@ -1,7 +1,5 @@
 """Tell a host's steps which stopped applications the accepted plan knows of."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 
 from pyinfra.context import host

@@ -1,7 +1,5 @@
 """Errors for an answer that is missing or cannot be understood: nothing may be changed on such a host."""
 
-from __future__ import annotations
-
 from pyinfra.api.exceptions import DeployError
 
 from pyinfra_deploy.script import one_line

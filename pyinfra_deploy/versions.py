@@ -1,7 +1,5 @@
 """Order versions as dpkg does; for local packages here, and for the page of the repository."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

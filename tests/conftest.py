@@ -1,7 +1,5 @@
 """What every suite starts from: nothing of the caller's environment decides a test."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

@@ -1,7 +1,5 @@
 """The data that all hosts of the example share; a file with the name of a group adds to it."""
 
-from __future__ import annotations
-
 ssh_user = "root"
 cdh_fleet = "example-production"
 cdh_protect = True

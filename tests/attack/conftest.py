@@ -3,8 +3,6 @@
 The scenarios of one file go to one worker, in their order, because they share a host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import docker

@@ -1,7 +1,5 @@
 """Valid requests to a cluster of `init`, and the policies that allow each. SERVER, QUERY and UNIQUE are filled in."""
 
-from __future__ import annotations
-
 from consul_docker_host.testbed.consul_binary import VERSION
 from host_program.consul import releases
 from tests.support.packages import NAME

@@ -4,8 +4,6 @@ Every endpoint of the list in endpoints.txt is called at each level of CONSUL_AC
 host, once more as root by the agent of `consul-docker-host consul`, and without a token under ACLs that deny.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

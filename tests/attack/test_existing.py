@@ -4,8 +4,6 @@ Where no container reached the API before, our address must not become a new way
 go on, and the check names what they can take and the line that closes it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

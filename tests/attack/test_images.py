@@ -4,8 +4,6 @@ A real Docker runs the images beside a real Consul. Nothing here needs Consul's 
 each level of CONSUL_ACCESS.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

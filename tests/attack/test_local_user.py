@@ -1,7 +1,5 @@
 """Attackers: a local user who listens in Consul's place, and whoever would take what is only for root."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

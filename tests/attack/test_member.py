@@ -3,8 +3,6 @@
 No endpoint is blocked there, so every refusal is by Consul's ACLs. The tests follow each other on the same two hosts.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import uuid

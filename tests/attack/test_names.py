@@ -3,8 +3,6 @@
 The name server is a stand-in; dnsmasq and Consul are the real ones, with the package's settings.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass

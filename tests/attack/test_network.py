@@ -1,7 +1,5 @@
 """Attackers: a neighbour that has a route to the address, and a container that lets Consul fetch for it."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ systemd: what is compared is the way to the hosts. One host's sshd first writes 
 OpenSSH then asks as many other hosts the same, each by one connection and all at once.
 """
 
-from __future__ import annotations
-
 import re
 import statistics
 import sys

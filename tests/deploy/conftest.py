@@ -1,7 +1,5 @@
 """Fixtures of the deploy scenarios: the lab of the install scenarios, and a fleet for each file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

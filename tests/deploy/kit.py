@@ -1,7 +1,5 @@
 """A fleet for the scenarios: hosts with sshd, an inventory for them, and `inv deploy` as a user types it."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

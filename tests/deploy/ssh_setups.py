@@ -4,8 +4,6 @@ On each host, the user "ops" may log in with the operator's key and use sudo. In
 operator's directory, which `Workstation` describes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

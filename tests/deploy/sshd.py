@@ -1,7 +1,5 @@
 """Hosts that run sshd and nothing else, for what tests or measures only the way to the hosts."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import os

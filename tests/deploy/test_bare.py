@@ -1,7 +1,5 @@
 """Scenario: a bare Debian host and a simulated Fedora are refused until Consul can be had, and are then set up."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

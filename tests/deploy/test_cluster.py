@@ -1,7 +1,5 @@
 """Scenario: an inventory of deploy.init makes three servers and a client a secure cluster, over sudo, in this order."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

@@ -3,8 +3,6 @@
 The repositories have the tests' one program under several versions.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.run import run

@@ -1,7 +1,5 @@
 """A deploy compares the content of packages of one version, on one host of each family."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -3,8 +3,6 @@
 The newer package of Consul has the tests' one program, and restarts the agent as HashiCorp's package does.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 

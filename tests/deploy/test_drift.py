@@ -1,7 +1,5 @@
 """Scenario: somebody edits an application's files on a host, or stops it, and `check` and the deploy say so."""
 
-from __future__ import annotations
-
 import json
 import re
 

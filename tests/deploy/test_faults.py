@@ -1,7 +1,5 @@
 """Scenario: hosts that fail in the middle of a deploy; each is told with what mends it, and the others go on."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from typing import Any

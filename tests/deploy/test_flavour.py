@@ -3,8 +3,6 @@
 `./inv test --settings FILE` runs it on that package.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A fleet of one server and two clients, from nothing through changes and versions to removal, in this order."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

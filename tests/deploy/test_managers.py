@@ -1,7 +1,5 @@
 """The deploy waits for the locks of the real apt, dnf and zypper, and does all of its work with zypper alone."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.testbed.consul_binary import VERSION

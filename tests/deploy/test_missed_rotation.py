@@ -1,7 +1,5 @@
 """Scenario: a server and a client miss rotations, a setting is wrong, and a server is cut off, in this order."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

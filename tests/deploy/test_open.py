@@ -1,7 +1,5 @@
 """Scenario: a server that ran Consul before, without a gossip key, and a deploy that must not divide its cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

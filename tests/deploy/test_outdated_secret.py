@@ -1,7 +1,5 @@
 """Two colleagues deploy to one fleet, each from a checkout with its own copy of the secrets."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

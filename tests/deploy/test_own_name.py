@@ -1,7 +1,5 @@
 """A package with the user's own name replaces ours, is compared and removed, on one host of each family."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.deploy.kit import changes, fleet_of, ready_ssh_image, rebuilt

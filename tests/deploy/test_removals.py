@@ -1,7 +1,5 @@
 """Scenario: the inventory asks for docker.io on a host whose docker-ce runs a container."""
 
-from __future__ import annotations
-
 from consul_docker_host.testbed.distributions import Family
 from tests.deploy.kit import fleet_of, trouble
 from tests.support.containers.application import load_application, ready_with_ssh

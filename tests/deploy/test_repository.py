@@ -1,7 +1,5 @@
 """Hosts that take their packages from a signed repository: versions, channels, wrong key, removal, in order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

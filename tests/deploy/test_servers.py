@@ -1,7 +1,5 @@
 """Scenario: three servers and a client over sudo, from an open cluster to one that denies by default, in this order."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Scenario: wherever `ssh HOST sudo true` succeeds the deploy works, and wherever it fails the deploy says why."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pty

@@ -1,7 +1,5 @@
 """Scenario: a host behind another, a sudo that asks for a password, interrupted deploys, a member that others miss."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

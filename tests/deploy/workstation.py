@@ -1,7 +1,5 @@
 """An operator's machine for the tests of ssh: keys, an agent, an ssh_config, and hosts with a real sshd."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shutil

@@ -4,8 +4,6 @@
 forward to a stock client agent without caching its answers. All have the same Consul server, and are asked in turn.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import re

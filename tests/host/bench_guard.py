@@ -6,8 +6,6 @@ asked in turn, because the machine's speed drifts by more than the guard costs, 
 because the table limits how many a container may ask at once.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

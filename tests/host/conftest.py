@@ -1,7 +1,5 @@
 """A rendered tree in a temporary folder, and how its scripts are run."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

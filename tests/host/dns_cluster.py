@@ -3,8 +3,6 @@
 The stock client is the control: it has none of the package's settings, only the site's name server as its recursor.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

@@ -4,8 +4,6 @@ No path has a prefix there, so the host's program verifies users and opens socke
 fake; the test starts the agent with the command of its unit.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

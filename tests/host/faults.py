@@ -1,7 +1,5 @@
 """What a fault is, and what the faults have in common."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.host.healthy import ADDRESS, HealthyHost, units

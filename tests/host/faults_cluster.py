@@ -1,7 +1,5 @@
 """The faults of a cluster: its servers, certificates and backups, and hosts of `init` and `join`."""
 
-from __future__ import annotations
-
 import base64
 import json
 import time

@@ -1,7 +1,5 @@
 """The faults from the settings to Consul's own DNS."""
 
-from __future__ import annotations
-
 from tests.host.faults import AFTER_CONSUL, LOOPING, SILENT, Fault, held, settings
 from tests.host.healthy import ADDRESS, DATA, EMPTY, EVERYWHERE, UNKNOWN, units
 

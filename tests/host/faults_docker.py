@@ -1,7 +1,5 @@
 """The faults from dnsmasq to a container."""
 
-from __future__ import annotations
-
 import json
 
 from host_program.settings import APPLY

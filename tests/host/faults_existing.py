@@ -1,7 +1,5 @@
 """The faults of hosts whose administrator configured Consul: their own files, keys and arguments are named."""
 
-from __future__ import annotations
-
 from tests.host.faults import AFTER_CONSUL, LOOPING, SILENT, Fault, settings
 from tests.host.faults_consul import CLIENT
 from tests.host.healthy import ADDRESS, DATA, EMPTY, UNKNOWN, units

@@ -1,7 +1,5 @@
 """The faults that keep a working host's services out of DNS, and answers that come late."""
 
-from __future__ import annotations
-
 import json
 
 from tests.host.faults import LOOPING, Fault, settings

@@ -1,7 +1,5 @@
 """A host on which every link of the chain works, made of fake programs and servers; a fault is one changed file."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The tree put over this machine's own files in a mount namespace: what a script does without a prefix of its paths."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A real agent of Consul in a network of its own, which says what it made of its files and arguments."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

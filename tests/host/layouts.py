@@ -4,8 +4,6 @@ Paths are below a prefix when the layout is written. The texts are ours; their s
 field.
 """
 
-from __future__ import annotations
-
 UNIT = "etc/systemd/system/consul.service"
 VENDOR = "usr/lib/systemd/system/consul.service"
 

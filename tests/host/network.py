@@ -3,8 +3,6 @@
 What Consul and dnsmasq answer is decided here alone, for programs by real sockets and for tests in process without one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -5,8 +5,6 @@ a real host answers. So each fake knows its questions: the command line as one t
 Another question makes the fake exit with 97 and fails the test that asked it.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 UNKNOWN_CODE = 97

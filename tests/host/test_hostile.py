@@ -1,7 +1,5 @@
 """What others decide, such as names and files, never becomes a line, a remedy, a path or a pause of root's check."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

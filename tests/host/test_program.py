@@ -1,7 +1,5 @@
 """The host's program as a whole: what it may use, what it imports, and what it leaves behind."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """`plan` lists what `apply` executes, and an apply without a change does nothing."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A service is stale when its files differ from those of its start, also by the records of an earlier release."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 

@@ -1,7 +1,5 @@
 """state.py lists every state file, whichever language uses it."""
 
-from __future__ import annotations
-
 import re
 
 from host_program import state

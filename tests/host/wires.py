@@ -1,7 +1,5 @@
 """A host with our address, a neighbour and room for containers: network namespaces of this machine, joined by wires."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

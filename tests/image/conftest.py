@@ -1,7 +1,5 @@
 """Options and fixtures of the image scenarios."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

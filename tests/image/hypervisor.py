@@ -1,7 +1,5 @@
 """Machines with the hardware of other hypervisors. As there, commands reach them through QEMU's guest agent."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Images for the scenarios: a checkout of their own, what is preloaded, and machines that tell of themselves."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """Scenario: a project's declared image runs its applications without a registry, or its build fails."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An image for the architecture that this machine has not: made among emulated programs, booted, and tested."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

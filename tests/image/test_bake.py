@@ -1,7 +1,5 @@
 """Scenario: an image is made: what is in it, what is nobody's yet, the same again, and no trace of a broken one."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -3,8 +3,6 @@
 The client loses its power in the middle of its first boot. What is told of it is told by the boot after that.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Scenario: an image passes its boot test before it is called done, by a BIOS too, of either suite."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Its own base is not needed for that: what is made for a machine is the packages' and the Containerfile's.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

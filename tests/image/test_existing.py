@@ -1,7 +1,5 @@
 """Scenario: the packages go into an image that a cloud already has, without booting it, and it boots as a host."""
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 from collections.abc import Iterator

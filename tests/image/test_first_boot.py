@@ -1,7 +1,5 @@
 """A stock image, with nothing of ours in it, becomes a host at its first boot by the inline snippet."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 from pathlib import Path

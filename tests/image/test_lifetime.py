@@ -4,8 +4,6 @@ The machine of Proxmox's wizard boots by BIOS, and is the server. Its client boo
 the kernel, GRUB and shim of the next Debian release, which always has other versions than the image.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from concurrent.futures import ThreadPoolExecutor

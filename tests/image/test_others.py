@@ -1,7 +1,5 @@
 """The tree for those who bring an image's maker of their own: Ignition, confext, Packer, Terraform, mkosi."""
 
-from __future__ import annotations
-
 import base64
 import configparser
 import gzip

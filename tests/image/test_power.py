@@ -1,7 +1,5 @@
 """Scenario: the power fails while a machine boots its image, the first time too: the next boot is a healthy one."""
 
-from __future__ import annotations
-
 import random
 import time
 from pathlib import Path

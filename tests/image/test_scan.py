@@ -1,7 +1,5 @@
 """Scenario: Trivy and Grype report the same from the SPDX document of a real image as from its root."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Scenario: an image gets the fixes that an archive has published since its base was made, cached or given."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re

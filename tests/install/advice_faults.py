@@ -1,7 +1,5 @@
 """Faults of a host's settings, address, DNS and Docker, each with the remedy that `check` prints."""
 
-from __future__ import annotations
-
 from tests.install.advice_kit import (
     ADD_LINK,
     ADD_PUBLIC,

@@ -3,8 +3,6 @@
 The test fills in what only the reader knows: ITS_NAME and ITS_ADDRESS of the server, and NOBODY, an unused address.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 from tests.install.advice_kit import OWN, SETTINGS, THEN, Fault, wait_until_well

@@ -1,7 +1,5 @@
 """Faults of Consul, its API and DNS, and the registrar, each with the remedy that `check` prints."""
 
-from __future__ import annotations
-
 from tests.install.advice_kit import (
     AGENT,
     DAEMON,

@@ -1,7 +1,5 @@
 """Break a host, and do what `check` prints. Of a command in that text, only the placeholders are filled in."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The article's set-up, made by hand without the package: the peer of the benchmarks."""
 
-from __future__ import annotations
-
 import json
 
 from tests.support.machines.hosts import registrator_tar

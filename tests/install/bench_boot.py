@@ -3,8 +3,6 @@
 `inv bench.boot` runs this file. The container has a random port, so the other host needs its SRV record.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import contextmanager
 from functools import partial

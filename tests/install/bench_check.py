@@ -4,8 +4,6 @@
 command are stand-ins, so that their own time does not count.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import statistics

@@ -5,8 +5,6 @@ a bare one without data, which gets the files that were rendered for it, and so 
 when the catalogue has its node.
 """
 
-from __future__ import annotations
-
 import json
 import statistics
 import time

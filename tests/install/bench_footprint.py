@@ -4,8 +4,6 @@
 the same time. CPU time is that of a host's whole cgroup, so it includes systemd's share.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -90,7 +88,7 @@ def beyond_idle(busy: Cost, idle: Cost, count: int) -> Cost:
     return Cost(*(max(0.0, total - share * rest) / count for total, rest in zip(busy, idle, strict=True)))
 
 
-def at_once(work: Callable[[Host], T], hosts: Iterable[Host]) -> list[T]:
+def at_once[T](work: Callable[[Host], T], hosts: Iterable[Host]) -> list[T]:
     """Run ``work`` for all hosts at the same time. An interruption does not wait: it removes the hosts."""
     pool = ThreadPoolExecutor()
     try:

@@ -4,8 +4,6 @@
 in turn; what ours takes more, by medians, is its own time.
 """
 
-from __future__ import annotations
-
 import json
 import statistics
 from collections.abc import Iterator

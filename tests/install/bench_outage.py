@@ -3,8 +3,6 @@
 `inv bench.outage` runs this file, on the hosts of traffic_kit.py.
 """
 
-from __future__ import annotations
-
 import random
 import statistics
 from concurrent.futures import ThreadPoolExecutor

@@ -5,8 +5,6 @@ and dnsmasq of the other host. Docker is a stand-in, because the real one starts
 --registrator PATH, Registrator's own program gets a burst as well.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import socket

@@ -4,8 +4,6 @@
 token as well, and have the package's configuration, but no systemd (light_clients.py).
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

@@ -3,8 +3,6 @@
 `inv bench.services` runs this file. The instances are of 1,000 services, on 50 nodes that exist only in the catalogue.
 """
 
-from __future__ import annotations
-
 import statistics
 import uuid
 

@@ -3,8 +3,6 @@
 By hand, ssh follows the README's quick start on one host after the other. Each contender gets new hosts in each round.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from contextlib import ExitStack

@@ -3,8 +3,6 @@
 `inv bench.traffic` runs this file, on the hosts of traffic_kit.py.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor

@@ -5,8 +5,6 @@ registry that takes some seconds. By hand, the steps of docs/operate/application
 same file, over ssh and on one client after the other.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Run `check` on a host, and wait for its lines."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass

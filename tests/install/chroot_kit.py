@@ -1,7 +1,5 @@
 """A test host as the build machine of an image, which it enters with chroot(8) as the tools that bake images do."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from collections.abc import Iterator

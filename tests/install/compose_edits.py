@@ -3,8 +3,6 @@
 https://docs.docker.com/reference/compose-file/
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import yaml

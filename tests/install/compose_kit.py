@@ -1,7 +1,5 @@
 """A host with Docker and Compose, and the project from which its packages with applications are built."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

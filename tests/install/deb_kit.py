@@ -1,7 +1,5 @@
 """What the scenarios of Debian's family share: dpkg and apt as an administrator calls them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

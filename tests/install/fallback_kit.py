@@ -1,7 +1,5 @@
 """Ways to break a host's Python, and what must work nevertheless."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator

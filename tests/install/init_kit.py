@@ -1,7 +1,5 @@
 """Ways to disturb `init` and `join`, and to observe what they have done to a host."""
 
-from __future__ import annotations
-
 import time
 
 from tests.support.members import DIRECTORY, SECONDS

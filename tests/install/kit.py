@@ -1,7 +1,5 @@
 """What the scenarios of both families share: a file that must come through whole, and what a removal must leave."""
 
-from __future__ import annotations
-
 import shlex
 
 from consul_docker_host.testbed.host import Host

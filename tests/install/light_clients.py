@@ -1,7 +1,5 @@
 """Clients without systemd, of which two cores hold a hundred: each is a container with only Consul's agent."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import uuid

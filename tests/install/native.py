@@ -1,7 +1,5 @@
 """The programs that register containers, each with the Docker and the Consul that it is given."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

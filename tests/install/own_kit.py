@@ -1,7 +1,5 @@
 """A user's project with applications, for the tests and the benchmark of `cdh test`."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -5,8 +5,6 @@ tests/host compares the package's own program with these expectations. This comp
     ./inv test.install --long --args='tests/install/test_registrator.py --registrator PATH'
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any

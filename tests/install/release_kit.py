@@ -1,7 +1,5 @@
 """What the tests of upgrades from released versions share."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

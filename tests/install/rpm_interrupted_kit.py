@@ -1,7 +1,5 @@
 """What the scenarios of an interrupted rpm share."""
 
-from __future__ import annotations
-
 from consul_docker_host.testbed.host import Host
 from tests.install.rpm_kit import Rpm
 from tests.support.packages import NAME, Installer

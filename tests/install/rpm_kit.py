@@ -1,7 +1,5 @@
 """What the scenarios of rpm systems share: rpm and dnf as an administrator calls them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from consul_docker_host.core.run import Result

@@ -1,7 +1,5 @@
 """What the scenarios of docs/operate/runbook.md share."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -4,8 +4,6 @@ After a failed test, the file's fixtures are torn down, so the next test gets ne
 marked `sequence` build on each other's changes, so their hosts are neither checked nor replaced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 
 import pytest
@@ -42,7 +40,7 @@ def no_new_faults(request: pytest.FixtureRequest) -> Iterator[None]:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     """Note that a test has failed."""
     try:
         yield
@@ -52,7 +50,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_teardown(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
     """Discard the file's hosts if a test or its teardown has failed."""
     try:
         yield

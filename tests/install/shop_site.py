@@ -4,8 +4,6 @@ PostgreSQL and the registry are Debian's. Docker Hub cannot be reached, so `post
 The workstation's Docker is that of a further host.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Interruptions by step: what a package manager and its scripts do in turn, and a kill at exactly one of it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

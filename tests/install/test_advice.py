@@ -1,7 +1,5 @@
 """Scenario: a fault is gone once somebody does what `check`, `plan`, `services` or `join` prints, as written."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Without Consul and Docker the package installs with one line, does what it can, and says what is lacking."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ The host "server" is bare, and the others have Consul. On "server" and "client",
 already have the wanted effect, as a template would spell it.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

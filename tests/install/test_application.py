@@ -3,8 +3,6 @@
 No registry can be asked: `nginx` is busybox, which ends at once at a signal, and `traefik` has only the real program.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

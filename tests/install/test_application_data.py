@@ -1,7 +1,5 @@
 """An application's data, jobs and images on one host: an update never swaps data in silence, and `check` is right."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

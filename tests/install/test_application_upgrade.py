@@ -1,7 +1,5 @@
 """Hosts of a release with a running application and its data are upgraded under load, and lose nothing."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """An ordinary boot starts no Python before multi-user.target, and changes while the host was off take effect."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

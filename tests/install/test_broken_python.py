@@ -1,7 +1,5 @@
 """A broken Python never costs a boot, the address, the guard or DNS, and does not prevent a clean removal."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.workspace import ROOT

@@ -1,7 +1,5 @@
 """An installation in a chroot changes nothing outside it, and leaves nothing of the build machine in the image."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.testbed.consul import consul_image

@@ -4,8 +4,6 @@ The user data comes as NoCloud has it, from a directory of the image. What the p
 repository within it; `package.yaml` fetches the deb from a web server on its loopback.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import time

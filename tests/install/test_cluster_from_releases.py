@@ -4,8 +4,6 @@ The third release has `init` and `join`. With a Consul before 1.17 it writes two
 to start with, so there the test takes both out of the installed release. The earlier ones get their roles by settings.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Scenario: `check`, `status` and the metrics see each fault of a cluster, and the remedy that they print fixes it."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

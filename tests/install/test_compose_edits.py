@@ -4,8 +4,6 @@ One package has an application for each edit. One host gets both versions. The o
 Compose, without the package, and then gets only the second version.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from concurrent.futures import ThreadPoolExecutor

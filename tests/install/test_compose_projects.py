@@ -1,7 +1,5 @@
 """A package with Compose projects on one host, from its installation to its purge, with real Docker and Compose."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """HashiCorp's package is upgraded, removed, purged and installed again below ours."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.testbed.consul import consul_package

@@ -4,8 +4,6 @@ A network namespace on a bridge named docker0 stands in for a container: its res
 environment what --env-file reads.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

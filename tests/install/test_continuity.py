@@ -4,8 +4,6 @@ The host and a container ask a hundred times a second. Ten times as many would o
 busy machine keeps it waiting for 0.2 s. The container is a network namespace.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

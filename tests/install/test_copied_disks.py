@@ -1,7 +1,5 @@
 """Copies of a template get their own identities, and a copy of a member never harms the original."""
 
-from __future__ import annotations
-
 import json
 import time
 from contextlib import ExitStack, contextmanager

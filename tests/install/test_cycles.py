@@ -1,7 +1,5 @@
 """Scenario: install, remove, purge and reinstall, again and again: no trace is left, and no process."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """A reader follows the tutorial and its sequels on bare hosts, while the server places and reads orders."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

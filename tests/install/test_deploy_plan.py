@@ -1,7 +1,5 @@
 """A team makes mistakes with the shop and its database, first on hosts of release 0.5.0, and the plan finds them."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Scenario: disposable clients die and are replaced, hosts leave, and the secrets are rotated meanwhile."""
 
-from __future__ import annotations
-
 import json
 import time
 from contextlib import ExitStack, contextmanager

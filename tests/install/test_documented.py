@@ -4,8 +4,6 @@ Commands and output are read from the page. The hosts are plain ones: Consul com
 HashiCorp's and a key of its own, and Docker from Debian's.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The interface has the name of ours. The firewall's rules may have names, so it starts when names are answered.
 """
 
-from __future__ import annotations
-
 import docker
 import pytest
 

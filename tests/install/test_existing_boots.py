@@ -4,8 +4,6 @@ Each host has the shape of those that roles, cookbooks and tutorials make. At a 
 what lay below /run is gone, so it shows what an installation alone does not.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Meanwhile all containers of Docker and Podman are given our address, and lose it with the package.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

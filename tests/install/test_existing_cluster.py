@@ -4,8 +4,6 @@ Two clients write a value every tenth of a second and hold a lock all the while.
 leader and the members. How long a cluster is without a leader is compared with a restart of its leader by hand.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import time

@@ -1,7 +1,5 @@
 """Scenarios: a Consul that ran before the package stays what it is, and answers at the package's address as well."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

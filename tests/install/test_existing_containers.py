@@ -4,8 +4,6 @@ Docker copies the host's name servers into each container, without those at the 
 is the container here, because these hosts cannot run Docker.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from dataclasses import dataclass

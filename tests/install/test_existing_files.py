@@ -3,8 +3,6 @@
 The host is one that an installer named, behind a proxy, and whose name server has a link-local address like ours.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator

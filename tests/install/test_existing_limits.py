@@ -1,7 +1,5 @@
 """Scenarios: where the package can add nothing to a running Consul it changes nothing, and says so in one line."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Each host is one that somebody set up before. The same questions are answered be
 apply, after a reinstallation and after the purge; between install and purge our address answers as well.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator, Mapping, Sequence

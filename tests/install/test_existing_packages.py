@@ -4,8 +4,6 @@ Consul was set up by a role that unpacks its release, the site's name server has
 that the host knows have a Consul and a Docker as well.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import docker

@@ -1,7 +1,5 @@
 """Scenario: on a host with its administrator's Consul, the reports name the administrator's files, keys and reasons."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ The programs are the distribution's own. Their settings are those that people as
 servers replace all others, and a site that has IPv6 alone.
 """
 
-from __future__ import annotations
-
 import docker
 import pytest
 

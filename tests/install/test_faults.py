@@ -4,8 +4,6 @@ The faults follow each other on the shared host; each is mended by the remedy th
 taking back the file. Nobody restarts anything beyond that.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import subprocess

@@ -4,8 +4,6 @@ A network namespace on docker0 is the container, and a stand-in for the docker c
 cannot run Docker; booted machines do (tests/vm).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Each firewall is a real one. A network namespace is the container, and a stand-i
 because these hosts cannot run Docker.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 The snippets are those of a project whose settings name the test's archives. tests/vm boots them with an own kernel.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Scenario: what a host defined before `init` gets into the new cluster without waiting for Consul's next full sync."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.install.init_kit import kill

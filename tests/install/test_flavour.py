@@ -3,8 +3,6 @@
 `./inv test --settings FILE` runs it on that package. Otherwise it is one whose settings differ from the defaults.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

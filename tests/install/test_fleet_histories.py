@@ -3,8 +3,6 @@
 The hosts are three servers. Each history begins and ends with 1.0.0 on all hosts that are up.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The first release calls its registrar registrator.service: what an upgrade does with it, on a host with Docker."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.testbed.consul import consul_image

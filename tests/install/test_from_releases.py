@@ -1,7 +1,5 @@
 """A host that the real package of a release has set up is upgraded to today's package, and keeps all that it had."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

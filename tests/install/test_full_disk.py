@@ -1,7 +1,5 @@
 """Scenario: with real Docker on a small disk, a log that fills it is named, and left images are removed."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

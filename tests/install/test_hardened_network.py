@@ -3,8 +3,6 @@
 The settings are those of the CIS benchmarks, the STIGs and dev-sec. Docker, Consul and the firewalls are the real ones.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Scenario: what runs on a host can do no more than its work, and the API runs nobody's program, whoever asks."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """Scenario: after the install a host finds Consul's names and API at one address, and loses nothing it had."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

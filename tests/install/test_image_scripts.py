@@ -1,7 +1,5 @@
 """The scripts of an image's first boot and of its boot test, on a host in a container, which boots in seconds."""
 
-from __future__ import annotations
-
 import base64
 import dataclasses
 import sys

@@ -3,8 +3,6 @@
 The host "second" begins with a cluster of its own, which provides what is foreign to the cluster of "first".
 """
 
-from __future__ import annotations
-
 import json
 import time
 from dataclasses import dataclass, field

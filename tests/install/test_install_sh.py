@@ -4,8 +4,6 @@ The simulated system is a Debian root, so its apt-get is removed. It has no Dock
 Consul is in a repository that the host knows.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.testbed.consul import consul_repository

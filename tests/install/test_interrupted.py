@@ -1,7 +1,5 @@
 """Scenario: dpkg is killed in an installation or a removal, or /etc is read-only: a retry heals."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Scenario: dpkg is killed or the disk is full in an upgrade: the version is old or new, and a retry heals."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Scenario: a host of the lab is a host, not a container: nothing of Docker's own shows on it."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os

@@ -3,8 +3,6 @@
 It needs the network: the launcher fetches python3-venv from Debian and the locked packages from Python's index.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import tarfile

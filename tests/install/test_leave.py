@@ -1,7 +1,5 @@
 """An agent that has left stays out, one that has crashed comes back, and a blocked ExecStop= is named."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

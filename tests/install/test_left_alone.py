@@ -3,8 +3,6 @@
 Consul counts a link-local address as one of the host's private addresses, and does not start with two of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

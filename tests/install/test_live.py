@@ -3,8 +3,6 @@
 Docker is a program of a few lines here, because no engine runs in these hosts; Consul, dnsmasq and systemd are real.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The tutorial's team loses the database's host, mixes up two inventories, and deletes a host from its inventory."""
 
-from __future__ import annotations
-
 import re
 import time
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The first time, it uses its inventory, and the database is on a client. The seco
 hosts, and the database was on the lost server. A client resolves the names all the time.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """The guide for hosts that were set up by hand leads to the package's own set-up, and Consul keeps its data."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

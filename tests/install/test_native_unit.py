@@ -4,8 +4,6 @@ The engine is a stand-in of a few lines, because no engine runs inside the conta
 real one.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

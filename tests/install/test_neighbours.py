@@ -1,7 +1,5 @@
 """Scenario: the package comes to a host that somebody set up by hand from the article, and loses nothing of it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Hosts with netplan: the uplink is never reconfigured, and an interface of our usual name keeps its address."""
 
-from __future__ import annotations
-
 import docker
 import pytest
 

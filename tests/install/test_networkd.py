@@ -1,7 +1,5 @@
 """On a host whose links systemd-networkd manages, networkd goes on as before and nothing waits for our link."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

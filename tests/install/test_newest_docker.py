@@ -3,8 +3,6 @@
 The host is a network namespace in which the package's own programs run; a neighbour has a route to the address.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

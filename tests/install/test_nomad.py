@@ -4,8 +4,6 @@ The first host runs tasks without Docker, on the bridge that Nomad makes. On the
 beside those of an administrator, and the package's own program registers the latter alone.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The host's program works with Python 3.9, as Enterprise Linux 9 and Amazon Linux 2023 have it."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Scenario: without systemd, without leave to start services, into another root: silent, and right at the next boot."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 Two clusters have each outage at the same time: one of `init`, and one set up by hand with a name in RETRY_JOIN.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor

@@ -5,8 +5,6 @@ without validating and rendering, so that the restarts come no later than on who
 The agents fill two cores, so tests/support/schedule.py runs no other test beside this one.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor

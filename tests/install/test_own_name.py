@@ -1,7 +1,5 @@
 """A package with its own name and an overlay replaces ours on a working host, is upgraded, and gives way again."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.testbed.distributions import Family

@@ -1,7 +1,5 @@
 """Scenario: `check` and `services` agree with DNS and report the present, and their remedies work as printed."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

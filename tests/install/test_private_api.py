@@ -1,7 +1,5 @@
 """An installation over agents without a plain HTTP port: a server at a Unix socket, and a client with auto_encrypt."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.install.test_existing_consul import IS_RESTARTING

@@ -1,7 +1,5 @@
 """Scenario: a real engine, a real Consul, and between them the package's own program: the catalogue is what runs."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -3,8 +3,6 @@
 The agent writes a service into the catalogue with the token that it was registered with. Docker is a mock.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """Scenario: an install asks no question at a terminal, and the network just one: who knows Consul's names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Scenario: a host whose network uses our address for something else does not get the package, and loses nothing."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.testbed import tree

@@ -5,8 +5,6 @@ What the tests of booted machines show with the stand-in holds for the real one 
 the same, except where other hosts reach nothing.
 """
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Scenario: remove and purge leave the host as it was, and an install after a removal is as good as the first."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

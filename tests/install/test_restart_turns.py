@@ -4,8 +4,6 @@ A writer runs on every host. The campaign of upgrades needs --long, and --rounds
 its length.
 """
 
-from __future__ import annotations
-
 import json
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager

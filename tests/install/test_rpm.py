@@ -1,7 +1,5 @@
 """On a system that rpm manages, install and erase leave nothing behind, however often, whoever built the rpm."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Scenario: rpm is killed in an installation or an erasure, and the same command, repeated, heals it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Scenario: rpm is killed or the disk is full in an upgrade, and the same command, repeated, heals it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Scenario: whatever comes or goes later, or where nothing runs: the rpm takes it up without a hand, and in silence."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import docker

@@ -1,7 +1,5 @@
 """An rpm goes up and down a version while everything runs on, and the administrator's will outlives it all."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

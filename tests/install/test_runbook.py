@@ -1,7 +1,5 @@
 """Scenario: the commands of docs/operate/runbook.md, through the life of a cluster. The tests follow each other."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

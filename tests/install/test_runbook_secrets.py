@@ -1,7 +1,5 @@
 """Scenario: the runbook in one sequence on one cluster: back up, rotate, expel, lose all servers, restore."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

@@ -1,7 +1,5 @@
 """A host of the release b12270f is upgraded while it runs, without losing DNS, the guard or any state."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Scenario: hosts with a Consul and a dnsmasq that do more than ours: the package's sandbox is not in their way."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ The hosts go from nothing to a closed cluster as the manual page tells, then eve
 each other on the same two hosts.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Another host looks up each service five times a second, and sends a request to every instance that it gets.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from contextlib import ExitStack

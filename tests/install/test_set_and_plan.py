@@ -1,7 +1,5 @@
 """`set` and `unset` return when the change is in effect, and `plan` lists what `apply` would change."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

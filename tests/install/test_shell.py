@@ -1,7 +1,5 @@
 """Commands through a test host's open shell behave as with `docker exec`."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

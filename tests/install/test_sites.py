@@ -3,8 +3,6 @@
 Two hosts get the same name servers in the same way. The servers and the container are network namespaces of each host.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

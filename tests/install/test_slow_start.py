@@ -1,7 +1,5 @@
 """A port enters DNS when its container listens, as another host sees it."""
 
-from __future__ import annotations
-
 import json
 import time
 

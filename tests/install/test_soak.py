@@ -6,8 +6,6 @@ The engine, Consul and the package's own program are killed in turn while the co
 rest for a moment, and then no service is missing, none is left over, and none is wrong.
 """
 
-from __future__ import annotations
-
 import gc
 import random
 import shutil

@@ -3,8 +3,6 @@
 The snippet has host keys, and the package has default settings, so only the snippet can have told it the host's role.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 

@@ -1,7 +1,5 @@
 """Scenario: Debian's supervisord runs Consul. It goes on, and listens at our address once its administrator lets it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import docker

@@ -4,8 +4,6 @@ The containers run on host-2, beside the control. Traefik with the catalogue run
 Each exists a second time with `exposedByDefault`, and each is asked from the other host.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Scenario: hosts join by JOIN_TOKEN_FILE and JOIN_TOKEN_COMMAND. The tests follow each other on the same hosts."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.workspace import ROOT

@@ -1,7 +1,5 @@
 """Upgrade and downgrade between versions that differ in files, units and conffiles, beside a running Consul."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

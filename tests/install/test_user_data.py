@@ -3,8 +3,6 @@
 tests/support/first_boot/host_keys.py has the values and the probes.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import itertools

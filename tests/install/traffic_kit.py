@@ -4,8 +4,6 @@ A Compose project runs on a client and on one of three servers. Another client s
 and through HAProxy, with the files of docs/operate/application.md.
 """
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Outages on the hosts of traffic_kit.py; each returns the seconds from its end until the consumer's DNS is right."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """The hosts of traffic_kit.py with the package, and with the article's set-up, as the benchmarks compare them."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 import yaml

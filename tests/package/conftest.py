@@ -1,7 +1,5 @@
 """Options and fixtures of the package tests: copies of the checkout, each built by its own tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from pathlib import Path
 

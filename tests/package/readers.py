@@ -1,7 +1,5 @@
 """Readers of finished packages: what an installer would see, as values that can be compared."""
 
-from __future__ import annotations
-
 import hashlib
 import stat
 import tarfile

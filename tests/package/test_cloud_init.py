@@ -4,8 +4,6 @@ Each way to combine a snippet with a user's own part that the guide names is tri
 people have reported of such combinations: a snippet survives them where it can, and the guide warns of the others.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import http.server

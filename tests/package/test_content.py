@@ -1,7 +1,5 @@
 """The digest by which a deploy compares packages covers every file, with either backend."""
 
-from __future__ import annotations
-
 from consul_docker_host.core.run import run
 from pyinfra_deploy.content import content_digest
 

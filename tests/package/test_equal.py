@@ -1,7 +1,5 @@
 """fpm and nfpm make the same package: entry by entry, script by script, field by field."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import stat

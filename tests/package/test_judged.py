@@ -1,7 +1,5 @@
 """lintian and rpmlint have nothing to say: no error, no warning, no pedantry, by either backend."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """Values with special characters arrive intact in the packages of both backends, as dpkg, rpm and lintian read them."""
 
-from __future__ import annotations
-
 import email.utils
 import itertools
 

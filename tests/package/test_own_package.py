@@ -1,7 +1,5 @@
 """Both backends write the same package of a user's name, dependencies and overlay."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import PurePath
 

@@ -1,7 +1,5 @@
 """What package.yaml runs on a host: cloud-init's own script of it, a real web server, and fake package managers."""
 
-from __future__ import annotations
-
 import hashlib
 import http.server
 import shutil

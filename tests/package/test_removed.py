@@ -1,7 +1,5 @@
 """The real dpkg removes and installs the package below another root: dnsmasq's file waits outside its directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The same inputs give the same bytes, whoever builds them, where and when: all that reprotest(1) varies."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import re

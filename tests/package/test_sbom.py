@@ -1,7 +1,5 @@
 """The SPDX documents of finished packages: valid for SPDX's own tools, and true for the files in the package."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

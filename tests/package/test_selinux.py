@@ -1,7 +1,5 @@
 """What Debian's own policy of SELinux, extended by the module of the package, allows at the package's files."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.package.plan import Plan

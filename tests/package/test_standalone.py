@@ -1,7 +1,5 @@
 """The standalone snippets of a build are valid for cloud-init itself."""
 
-from __future__ import annotations
-
 import json
 
 import jsonschema

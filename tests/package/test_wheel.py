@@ -1,7 +1,5 @@
 """The builder's wheel and sdist: the whole payload and nothing else, and the same wheel from both."""
 
-from __future__ import annotations
-
 import email
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Hosts that install from a repository: a plain web server on their own loopback, real apt or dnf, no way out."""
 
-from __future__ import annotations
-
 import html
 import io
 import itertools

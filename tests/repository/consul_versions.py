@@ -1,7 +1,5 @@
 """A repository in HashiCorp's layout with stand-ins of Consul in several versions, made on the host that reads it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from consul_docker_host.core.run import Result

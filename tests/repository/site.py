@@ -1,7 +1,5 @@
 """Repositories in the states that the scenarios need, made by the project's own tasks, and the keys that sign them."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

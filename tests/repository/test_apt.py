@@ -1,7 +1,5 @@
 """Scenario: real apt installs and upgrades from the repository, and refuses what is not the archive's own."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Scenario: a closed network serves Consul from its own repository, and a host becomes what the article promises."""
 
-from __future__ import annotations
-
 import shutil
 import zipfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Scenario: a repository is copied to another machine by the documented commands, and is whole at every moment."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.repository.site import Site, copied_halfway, copy_by, copy_commands

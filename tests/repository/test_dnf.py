@@ -1,7 +1,5 @@
 """Scenario: real dnf installs and upgrades with both checks on, and refuses what is not the archive's own."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The site of the documentation in a real browser: it needs no web server, and a phone shows what matters."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

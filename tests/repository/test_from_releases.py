@@ -1,7 +1,5 @@
 """A repository that a release's own code has published takes today's package, and its clients need no change."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """The installer with real apt and dnf: it takes the Consul of consul.version, and waits for rpm's lock."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

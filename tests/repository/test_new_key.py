@@ -3,8 +3,6 @@
 The hosts cannot resolve the repository's name, which only the proxy knows.
 """
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 from dataclasses import dataclass, replace

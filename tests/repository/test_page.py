@@ -1,7 +1,5 @@
 """The repository's page in a real browser: what a reader sees, copies, and follows, at a desk and on a phone."""
 
-from __future__ import annotations
-
 import functools
 import re
 import threading

@@ -1,7 +1,5 @@
 """Real apt, unattended-upgrades and dnf keep the Consul that `pin_consul` names."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.snippets.installer import pin_script

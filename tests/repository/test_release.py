@@ -3,8 +3,6 @@
 GitHub's actions, `gh` and the records of passed tests are stand-ins. test_workflows.py has the called workflows.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import tomllib

@@ -1,7 +1,5 @@
 """Real zypper, of openSUSE and SUSE, reads the repository that is made for dnf, and verifies its signatures."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import docker

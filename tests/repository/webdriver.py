@@ -1,7 +1,5 @@
 """A real headless Chromium, driven by Selenium through Debian's chromedriver."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The real apt and dpkg with a root directory and a repository of their own."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 from pathlib import Path

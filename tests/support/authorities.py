@@ -1,7 +1,5 @@
 """CA certificates with the kind of key that Consul makes."""
 
-from __future__ import annotations
-
 import subprocess
 
 CREATE = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=CA -days 29"

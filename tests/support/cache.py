@@ -3,8 +3,6 @@
 `maintainers/runner/cache.py` starts it as a program, because the builder does not import the tests.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """A small checkout with a remote, as a release needs it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from consul_docker_host.core.run import run

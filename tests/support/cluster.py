@@ -1,7 +1,5 @@
 """A cluster of two hosts whose secrets come by files: what its administrator makes, hands over and sets."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

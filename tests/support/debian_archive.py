@@ -1,7 +1,5 @@
 """A small archive on the loopback, laid out as Debian's, in which a test plants versions."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

@@ -1,7 +1,5 @@
 """The commands of a page that a reader copies, in their order, with the output that the page shows for them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """How exposed the units may be: the data of exposure.toml, typed, and the command that judges them."""
 
-from __future__ import annotations
-
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How benchmarks show their progress and report their results, which `./inv bench.record` keeps for the docs."""
 
-from __future__ import annotations
-
 import os
 import statistics
 from collections.abc import Sequence

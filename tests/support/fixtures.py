@@ -1,7 +1,5 @@
 """Fixtures that more than one suite of scenarios starts from."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """A package of other settings than the defaults: a user's own, or one that differs in all that a host can see."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping

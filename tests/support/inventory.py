@@ -1,7 +1,5 @@
 """An inventory of pyinfra's as an operator keeps one: servers, clients, and what all of them share in group_data/."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ The test waits before its machines are removed, so that everything they need sta
 of guests, which is part of this process.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import os

@@ -1,7 +1,5 @@
 """Directories that take long to make and are the same for the same content: kept in the cache, copied for each run."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Hosts that are in no cluster yet, and clusters that `init` and `join` make of them."""
 
-from __future__ import annotations
-
 import json
 from contextlib import ExitStack, contextmanager
 

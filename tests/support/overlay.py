@@ -1,7 +1,5 @@
 """A user's project with an overlay, for the tests of the builder and of the packages."""
 
-from __future__ import annotations
-
 from pathlib import PurePath
 
 from consul_docker_host.core.workspace import Workspace

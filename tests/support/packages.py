@@ -1,7 +1,5 @@
 """How a package is installed, removed and set up on a host, as its administrator would: without a terminal."""
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass

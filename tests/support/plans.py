@@ -1,7 +1,5 @@
 """After each deploy that succeeds in a test, the next plan must be empty."""
 
-from __future__ import annotations
-
 import json
 
 # With these after its own words, a deploy prints the next plan.

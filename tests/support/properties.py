@@ -1,7 +1,5 @@
 """Run a property test with the same examples each time: 200 of them, and 5,000 with --long."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """An HTTP proxy that leads to one server, whichever host a request names."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import select

@@ -1,7 +1,5 @@
 """A stand-in for HashiCorp's site of releases, on the loopback."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

@@ -1,7 +1,5 @@
 """Released versions: their source from git's history, and the packages that their own builder makes of it."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import tempfile

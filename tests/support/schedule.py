@@ -4,8 +4,6 @@ xdist's own `--dist loadgroup` appends the group to an item's node id, which pyt
 test would go to any worker. This is the only place for the remedy.
 """
 
-from __future__ import annotations
-
 import fcntl
 import functools
 from collections.abc import Generator

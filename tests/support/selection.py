@@ -4,8 +4,6 @@ A test without ``runs_on`` runs on each local distribution. ``--long`` adds only
 ``--distro`` runs every test on that one, unless ``family``, ``only_on`` or ``not_on`` excludes it.
 """
 
-from __future__ import annotations
-
 import functools
 
 import pytest

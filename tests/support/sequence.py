@@ -3,8 +3,6 @@
 ``pytestmark = pytest.mark.sequence`` says so of a file. What ran before and failed counts as run.
 """
 
-from __future__ import annotations
-
 import types
 
 import pytest

@@ -1,7 +1,5 @@
 """What the workers of one run make once and share: the first that needs it makes it, the others wait for it."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 from collections.abc import Callable

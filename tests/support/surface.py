@@ -5,8 +5,6 @@ To record a release, run this in the root of its source, and replace the record 
     PYTHONPATH=.:packaging:files/usr/lib/consul-docker-host python -m tests.support.surface >surface-VERSION.toml
 """
 
-from __future__ import annotations
-
 import ast
 import importlib
 import inspect

@@ -1,7 +1,5 @@
 """Where the artefacts under test are: `./inv test` builds them beside dist/, which may have a user's own."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

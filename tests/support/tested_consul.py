@@ -1,7 +1,5 @@
 """The Consul of this run of the tests, and the assertions that nothing runs another one."""
 
-from __future__ import annotations
-
 import os
 import re
 

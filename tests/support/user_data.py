@@ -1,7 +1,5 @@
 """User data as a cloud hands it to cloud-init: a snippet of ours, and a user's own part beside it."""
 
-from __future__ import annotations
-
 import textwrap
 from typing import Any
 

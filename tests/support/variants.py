@@ -1,7 +1,5 @@
 """Our package in other forms than dist/ has it: by each backend, and with a lower version and other files."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tiny wheels for tests of installers, which need no index then."""
 
-from __future__ import annotations
-
 import hashlib
 import shlex
 import zipfile

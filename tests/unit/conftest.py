@@ -1,7 +1,5 @@
 """Options and fixtures of the unit tests: no test writes into the checkout or the user's cache."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path

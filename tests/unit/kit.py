@@ -1,7 +1,5 @@
 """Tools of the unit and package tests: copies of the checkout, fake programs, readers of what is shipped."""
 
-from __future__ import annotations
-
 import functools
 import json
 import os

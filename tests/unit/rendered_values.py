@@ -1,7 +1,5 @@
 """Read the values of a rendered tree back, each file by a parser of its own kind."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

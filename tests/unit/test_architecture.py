@@ -1,7 +1,5 @@
 """Rules for the layout and the dependencies that no linter checks; pyproject.toml has the import contracts."""
 
-from __future__ import annotations
-
 import ast
 import fnmatch
 import importlib

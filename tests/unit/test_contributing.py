@@ -1,7 +1,5 @@
 """What contributors read and what GitHub asks them: the files that are named exist, and so do the commands."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from itertools import chain

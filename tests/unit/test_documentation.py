@@ -1,7 +1,5 @@
 """The documentation against the code: each command, option, key, path and link in it is a real one."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

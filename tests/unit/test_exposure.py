@@ -1,7 +1,5 @@
 """No unit is more exposed than its figure in tests/support/exposure.toml: ours, and those that our drop-ins change."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The install tests get their images from the official one with `--official`, and where mmdebstrap has no suite."""
 
-from __future__ import annotations
-
 import ast
 import shlex
 from unittest.mock import MagicMock

@@ -1,7 +1,5 @@
 """What the test labs answer about the images of their engine: which are former, and what was made from those."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.testbed.distributions import read_distributions

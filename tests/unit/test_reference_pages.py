@@ -1,7 +1,5 @@
 """The reference pages that are written by hand have the values of the code."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The order and the rights of the release's jobs; tests/repository/test_release.py runs them."""
 
-from __future__ import annotations
-
 import os
 
 import yaml

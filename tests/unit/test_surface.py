@@ -1,7 +1,5 @@
 """Each task, flag, setting, command, JSON field, metric and unit of the last release still exists."""
 
-from __future__ import annotations
-
 import sys
 import tomllib
 

@@ -1,7 +1,5 @@
 """The tasks as a user types them: names, help, one message for a mistake, and the exit code."""
 
-from __future__ import annotations
-
 import errno
 import inspect
 import sys

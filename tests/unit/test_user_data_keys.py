@@ -1,7 +1,5 @@
 """tests/install/test_user_data.py boots a machine with every host setting."""
 
-from __future__ import annotations
-
 import tomllib
 
 from consul_docker_host.core.workspace import ROOT

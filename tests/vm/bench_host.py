@@ -3,8 +3,6 @@
 `inv bench.host` runs this file. The guests' clocks count instructions, so other work on this machine changes little.
 """
 
-from __future__ import annotations
-
 import json
 import statistics
 from dataclasses import replace

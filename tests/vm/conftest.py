@@ -1,7 +1,5 @@
 """Options and fixtures of the scenarios on booted machines."""
 
-from __future__ import annotations
-
 import contextlib
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence

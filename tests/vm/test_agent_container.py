@@ -4,8 +4,6 @@ The tests follow each other, as the hosts' life does: no image yet, a cluster, D
 removal.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

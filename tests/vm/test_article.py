@@ -4,8 +4,6 @@ A container published on B is found and reached from a container on A, until it 
 outsider on the same wire gets nothing. The tests follow each other, as the hosts' life does.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

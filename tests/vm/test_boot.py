@@ -3,8 +3,6 @@
 The tests follow each other on one machine, as its life does.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 Boards without a battery begin in the past, and a wrong hardware clock may be in the future.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Their way in is a second interface that this machine's loopback leads to; all else goes over the guests' own network.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import sys

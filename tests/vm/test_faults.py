@@ -3,8 +3,6 @@
 All of it is long: `test_boot` and `test_host` have the faults that every change must survive.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.machines.guest import Guest

@@ -3,8 +3,6 @@
 Unlike the containers of tests/install, it has a real dummy interface, DHCP, netplan, udev and AppArmor.
 """
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -3,8 +3,6 @@
 `./inv test --settings FILE` runs it on that package.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.flavour import built_in, cluster_of_one, flavoured

@@ -4,8 +4,6 @@ The neighbours and containers are network namespaces of the guest itself, so tha
 All ways are there at the same time, each with a namespace and networks of its own.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import inspect

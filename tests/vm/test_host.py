@@ -3,8 +3,6 @@
 Its uplink is systemd-networkd's, and its Consul is a cluster of one. The tests follow each other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

@@ -3,8 +3,6 @@
 All of it is long.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.machines.guest import Guest

@@ -3,8 +3,6 @@
 The container has the guest's programs, and this checkout's builder with the Docker SDK of this environment.
 """
 
-from __future__ import annotations
-
 import importlib.metadata
 import json
 from dataclasses import replace

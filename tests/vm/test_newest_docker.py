@@ -4,8 +4,6 @@ Its programs take the place of Debian's; containerd and runc are Debian's own. W
 is in tests/install/test_newest_docker.py.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import replace

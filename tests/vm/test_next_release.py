@@ -3,8 +3,6 @@
 From systemd 258 on, systemd-resolved reads which server knows a domain from a file of its own, systemd.dns-delegate(5).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

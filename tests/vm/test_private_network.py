@@ -1,7 +1,5 @@
 """Two machines make a cluster over a WireGuard link that comes up after their boot, and one of them has ufw."""
 
-from __future__ import annotations
-
 import inspect
 
 import pytest

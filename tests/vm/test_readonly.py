@@ -1,7 +1,5 @@
 """Hosts whose /usr or /etc is no place for packages: a confext and Ignition's files, merged by real systemd."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import io

@@ -3,8 +3,6 @@
 The tests follow each other on one machine; each leaves no container behind. With --registrator PATH it is the real one.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

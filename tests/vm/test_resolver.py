@@ -4,8 +4,6 @@ The owner is installed from apt's cache on a booted machine, as an administrator
 address and DNS server by DHCP, so that a lease can name another server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count

@@ -1,7 +1,5 @@
 """Scenario: on a host that enforces SELinux's policy, nothing of the package is denied, from first boot to removal."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """What a container may do with Consul's API at each level of consul.access, and what it really can."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Give the test hosts what the applications need, and find out whether these come up and stay up."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterable

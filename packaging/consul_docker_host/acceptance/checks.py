@@ -1,7 +1,6 @@
 """The checks of an installed package. They are tests of pytest, and run in this order on both hosts."""
 
 # ruff: noqa: S101
-from __future__ import annotations
 
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Make the two test hosts a cluster: by `init` and `join`, or with throwaway secrets at the paths of the settings."""
 
-from __future__ import annotations
-
 from consul_docker_host.acceptance import provision
 from consul_docker_host.acceptance.host import TOKEN_HEADER, WORK, InstalledHost, members, on_each
 from consul_docker_host.acceptance.provision import eventually

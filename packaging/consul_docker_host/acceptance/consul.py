@@ -1,7 +1,5 @@
 """Choose the Consul of the test hosts: that of the settings, the user's file, or the one that is built from source."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Bring the container images of applications to the test hosts, which reach no registry."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The drills of --drills: the runbook's events on the tested hosts. After each, the cluster has to work again."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 import time
@@ -41,7 +39,7 @@ def _drill(server: InstalledHost, request: pytest.FixtureRequest, event: str) ->
     if request.session.testsfailed:
         try:
             _assert_works(server)
-        except (AssertionError, pytest.fail.Exception):
+        except AssertionError, pytest.fail.Exception:
             pytest.skip("the cluster has not recovered from an earlier drill")
     begin = time.monotonic()
     with checks.with_causes(server):

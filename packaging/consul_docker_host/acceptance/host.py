@@ -1,7 +1,6 @@
 """A test host with the package, as tests get it from the fixtures `server`, `client` and `host`."""
 
 # ruff: noqa: S108 - paths of the container
-from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Sequence
@@ -80,7 +79,7 @@ def members(host: InstalledHost) -> list[InstalledHost]:
     return host.cluster or [host]
 
 
-def on_each(host: InstalledHost, action: Callable[[InstalledHost], T]) -> list[T]:
+def on_each[T](host: InstalledHost, action: Callable[[InstalledHost], T]) -> list[T]:
     """Do something on all hosts of a host's cluster at once, and return the results."""
     with ThreadPoolExecutor() as pool:
         return list(pool.map(action, members(host)))

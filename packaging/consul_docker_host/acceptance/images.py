@@ -1,7 +1,6 @@
 """The image of a test host: a distribution with Consul, on which the package can be installed without a network."""
 
 # ruff: noqa: S108 - paths of the container
-from __future__ import annotations
 
 import shlex
 

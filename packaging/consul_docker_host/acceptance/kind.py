@@ -1,7 +1,5 @@
 """Decide which kind of cluster the test hosts form, and validate Consul's configuration for their roles."""
 
-from __future__ import annotations
-
 import json
 import re
 import tempfile

@@ -1,7 +1,5 @@
 """The plugin of pytest that fits the failures of our checks into a terminal. The user's own tests do not load it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

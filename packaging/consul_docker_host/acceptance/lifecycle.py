@@ -1,7 +1,6 @@
 """The checks that follow the user's own tests: the removal, and the upgrade on a further host."""
 
 # ruff: noqa: S101
-from __future__ import annotations
 
 import time
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The server runs all of them, in the package's order. The client runs those that keep no data.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 

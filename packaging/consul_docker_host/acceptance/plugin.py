@@ -1,7 +1,5 @@
 """The plugin of pytest with the fixtures `server`, `client` and `host`, for our checks and the user's own tests."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Find out whether the published ports of an application are reached by name from the other host."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any, NamedTuple

@@ -1,7 +1,6 @@
 """Set a test host up as its administrator would: the host's own keys, the package, throwaway secrets."""
 
 # ruff: noqa: S108 - paths of the container
-from __future__ import annotations
 
 import base64
 import ipaddress

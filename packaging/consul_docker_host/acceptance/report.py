@@ -1,7 +1,5 @@
 """Join the JUnit reports of the pytest runs of one distribution, and summarise them."""
 
-from __future__ import annotations
-
 import re
 import xml.etree.ElementTree as ET
 from collections.abc import Iterator

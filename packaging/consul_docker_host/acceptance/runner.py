@@ -4,8 +4,6 @@ They run in separate processes of pytest, so that the configuration and plugins 
 the user's own tests.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

@@ -1,7 +1,5 @@
 """Write the secrets of applications with the deploy's own script, and explain one that a container cannot read."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """What is tested: a package, and what its settings promise. The pytest processes get it as JSON."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Find the units of a test host that have failed, keep restarting, or never start."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The Python API: the tasks of cdh for your own tasks.py. docs/build/package.md has examples."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The backends that write packages, behind one interface: from one plan both write the same package."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """fpm: the Ruby program, run as a subprocess on a staging copy of the tree."""
 
-from __future__ import annotations
-
 import os
 import re
 import tempfile

@@ -1,7 +1,5 @@
 """Build the artefacts from the settings: all are written beside dist/ and renamed once every one is complete."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 This module has no heavy imports, because a build that is up to date only reads its inputs, compares and reports.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys
@@ -120,7 +118,7 @@ def last_build(work: Workspace) -> Built | None:
             names=dict(state.get("names", {})),
             warnings=tuple(state.get("warnings", ())),
         )
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
 
 

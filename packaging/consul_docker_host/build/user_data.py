@@ -3,8 +3,6 @@
 The file may contain secrets, so only its owner can read it, and neither SHA256SUMS nor the build's record names it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,6 @@
 """The task that tests the user's own package."""
 
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-from __future__ import annotations
 
 import collections
 import contextlib

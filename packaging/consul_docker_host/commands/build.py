@@ -4,7 +4,6 @@ Heavy modules are imported where they are needed, because ``inv --list`` and a b
 """
 
 # ruff: noqa: PLC0415 - see above
-from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence

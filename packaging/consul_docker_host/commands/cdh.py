@@ -1,7 +1,5 @@
 """The installed program: the users' tasks, for the project in the working directory."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import gc

@@ -1,7 +1,6 @@
 """The tasks that deploy to hosts."""
 
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-from __future__ import annotations
 
 from collections.abc import Sequence
 

@@ -1,7 +1,6 @@
 """The tasks that build disk images and other files for a machine's first boot."""
 
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-from __future__ import annotations
 
 import json as _json
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """List the keys of an inventory, for the terminal and for the manual."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pyinfra_deploy.data import DEPLOY_KEYS, KEYS, SECRETS, name_in_inventory

@@ -3,8 +3,6 @@
 An option means the same in every task, unless TASK.OPTION has a text of its own.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Mapping
 from pathlib import PurePath

@@ -1,7 +1,5 @@
 """The command line: Invoke, which suggests the nearest option or task for a typing mistake."""
 
-from __future__ import annotations
-
 import difflib
 import inspect
 import os

@@ -1,7 +1,6 @@
 """The tasks that start a user's project and explain its settings."""
 
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-from __future__ import annotations
 
 import os
 import sys

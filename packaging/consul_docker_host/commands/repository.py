@@ -1,7 +1,6 @@
 """The tasks that publish packages, and that package Consul."""
 
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-from __future__ import annotations
 
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The short flags of version 0.1.0 differ from task to task. They work, with a warning, and no help lists them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Refuse a task that needs Linux on another system, before it installs or builds anything."""
 
-from __future__ import annotations
-
 import sys
 
 from consul_docker_host.core.errors import BuildError

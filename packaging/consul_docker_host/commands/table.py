@@ -1,7 +1,5 @@
 """The tasks by name: those that a checkout has too, and all those of cdh."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from consul_docker_host.commands import acceptance, build, deploy, image, project, repository, verify

@@ -1,7 +1,6 @@
 """The task that validates a project's packages."""
 
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-from __future__ import annotations
 
 from consul_docker_host.commands.build import read_settings
 from consul_docker_host.core.workspace import Workspace

@@ -1,7 +1,5 @@
 """Turn a command into a task of Invoke: its options, what it needs first, and one message for a mistake."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import inspect

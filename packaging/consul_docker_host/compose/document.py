@@ -3,8 +3,6 @@
 PyYAML's own loader follows YAML 1.1, in which `no` is false and `22:22` is a number, and it accepts a key twice.
 """
 
-from __future__ import annotations
-
 import codecs
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Find the files that Compose reads from the host, outside the project's directory."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from consul_docker_host.compose.project import Project

@@ -3,8 +3,6 @@
 https://docs.docker.com/reference/compose-file/services/#volumes
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping

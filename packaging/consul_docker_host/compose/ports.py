@@ -3,8 +3,6 @@
 https://docs.docker.com/reference/compose-file/services/#ports
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 https://docs.docker.com/reference/compose-file/merge/
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 This module has no heavy imports, because a build that is up to date reads the name to find that out.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Find what Compose refuses in a project, and what cannot work on a host that has only the project's directory."""
 
-from __future__ import annotations
-
 import graphlib
 import re
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 https://docs.docker.com/reference/compose-file/
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -3,8 +3,6 @@
 https://docs.docker.com/reference/cli/docker/compose/config/
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 import re

@@ -3,8 +3,6 @@
 The key is downloaded too, because HashiCorp extends its expiry date; only its fingerprint is pinned.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

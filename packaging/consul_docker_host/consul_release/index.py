@@ -1,7 +1,5 @@
 """Find HashiCorp's site of releases, and the newest release in its index, of all or of a series."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -5,8 +5,6 @@ HashiCorp's public key, because a key that came with this project would prove no
 Consul's licence (BUSL) forbids it. They are in dist/consul/, which `inv repo` includes only with --with-consul.
 """
 
-from __future__ import annotations
-
 import re
 import tempfile
 import zipfile

@@ -1,7 +1,5 @@
 """Ask this machine's apt which packages it can install."""
 
-from __future__ import annotations
-
 import re
 
 from consul_docker_host.core.run import find_program, run

@@ -1,7 +1,5 @@
 """Architectures by Debian's names: this machine's own, and the one that a program or a disk is built for."""
 
-from __future__ import annotations
-
 import platform
 import struct
 from pathlib import Path

@@ -4,8 +4,6 @@ There is no `.git` in an archive of the sources, and git refuses a checkout of a
 https://git-scm.com/docs/git-config#Documentation/git-config.txt-safedirectory
 """
 
-from __future__ import annotations
-
 import fnmatch
 import os
 import re

@@ -1,7 +1,5 @@
 """Download files within a bounded time and check them against their SHA-256; the only downloader."""
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import time

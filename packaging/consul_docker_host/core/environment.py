@@ -5,8 +5,6 @@ group with hashes. A copy of that file in .venv/locks means that the group is in
 interrupted install is repeated.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import importlib

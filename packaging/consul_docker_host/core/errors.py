@@ -1,7 +1,5 @@
 """The one error that reaches the user."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 from collections.abc import Iterator

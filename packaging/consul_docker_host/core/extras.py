@@ -4,7 +4,6 @@ The builder is on no index, so no command may name it without its URL: the name 
 """
 
 # ruff: noqa: PLC0415 - every cdh imports this module, and most tasks need no extra
-from __future__ import annotations
 
 import json
 import shlex

@@ -4,8 +4,6 @@ Git itself may not be installed, and it refuses a checkout of another user. The 
 https://git-scm.com/docs/gitformat-index
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import os
@@ -51,7 +49,7 @@ def special_entries(root: Path) -> tuple[Entry, ...]:
         directory = _git_directory(root)
         status = (directory / "index").stat()
         return _read_index(directory, (status.st_ino, status.st_mtime_ns, status.st_size))
-    except (OSError, ValueError, IndexError, struct.error):
+    except OSError, ValueError, IndexError, struct.error:
         paths = SUBMODULE_PATH.findall(_read_optional(root / ".gitmodules"))
         return tuple(Entry(os.fsdecode(path), SUBMODULE) for path in paths)
 

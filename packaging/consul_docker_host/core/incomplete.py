@@ -1,7 +1,5 @@
 """Recognise what an incomplete checkout leaves in place of content, and name the command that fetches it."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

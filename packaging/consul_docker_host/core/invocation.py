@@ -1,7 +1,5 @@
 """How the builder was started: the command that messages name, and the user's project."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Locks between processes: two builds of one checkout, two images of one base, two test runs of one machine."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import time

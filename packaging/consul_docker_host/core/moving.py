@@ -1,7 +1,5 @@
 """Move a finished file into a directory that may be on another file system."""
 
-from __future__ import annotations
-
 import errno
 import shutil
 import stat

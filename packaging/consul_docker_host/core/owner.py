@@ -1,7 +1,5 @@
 """Give the files that a task wrote under sudo back to the user."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

@@ -3,8 +3,6 @@
 This module has no heavy imports, because a build that is up to date uses it as well.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Name the proxy that the environment sets for a download, without its password."""
 
-from __future__ import annotations
-
 import re
 import urllib.parse
 from collections.abc import Mapping

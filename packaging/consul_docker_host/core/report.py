@@ -1,7 +1,5 @@
 """Report a task's progress: a moving status on a terminal, plain lines elsewhere."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import sys

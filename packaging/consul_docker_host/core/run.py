@@ -1,7 +1,5 @@
 """Run subprocesses; no other module imports subprocess."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

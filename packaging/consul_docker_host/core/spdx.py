@@ -1,7 +1,5 @@
 """The parts that all SPDX 2.3 documents share: https://spdx.github.io/spdx-spec/v2.3/."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 from typing import Any

@@ -3,8 +3,6 @@
 uv reads neither pip.conf nor PIP_*, and cannot fetch itself. So the interpreter's own pip does both.
 """
 
-from __future__ import annotations
-
 import ast
 import os
 import re

@@ -1,7 +1,5 @@
 """Paths of the sources, the project and the user's cache, and writing files so that readers never see a part."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

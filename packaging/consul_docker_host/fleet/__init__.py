@@ -1,7 +1,5 @@
 """Start a fleet's deploy in a process of its own, because pyinfra needs the standard library patched before imports."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Run the action that the user has asked for, and report it to a person or a program."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

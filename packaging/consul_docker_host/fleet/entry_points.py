@@ -3,8 +3,6 @@
 gevent asks for them at each of its patches and pyinfra for each host, and each time all packages' metadata is read.
 """
 
-from __future__ import annotations
-
 from importlib import metadata
 
 

@@ -4,8 +4,6 @@ Python raises KeyboardInterrupt in whatever runs at that moment. With gevent tha
 which ends without a word, and then the deploy waits for its connection forever.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -1,7 +1,5 @@
 """Read the inventory and the user's options, and report all their mistakes at once."""
 
-from __future__ import annotations
-
 import difflib
 import os
 import traceback

@@ -1,7 +1,5 @@
 """Write the first inventory from three answers: the servers, the other hosts, and the user who logs in."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

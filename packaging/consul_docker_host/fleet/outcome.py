@@ -1,7 +1,5 @@
 """The result of each host, as a table for people and as JSON for programs."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace

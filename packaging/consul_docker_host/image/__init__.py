@@ -1,7 +1,5 @@
 """Build a disk image in dist/images/ from a request: root, packages, disk, manifest, boot test."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import shutil

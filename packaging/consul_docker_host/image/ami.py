@@ -4,8 +4,6 @@ This starts no machine and needs no bucket. A snapshot that is not completed is 
 region: in the environment, in a profile, or by the machine's own role.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Validate the options of an AMI, before anything is uploaded."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Read what apt leaves and prints: the date of its package lists, and the reason of a failure."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC
 from email.utils import parsedate_to_datetime

@@ -5,8 +5,6 @@ however it ends, and their mounts with them. No service is started. Only an exis
 its updates and what our packages depend on, and the user's scripts get it.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, replace

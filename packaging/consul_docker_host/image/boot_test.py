@@ -3,8 +3,6 @@
 packaging/images/boot-test.sh checks the running copy and reports to this process; the image itself is only read.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

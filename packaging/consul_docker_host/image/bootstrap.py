@@ -4,8 +4,6 @@ An image is an overlay on it, so that no file of the base is copied. A base neve
 for it, a new one replaces it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Get the container images of the applications, so that a first boot needs no registry."""
 
-from __future__ import annotations
-
 import json
 import os
 import tarfile
@@ -66,7 +64,7 @@ def names_in(path: Path, place: str) -> set[str] | None:
                 return None
             listed = json.loads(listing.read() if listing else b"")
             return {full_name(tag) for entry in listed for tag in entry.get("RepoTags") or ()}
-    except (tarfile.TarError, OSError, EOFError, ValueError, TypeError, AttributeError):
+    except tarfile.TarError, OSError, EOFError, ValueError, TypeError, AttributeError:
         raise BuildError(f"{place} {path}: is not a complete archive of container images", hint=SAVE) from None
 
 

@@ -1,7 +1,5 @@
 """Combine the settings' table [image] with the flags, which override it."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import re

@@ -4,8 +4,6 @@ mkfs.ext4 writes the root file system from the tree at its offset in the disk, a
 partition. All IDs are derived from the content, so the same root gets the same IDs.
 """
 
-from __future__ import annotations
-
 import struct
 import uuid
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ such registration, a user namespace of the build gets one of its own. That needs
 https://git.kernel.org/linus/21ca59b365c0
 """
 
-from __future__ import annotations
-
 import contextlib
 import struct
 import tempfile

@@ -1,7 +1,5 @@
 """Open an existing cloud image as the root, without booting it: by a loop device in a mount namespace of its own."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

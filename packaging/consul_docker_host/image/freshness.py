@@ -4,8 +4,6 @@ A directory beside the base has that day, and apt's package lists, so that a che
 The lists may be ahead of the base, but the day never is. Callers hold the lock of the base.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

@@ -3,8 +3,6 @@
 https://pkg.go.dev/debug/buildinfo describes the record. Its layout here is that of Go 1.18 and later.
 """
 
-from __future__ import annotations
-
 import mmap
 import re
 from dataclasses import dataclass

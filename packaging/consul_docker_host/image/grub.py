@@ -1,7 +1,5 @@
 """Leave GRUB in a root as grub-install would, so that Debian's packages upgrade it on a running host."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Read from a root what a vulnerability scanner must know: the system, its packages, Consul and container images."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterator, Mapping

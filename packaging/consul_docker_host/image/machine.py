@@ -1,7 +1,5 @@
 """Check that this machine can build an image, before any work begins."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

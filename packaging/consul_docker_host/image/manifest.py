@@ -3,8 +3,6 @@
 The differences of two manifests are those of their images. The digest of a manifest identifies its content.
 """
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Mount a root in a namespace of its own: the mounts end with the process that holds it, and that with this process."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Let the user's services start only when the container images of a disk image are loaded."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Read the user's own files and scripts for an image, and refuse those that an image must not have."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Validate the request for an image, before any work begins."""
 
-from __future__ import annotations
-
 import difflib
 import io
 import json
@@ -303,7 +301,7 @@ def container_architecture(path: Path) -> str:
         with tarfile.open(path) as archive:
             listed = json.load(archive.extractfile("manifest.json") or io.BytesIO())
             described = json.load(archive.extractfile(listed[0]["Config"]) or io.BytesIO())
-    except (tarfile.TarError, OSError, ValueError, KeyError, IndexError, TypeError):
+    except tarfile.TarError, OSError, ValueError, KeyError, IndexError, TypeError:
         return ""  # docker load knows more formats, and the boot test reports what it refuses
     name = str(described.get("architecture", ""))
     return name if name in ARCHITECTURES.values() else ""

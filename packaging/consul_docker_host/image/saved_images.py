@@ -3,8 +3,6 @@
 An image's ID is the digest of its configuration. Most archives lack the digest that a registry gives the image.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import json

@@ -5,8 +5,6 @@ their sources from ``sourceInfo``. Grype reads the system and the source from ea
 Trivy skips a package whose URL names another vendor than the system.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Build an image under sudo: the command that starts it, the caller's Docker logins, and the owner of its files."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pwd

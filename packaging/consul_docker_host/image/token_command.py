@@ -1,7 +1,5 @@
 """Find the programs that consul.join_token_command runs, as far as that is possible without running it."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

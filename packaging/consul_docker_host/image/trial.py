@@ -1,7 +1,5 @@
 """Plan what the boot test does with the applications of a package."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Mapping

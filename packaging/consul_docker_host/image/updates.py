@@ -1,7 +1,5 @@
 """Count the security updates that an existing image lacks, and install them on request, by the image's own apt."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from consul_docker_host.core.errors import BuildError

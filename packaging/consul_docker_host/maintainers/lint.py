@@ -1,7 +1,5 @@
 """Run the linters over the project itself."""
 
-from __future__ import annotations
-
 import hashlib
 import sys
 from collections.abc import Callable, Collection, Mapping

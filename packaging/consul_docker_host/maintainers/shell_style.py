@@ -4,8 +4,6 @@ Statements are found in shfmt's syntax tree: https://pkg.go.dev/mvdan.cc/sh/v3/s
 statement may share a line with the word that opens it: `have() { command -v "$1"; }`, `*.sh) check ;;`.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The lines in which a build says what its settings leave open, or what hosts lose by them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from consul_docker_host.package.standalone import newer_tokens

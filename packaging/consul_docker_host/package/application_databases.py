@@ -1,7 +1,5 @@
 """Warn of the databases among an application's files that its containers write to."""
 
-from __future__ import annotations
-
 import glob
 import json
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Warn where a Compose project has another name than its application, because the name selects its volumes."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 These are warnings, because a host may have a file, an image or a variable that the build cannot see.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping

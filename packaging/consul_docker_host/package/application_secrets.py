@@ -1,7 +1,5 @@
 """Find the secrets among an application's files, which everybody who gets the package could read."""
 
-from __future__ import annotations
-
 import codecs
 import posixpath
 import re

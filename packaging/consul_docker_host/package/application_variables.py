@@ -1,7 +1,5 @@
 """Apply the package's variables to a project, and find those that only a host can set."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace

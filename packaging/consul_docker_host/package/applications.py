@@ -1,7 +1,5 @@
 """Turn the directory of each application into files of the package, with the list by which a host knows them."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -5,8 +5,6 @@ dpkg asks no question about a file that was copied by hand before the package ca
 and has its own texts; a test compares them with these.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

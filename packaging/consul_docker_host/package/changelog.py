@@ -1,7 +1,5 @@
 """Read CHANGELOG.md, and convert it to the formats of deb and rpm."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The texts of deb and rpm packages beside their files: names, control data, descriptions."""
 
-from __future__ import annotations
-
 import textwrap
 
 from consul_docker_host.package.changelog import debian_contact

@@ -4,8 +4,6 @@ This module holds values and renders nothing. A source is a file in the checkout
 condition under which it is shipped.
 """
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path

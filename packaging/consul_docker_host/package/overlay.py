@@ -1,7 +1,5 @@
 """Render the user's overlay into files of the package, and refuse those that a package must not have."""
 
-from __future__ import annotations
-
 import difflib
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Turn the description of our package into that of the user's: with their name and their further dependencies."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from consul_docker_host.core.workspace import PROJECT

@@ -1,7 +1,5 @@
 """The plan of one package: everything that a backend needs, the same for all backends."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field

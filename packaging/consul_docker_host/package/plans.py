@@ -1,7 +1,5 @@
 """Render the tree of each package from the settings and its description, and return its plan."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from consul_docker_host.core.errors import Mistakes

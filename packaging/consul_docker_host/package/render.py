@@ -4,8 +4,6 @@ Later steps take their files from the tree, and the settings that they need from
 image cannot disagree.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import shutil

@@ -5,8 +5,6 @@ scripts on the host share as well; shellcheck follows both in the checkout. A ne
 replaces the line.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The names of files with secrets: `cdh init` keeps them out of git, and a build warns of those that it packages."""
 
-from __future__ import annotations
-
 import fnmatch
 import glob
 import os

@@ -3,8 +3,6 @@
 packaging/standalone/ has the templates; those that the package has too are read from files/.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """What the standalone snippets do with each setting, and the settings of a build with a host's keys applied."""
 
-from __future__ import annotations
-
 import difflib
 import json
 import operator

@@ -4,8 +4,6 @@ A symlink keeps the content and the mode of its target in the tree. So validator
 the tree, its digest changes with the target, and an artefact that cannot hold it has the copy.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Iterable

@@ -1,7 +1,5 @@
 """The Jinja2 environment of the payload's templates: strict, with filters that quote values for the target file."""
 
-from __future__ import annotations
-
 import contextlib
 import difflib
 import json

@@ -1,7 +1,5 @@
 """Choose one of the examples in docs/pipelines for a project, and fill in where it gets the builder."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import json
 import re

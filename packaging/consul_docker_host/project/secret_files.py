@@ -1,7 +1,5 @@
 """Keep a project's files with secrets out of git."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from pathlib import Path

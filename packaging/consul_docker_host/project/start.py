@@ -1,7 +1,5 @@
 """Write the files of `cdh init`, and never replace one."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

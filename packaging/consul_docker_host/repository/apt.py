@@ -1,7 +1,5 @@
 """Write apt's half of the repository: the indices of each architecture, also by hash, and their signatures."""
 
-from __future__ import annotations
-
 import contextlib
 import gzip
 import hashlib

@@ -4,8 +4,6 @@ The new repository is a directory beside the served one, with hard links to the 
 served one atomically, so an interruption before that leaves the repository unchanged.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os
@@ -68,7 +66,7 @@ class Record:
         try:
             state: dict[str, Any] = json.loads(self.file.read_text(encoding="utf-8"))
             self.made, self.signed, self.retired = (dict(state[name]) for name in ("made", "signed", "retired"))
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             self.made, self.signed, self.retired = {}, {}, {}
         return self
 

@@ -4,8 +4,6 @@ The catalogue is only a cache. The directories determine what the repository con
 read again.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -70,7 +68,7 @@ class Catalogue:
         try:
             state = json.loads(self.file.read_text(encoding="utf-8"))
             self._remembered = dict(state["items"]) if state["form"] == FORM else {}
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             self._remembered = {}
         return self
 

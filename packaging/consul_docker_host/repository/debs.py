@@ -1,7 +1,5 @@
 """Read a deb's entry for apt's indices from the file itself (deb(5)), on any system."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from pathlib import Path

@@ -4,8 +4,6 @@ Each channel has a pool of its own, so its directory determines its packages; a 
 with two hard links.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Mapping

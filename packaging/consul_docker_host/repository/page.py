@@ -1,7 +1,5 @@
 """Write the page at the repository's address: how to add the repository, its packages, how to verify them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Serve ``inv repo`` and ``inv repo.key``: publish dist/ with the settings' keys, and create keys."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from datetime import timedelta

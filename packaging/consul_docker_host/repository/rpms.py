@@ -4,8 +4,6 @@ The library is a wheel that the lock pins. It works on systems without a package
 of each package, so that only new ones are read.
 """
 
-from __future__ import annotations
-
 import hashlib
 import importlib
 import struct

@@ -5,8 +5,6 @@ with its agent or card. A primary key may be offline or only certify others: the
 Ed25519, or RSA with SHA-256 or better, because Debian 13's sqv and Enterprise Linux 9 refuse anything weaker.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

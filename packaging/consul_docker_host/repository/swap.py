@@ -1,7 +1,5 @@
 """Build a new directory from hard links to an old one's files, and replace the old one atomically."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import errno

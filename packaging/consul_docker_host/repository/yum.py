@@ -1,7 +1,5 @@
 """Write dnf's half of the repository: metadata by createrepo_c's library, and the signature of repomd.xml."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

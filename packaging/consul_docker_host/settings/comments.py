@@ -1,7 +1,5 @@
 """Read the comments of settings.toml, which describe the keys in the reference and in the JSON Schema."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

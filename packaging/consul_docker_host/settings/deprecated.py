@@ -1,7 +1,5 @@
 """Accept the settings of version 0.1.0: translate a renamed key, and warn about keys that have lost their effect."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """List the values that a build would use, each with the source that has set it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Read the files that settings name, so that a missing one is reported together with all other mistakes."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Give a table of the model a field for each of its host keys that it does not declare itself."""
 
-from __future__ import annotations
-
 import functools
 import tomllib
 from collections.abc import Mapping
@@ -34,7 +32,7 @@ def host_defaults() -> dict[str, Any]:
     return {name: tuple(value) if isinstance(value, list) else value for name, value in found.items()}
 
 
-def with_host_fields(model: type[T]) -> type[T]:
+def with_host_fields[T: BaseModel](model: type[T]) -> type[T]:
     """Return the model of a table, which has the table's name, with the missing fields and their defaults."""
     fields: dict[str, Any] = {}
     for key in _tables("host-keys.toml")["keys"]:

@@ -3,8 +3,6 @@
 Only this module of the builder reads the table; pyinfra_deploy runs without the builder and reads it itself.
 """
 
-from __future__ import annotations
-
 import functools
 import operator
 import tomllib

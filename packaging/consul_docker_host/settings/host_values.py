@@ -1,7 +1,5 @@
 """Validate the host settings of ``--host KEY=VALUE`` as a host does, and write them as its settings file."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Mapping, Sequence

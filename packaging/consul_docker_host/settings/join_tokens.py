@@ -1,7 +1,5 @@
 """The rules for hosts that join unattended. Packages, images and user data name a token, and never contain one."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """The limits of a settings file, checked before tomllib reads it: its time and memory grow fast with the nesting."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import IO

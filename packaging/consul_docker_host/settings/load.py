@@ -3,8 +3,6 @@
 Only this module reads these files. It reports every mistake in them with file, line, key, value and remedy.
 """
 
-from __future__ import annotations
-
 import copy
 import functools
 import itertools

@@ -1,7 +1,5 @@
 """Validate what identifies a package: its version, and the URLs of its home page and its files."""
 
-from __future__ import annotations
-
 import re
 import urllib.parse
 

@@ -1,7 +1,5 @@
 """Translate pydantic's errors: each becomes a sentence with the wrong value and its remedy."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping, Sequence

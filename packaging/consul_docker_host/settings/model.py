@@ -3,8 +3,6 @@
 The defaults are those of settings.toml. A field has one of its own only if the files of earlier releases lack its key.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from ipaddress import IPv4Network

@@ -3,8 +3,6 @@
 ``translations`` has the names that people know from other files.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 import types

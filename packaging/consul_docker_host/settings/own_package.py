@@ -1,7 +1,5 @@
 """The values that make a package the user's own: its name, further dependencies, and the overlay."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Annotated, Literal

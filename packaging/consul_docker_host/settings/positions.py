@@ -3,8 +3,6 @@
 The scanner relies on text that tomllib has accepted, so it only has to find where keys and values begin and end.
 """
 
-from __future__ import annotations
-
 import bisect
 import re
 import tomllib

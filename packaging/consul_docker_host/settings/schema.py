@@ -4,8 +4,6 @@ It has the keys, types and choices. Formats and rules between keys are left to t
 rejects a file that builds.
 """
 
-from __future__ import annotations
-
 import typing
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path

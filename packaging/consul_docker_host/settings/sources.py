@@ -3,8 +3,6 @@
 This module has no heavy imports, because a build that is up to date reads the same texts to find that out.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import re

@@ -3,8 +3,6 @@
 A value that could mean two things stays as it is, and the key's validator refuses it.
 """
 
-from __future__ import annotations
-
 import re
 import types
 import typing

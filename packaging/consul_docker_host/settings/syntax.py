@@ -1,7 +1,5 @@
 """Read TOML, and explain why a text is not TOML: the line, its key, the cause and the remedy."""
 
-from __future__ import annotations
-
 import codecs
 import re
 import tomllib

@@ -3,8 +3,6 @@
 Each name here is one that such files really use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

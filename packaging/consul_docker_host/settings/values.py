@@ -1,7 +1,5 @@
 """The types of single settings, each with the reason that it reports for an invalid value."""
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import re
@@ -301,7 +299,7 @@ def json_tables(value: Mapping[str, Any]) -> Mapping[str, Any]:
     """Accept tables that JSON can express: TOML also has dates, times, and numbers that are none."""
     try:
         json.dumps(value, allow_nan=False)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ValueError("contains a date, a time, inf or nan, which Consul's configuration cannot have") from None
     return value
 

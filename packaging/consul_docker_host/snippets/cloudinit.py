@@ -4,8 +4,6 @@
 this build from any web server. ``inline`` contains the files themselves, for hosts that reach neither.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import shlex

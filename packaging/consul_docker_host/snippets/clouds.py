@@ -1,7 +1,5 @@
 """The clouds' limits for user data; only this module knows them."""
 
-from __future__ import annotations
-
 import base64
 import functools
 import gzip

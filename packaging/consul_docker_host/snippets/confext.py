@@ -1,7 +1,5 @@
 """Write the configuration as a confext: an image that systemd 255 and later merges into a read-only /etc."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -5,8 +5,6 @@ system extension, a directory that systemd merges into /usr; units go into /etc,
 It installs no programs, and neither stock system has all that the files need: see ``requirements``.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

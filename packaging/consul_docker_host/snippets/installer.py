@@ -1,7 +1,5 @@
 """Write install.sh for dist/ and for the repository, and the values that it shares with the snippets."""
 
-from __future__ import annotations
-
 import urllib.parse
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Read the user's own cloud-config; a mistake that would break the first boot is reported with file and line."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

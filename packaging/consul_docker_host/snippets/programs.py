@@ -1,7 +1,5 @@
 """The shell text that installs Docker and Consul where they are missing, joined from packaging/cloud-init/parts/."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence

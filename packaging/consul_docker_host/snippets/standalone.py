@@ -1,7 +1,5 @@
 """Write the standalone snippets: user data that sets up a new machine with plain files, without the package."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Join a snippet, a host's settings and the user's own cloud-config to one cloud-config."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from typing import Any

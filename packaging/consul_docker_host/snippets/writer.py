@@ -1,7 +1,5 @@
 """Write YAML as people write it, long texts as literal blocks, with PyYAML, by which cloud-init reads it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import yaml

@@ -1,7 +1,5 @@
 """Hold YAML to the limits of a settings file before it is loaded; an alias counts as a copy of its anchor."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import yaml

@@ -1,7 +1,5 @@
 """Choose where the base images of a distribution come from: mmdebstrap, or its official image."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ processes are in a cgroup that merely looks like the root. runc makes the cgroup
 not boot in those: https://docs.kernel.org/admin-guide/cgroup-v2.html#no-internal-process-constraint
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

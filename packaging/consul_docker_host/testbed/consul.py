@@ -5,7 +5,6 @@ It is a test-only stand-in with HashiCorp's layout, unit and scripts around the 
 """
 
 # ruff: noqa: S108 - paths of the containers
-from __future__ import annotations
 
 import shutil
 import tempfile

@@ -3,8 +3,6 @@
 Only 1.14 is built from source: each later series needs two Go modules that are not open source.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -1,7 +1,5 @@
 """Read packaging/testbed/distributions.toml: the distributions that the packages are tested on."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -5,8 +5,6 @@ one that finds itself the last stops it. A killed run drops its lock with its pr
 whatever it left.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal
@@ -86,7 +84,7 @@ class OwnEngine:
         try:
             pid = int(pid_file.read_text())
             command = Path("/proc", str(pid), "cmdline").read_bytes()  # empty for a zombie
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         return pid if str(self.runtime).encode() in command else None
 

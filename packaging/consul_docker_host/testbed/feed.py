@@ -1,7 +1,5 @@
 """Stream the same input to a command in several containers at once, without a copy on disk. They need python3."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """A container that runs a whole system, as a machine under test."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The package's own dependencies are not installed, but they lie in apt's cache wi
 `apt-get install ./consul-docker-host.deb` finds and installs them without a network, as it would with one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

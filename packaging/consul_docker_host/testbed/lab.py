@@ -4,8 +4,6 @@ A privileged container is not asked for: many machines refuse it, and systemd ne
 cgroup tree must be given to it differs between machines, so it is tried out, not assumed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

@@ -3,8 +3,6 @@
 A machine of a kind implements ``run``, ``put`` and ``report``; all that is asked by commands is written here once.
 """
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ The image is the engine's own where it has it, else it is pulled. Making a host 
 scenarios then run without one, as on the other bases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import docker

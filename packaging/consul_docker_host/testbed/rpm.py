@@ -4,8 +4,6 @@ No mirror of an rpm distribution is needed. What our package depends on becomes 
 laid out and configured as Enterprise Linux 9 has them; systemd itself stays Debian's, unknown to rpm.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

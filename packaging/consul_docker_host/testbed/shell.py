@@ -3,8 +3,6 @@
 Each command gets pipes of its own, so a program that it leaves in the background cannot write into a later answer.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import os

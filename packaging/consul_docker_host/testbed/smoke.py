@@ -1,7 +1,5 @@
 """The base images of the smoke tests, which a first run makes while it gets Consul."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 

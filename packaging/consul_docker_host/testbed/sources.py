@@ -1,7 +1,5 @@
 """The files of the test environment."""
 
-from __future__ import annotations
-
 from consul_docker_host.core.workspace import ROOT
 
 SOURCES = ROOT / "packaging" / "testbed"

@@ -3,8 +3,6 @@
 The measure is how many processes start and end within a moment, because that is what most scenarios wait for.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import time

@@ -1,7 +1,5 @@
 """Install the distribution's packages that tests need; a build needs none of them."""
 
-from __future__ import annotations
-
 import os
 import tomllib
 from collections.abc import Callable, Collection

@@ -3,8 +3,6 @@
 A need is the name of an entry in packaging/system-packages.toml, or a key of REMEDIES.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Callable, Collection, Iterator, Sequence

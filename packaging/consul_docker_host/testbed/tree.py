@@ -1,7 +1,6 @@
 """The tree of a host: everything on its disk that a package is answerable for, and the difference of two such trees."""
 
 # ruff: noqa: S108 - paths of the containers
-from __future__ import annotations
 
 import shlex
 from collections.abc import Callable

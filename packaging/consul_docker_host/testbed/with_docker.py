@@ -1,7 +1,5 @@
 """Hosts on which Docker can be installed and runs."""
 
-from __future__ import annotations
-
 import docker
 from docker.models.containers import Container
 

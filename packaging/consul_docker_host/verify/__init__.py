@@ -1,7 +1,5 @@
 """Validate a plan: its tree is checked in this process, then by the parsers that are installed on this machine."""
 
-from __future__ import annotations
-
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.verify.parsers import PARSERS, Answer, Verdict

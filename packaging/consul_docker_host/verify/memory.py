@@ -1,7 +1,5 @@
 """What validators have accepted, by the key of its content: it is not validated again."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Run all validators: the parsers, shellcheck, and lintian and rpmlint on both backends' packages."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@ A fault of the build machine (no default route, no right to a namespace) never r
 no verdict. An accepted content is remembered, and not parsed again.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """Check the rendered tree in this process, before any package is written and without other programs."""
 
-from __future__ import annotations
-
 import json
 import re
 import stat

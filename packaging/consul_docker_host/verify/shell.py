@@ -1,7 +1,5 @@
 """Run shellcheck on the scripts that it has not accepted before: all scripts of a host take it ten seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 

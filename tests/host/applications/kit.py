@@ -1,7 +1,5 @@
 """Give a host the files of an application, and read its copy of them."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 

@@ -1,7 +1,5 @@
 """An update replaces or deletes neither a host's database nor a file that the package did not install."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import stat

@@ -1,7 +1,5 @@
 """`check` names the edited files of an application, and tells a stop from a crash."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The lines of an env file are read as Compose reads them."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.applications import env_file

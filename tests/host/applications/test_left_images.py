@@ -1,7 +1,5 @@
 """Later updates remove the images of failed releases and of former applications, if we have pulled them."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

@@ -1,7 +1,5 @@
 """Which applications a host runs, and how their files reach the directory that they run from."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

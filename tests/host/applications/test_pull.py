@@ -1,7 +1,5 @@
 """A host pulls every image that a project needs, and explains a pull that fails."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.applications import compose

@@ -1,7 +1,5 @@
 """When an application counts as serving."""
 
-from __future__ import annotations
-
 import os
 import socket
 from datetime import UTC, datetime, timedelta

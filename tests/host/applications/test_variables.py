@@ -1,7 +1,5 @@
 """No message shows a value of the secrets file, and a file that others can read is noticed."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.applications import compose, project, serving, variables

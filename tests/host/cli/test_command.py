@@ -1,7 +1,5 @@
 """The command and the scripts behind it: what they print, how they end, what they start."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

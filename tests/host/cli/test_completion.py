@@ -1,7 +1,5 @@
 """The completion of the host's command, by the keys that a user presses in a real bash, zsh and fish."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pty

@@ -1,7 +1,5 @@
 """The effective settings, each with its source; secrets by their names alone."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Only "yes" at a terminal, or --yes, confirms."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """The command that answers the deploy; tests/unit/pyinfra_deploy/test_agent.py runs it as the deploy sends it."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

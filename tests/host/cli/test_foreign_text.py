@@ -3,8 +3,6 @@
 Each place is filled with plain text and with hostile text; both reports must have the same form.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

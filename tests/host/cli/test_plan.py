@@ -1,7 +1,5 @@
 """The plan: what is found on a host, what is added, what is not changed and why; nothing is changed by it."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable

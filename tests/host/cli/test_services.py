@@ -1,7 +1,5 @@
 """`services --all` shows every instance of the cluster, with what keeps it out of DNS."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -3,8 +3,6 @@
 Each test runs in process and by the command, as those of the check do.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The loop of consul-docker-host-join.service, and the agent while it waits."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.cli import unattended

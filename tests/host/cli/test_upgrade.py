@@ -1,7 +1,5 @@
 """An upgrade reports how long DNS was unavailable."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

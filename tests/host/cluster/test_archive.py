@@ -1,7 +1,5 @@
 """A backup opens as it was written, and one that is damaged or of another kind is refused."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

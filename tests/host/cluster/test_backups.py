@@ -1,7 +1,5 @@
 """Which backups the timer removes."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """A rotation retires the package's management tokens, and names one that it does not know."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from types import SimpleNamespace
 

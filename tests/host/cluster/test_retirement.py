@@ -1,7 +1,5 @@
 """Which keys `leave` resets, so that nothing brings the host back."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.cluster.retirement import idle_keys

@@ -1,7 +1,5 @@
 """What containers may do with Consul's API: the settings, the administrator's files and the host's past decide it."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

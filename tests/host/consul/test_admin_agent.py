@@ -1,7 +1,5 @@
 """Root's own commands of Consul: who gets root's token, and what reaches root's terminal."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 

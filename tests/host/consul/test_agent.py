@@ -1,7 +1,5 @@
 """The agent as a container: how it is started, what it waits for, and that the other scripts speak of its unit."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

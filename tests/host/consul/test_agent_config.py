@@ -4,8 +4,6 @@ For each layout a real agent is started with the unit's own arguments, in a netw
 of them.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Root asks the cloud for Consul's servers before Consul starts; what Consul gets then needs no credentials."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Which endpoints are blocked under which ACLs and level, and what the installation, status and check say about it."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

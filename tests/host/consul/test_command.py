@@ -1,7 +1,5 @@
 """`consul-docker-host consul` on a host of `init` or `join`: which token, unit or agent carries out a command."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

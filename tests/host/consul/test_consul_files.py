@@ -1,7 +1,5 @@
 """The real Consul takes every file that is shipped for it, with every setting away from its default."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

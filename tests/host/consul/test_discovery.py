@@ -3,8 +3,6 @@
 The control is the same agent before it gets the package's directories.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

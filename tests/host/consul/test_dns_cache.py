@@ -1,7 +1,5 @@
 """The cache of a client agent: it follows the catalogue and the ACLs, and `check` understands it without servers."""
 
-from __future__ import annotations
-
 import json
 import socket
 import uuid

@@ -1,7 +1,5 @@
 """A Consul whose own DNS has port 53 starts beside dnsmasq, whichever comes first, and dnsmasq passes its names on."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

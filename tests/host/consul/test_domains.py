@@ -1,7 +1,5 @@
 """A Consul whose administrator set another domain or port for DNS: its names are found, and check asks for them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ Consul derives addresses from the host's interfaces: it looks for the only priva
 go-sockaddr. A real agent is started for each way in which administrators leave that to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

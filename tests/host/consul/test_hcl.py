@@ -1,7 +1,5 @@
 """The parser of Consul's files: it accepts what Consul accepts, refuses what Consul refuses, and names the line."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ A real agent is started with what is rendered and asked what it made of it. Each
 hosts: with or without a file, with or without lines, and on which Consul ran before the package or not.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

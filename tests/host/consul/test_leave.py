@@ -4,8 +4,6 @@ The first agent has the rendered configuration; its unit is a fake that sends SI
 full Consul's own command runs, which is the control for the other levels.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import signal

@@ -1,7 +1,5 @@
 """Which settings of DNS an agent gets, and that its recursors neither loop nor break outside names."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

@@ -3,8 +3,6 @@
 What the agent answers is read from the host's folder of data; `consul validate` is the real one.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

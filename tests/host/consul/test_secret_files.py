@@ -1,7 +1,5 @@
 """Files with secrets: what is wrong with one is told by file and key, never by content, and what ran before stays."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

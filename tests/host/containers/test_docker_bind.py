@@ -1,7 +1,5 @@
 """`docker-bind` changes only its two keys of Docker's file; an installer's new Docker gets our DNS."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Docker's daemon.json keeps every foreign key, and comes back byte for byte."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

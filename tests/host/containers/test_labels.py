@@ -1,7 +1,5 @@
 """Labels become tags with which Traefik on another host routes as a local one would; names follow Compose."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.containers.registrar.contract import Publisher, describe

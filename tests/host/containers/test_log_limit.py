@@ -1,7 +1,5 @@
 """The installer's limit for Docker's logs outlasts our edits of daemon.json, and yields to the user's settings."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Podman's containers get the address by a file of our own, and nobody else's is changed."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.containers import podman_dns

@@ -1,7 +1,5 @@
 """When the registrar publishes a port at which its container does not listen yet."""
 
-from __future__ import annotations
-
 import socket
 import time
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """What the package's own program makes of a container; the kinds that Registrator knows are in tests/install."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

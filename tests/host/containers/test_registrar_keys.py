@@ -1,7 +1,5 @@
 """Each key, option and template of Registrator has the same effect here, or a reason; secrets stay in the container."""
 
-from __future__ import annotations
-
 import base64
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Registrator's container and what it leaves: its rights, its token, its registrations; the containers that ask us."""
 
-from __future__ import annotations
-
 import http.server
 import itertools
 import json

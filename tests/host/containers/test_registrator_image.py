@@ -1,7 +1,5 @@
 """Registrator's image may hear no more events: who notices, and what is done about it."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -3,8 +3,6 @@
 Podman starts pasta for their network, and slirp4netns before its version 5. Rootless Docker has either.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Ports, addresses and names in Traefik's labels that mean something only on the container's own host."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.consul import api

@@ -1,7 +1,5 @@
 """Fixtures for the tests of DNS."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.host.conftest import HOST_PATH, FakeHost

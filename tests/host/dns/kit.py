@@ -1,7 +1,5 @@
 """Run the DNS commands in this process, on a host whose systemd and sockets are files."""
 
-from __future__ import annotations
-
 from host_program.cli import dns
 from host_program.dns import plan
 from host_program.settings import load_host

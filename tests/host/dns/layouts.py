@@ -1,7 +1,5 @@
 """Layouts of hosts for the golden files: those of the other tests' tables, and combinations of them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.host.dns import test_dnsmasq_args as args

@@ -1,7 +1,5 @@
 """Port 53 answers every kind of query as a Consul without the package does, whatever was asked before."""
 
-from __future__ import annotations
-
 import subprocess
 
 import dns.flags

@@ -1,7 +1,5 @@
 """Where dnsmasq answers and which servers it asks: what the administrator chose stays, and our address is added."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import pytest

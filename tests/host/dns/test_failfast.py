@@ -1,7 +1,5 @@
 """While Consul is away, dnsmasq refuses its names at once, whichever address of Consul its files name."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Without Python dnsmasq starts with its saved arguments, and follows the servers of the day."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Each layout gets the recorded files, byte for byte: an upgrade restarts dnsmasq for any change of its arguments."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The resolver's decision for each kind of evidence and blocker."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

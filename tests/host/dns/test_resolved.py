@@ -1,7 +1,5 @@
 """systemd-resolved asks dnsmasq for Consul's names, and dnsmasq learns the domains of resolved's interfaces."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import pytest

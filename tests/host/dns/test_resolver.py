@@ -1,7 +1,5 @@
 """Who owns resolv.conf is decided by evidence, nothing of it is lost, and the removal restores every byte."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import pytest

@@ -1,7 +1,5 @@
 """A container that asks for names whose servers do not answer leaves the names of all others as they are."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

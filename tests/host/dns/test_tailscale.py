@@ -1,7 +1,5 @@
 """Tailscale's own code writes resolv.conf again whenever another program changes it, and the resolver lets it."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.host.conftest import FakeHost, needs_root

@@ -1,7 +1,5 @@
 """A container gets answers over TCP as well, which it needs for each answer that is too large for a datagram."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What the vendors' own units of dnsmasq would pass to it: each shape of unit, as the distributions ship it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import pytest

@@ -1,7 +1,5 @@
 """What several test files of the guard use."""
 
-from __future__ import annotations
-
 import subprocess
 
 from tests.host.wires import Network, ip

@@ -1,7 +1,5 @@
 """The namespaces in which the guard's tests run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

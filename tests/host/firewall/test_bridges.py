@@ -1,7 +1,5 @@
 """Which bridges are admitted and which are blocked, from the lines of `ip`."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.firewall import bridges

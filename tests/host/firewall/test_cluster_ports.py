@@ -1,7 +1,5 @@
 """Containers do not reach the ports at which Consul's agents speak to each other."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 import sys

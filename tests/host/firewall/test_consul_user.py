@@ -1,7 +1,5 @@
 """Consul's user reaches neither the cloud's credentials nor its own API, and nobody answers in its place."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A boot loads the saved rules without Python; a host that has neither gets the built-in ones."""
 
-from __future__ import annotations
-
 import shutil
 import time
 

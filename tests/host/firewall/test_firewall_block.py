@@ -1,7 +1,5 @@
 """Where a firewall drops the questions of containers, no file that they copy names our dnsmasq."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.host.conftest import COMMAND, FakeHost

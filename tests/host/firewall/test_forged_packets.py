@@ -1,7 +1,5 @@
 """Forged packets and floods of containers and neighbours get past no rule."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socket

@@ -1,7 +1,5 @@
 """The rules that the guard loads on a dozen kinds of hosts are those of golden/; --rewrite-golden writes them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Nobody off the host reaches the address; the host's containers do."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import socket

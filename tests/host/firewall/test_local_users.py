@@ -1,7 +1,5 @@
 """A local user without rights holds up none of root's commands, and reads nothing that is compared with a secret."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import stat

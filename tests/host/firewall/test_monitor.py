@@ -1,7 +1,5 @@
 """The watch, in a network namespace: it repairs what is removed, and sleeps through what changes nothing."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

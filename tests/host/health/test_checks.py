@@ -4,8 +4,6 @@ Each test runs in process, where the answers of agent and DNS are taken from the
 network; the long form runs it by the command as well, which asks real servers.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """Where the check draws the line for servers, certificates and backups, and what its metrics and `status` say."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

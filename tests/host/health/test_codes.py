@@ -1,7 +1,5 @@
 """The host prints the same codes in `check --json` that the deploy derives from the text of an earlier release."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

@@ -1,7 +1,5 @@
 """`check` and `status` warn of a nearly full disk of Docker or Consul, and name a large log."""
 
-from __future__ import annotations
-
 import json
 import os
 

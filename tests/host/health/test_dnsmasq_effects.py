@@ -1,7 +1,5 @@
 """`check` names each option of dnsmasq that changes Consul's answers, and no other; the real dnsmasq shows which do."""
 
-from __future__ import annotations
-
 import dns.exception
 import pytest
 

@@ -1,7 +1,5 @@
 """The check of a host that has missed a rotation, is cut off, or has a setting that does not fit it."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

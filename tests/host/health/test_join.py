@@ -3,8 +3,6 @@
 All agents run in one network of their own, each at an address of its own.
 """
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Iterator

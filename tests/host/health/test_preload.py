@@ -1,7 +1,5 @@
 """`check` reports that the container images of a disk image could not be loaded."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 from host_program.health.probes import units

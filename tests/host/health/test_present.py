@@ -1,7 +1,5 @@
 """`check` goes by what is so now, and raises no alarm for what only looks like a fault."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """/etc/default/consul-docker-host is data: nothing in it runs, and a wrong line costs that one key."""
 
-from __future__ import annotations
-
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor, wait

@@ -52,7 +52,7 @@ OWN_SAMPLES = {
 def accepted(convert, text):
     try:
         return convert(text)
-    except (ValueError, BuildError):
+    except ValueError, BuildError:
         return None
 
 

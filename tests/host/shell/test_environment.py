@@ -1,7 +1,5 @@
 """/etc/environment belongs to the administrator: our block comes and goes, every other byte stays."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.host.conftest import FakeHost

@@ -1,7 +1,5 @@
 """A full disk costs no byte of a file that belongs to the host: it is told, and the next try does the work."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The generator lets Consul read our directories as well, whoever wrote its unit, and changes nothing else of it."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

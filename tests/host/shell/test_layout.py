@@ -1,7 +1,5 @@
 """What is where below /usr/lib/consul-docker-host, and the paths of earlier releases."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.host.conftest import SCRIPTS, FakeHost

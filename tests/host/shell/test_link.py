@@ -1,7 +1,5 @@
 """The interface with its address is made where nobody else makes it, and only what we made goes again."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

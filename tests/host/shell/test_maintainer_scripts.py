@@ -1,7 +1,5 @@
 """The maintainer scripts run as root among other users: in Consul's directory, and beside what anybody may open."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

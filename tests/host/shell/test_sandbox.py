@@ -1,7 +1,5 @@
 """The sandbox of Consul and dnsmasq is lifted where a host's settings need more, and nowhere else."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

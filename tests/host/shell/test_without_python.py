@@ -1,7 +1,5 @@
 """A host whose Python is missing, broken or hangs: what a boot depends on works, and Consul starts on what it had."""
 
-from __future__ import annotations
-
 import base64
 import os
 import signal

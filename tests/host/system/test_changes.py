@@ -1,7 +1,5 @@
 """A change is yielded only for what differs, does nothing until it is executed, and does not stop the others."""
 
-from __future__ import annotations
-
 import pytest
 
 from host_program.settings import load_host

@@ -1,7 +1,5 @@
 """How the program replaces a file of the host: mode, owner, ACL and links stay, and a mount is written in place."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

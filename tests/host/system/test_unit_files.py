@@ -1,7 +1,5 @@
 """systemd's unit files, read as systemd reads them."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

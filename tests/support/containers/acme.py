@@ -1,7 +1,5 @@
 """A certificate authority: Debian's Pebble, and BIND for the domain whose ownership it validates."""
 
-from __future__ import annotations
-
 import json
 from contextlib import contextmanager
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Hosts with a real container engine, an application on them, and the events of their lives."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A newly rented Debian server, which has systemd, sshd and sudo, and the sites from which it downloads."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A registry with a password, and small images from Debian's packages in place of `postgres` and `python`."""
 
-from __future__ import annotations
-
 import json
 from contextlib import contextmanager
 

@@ -3,8 +3,6 @@
 Each application is one small web server, which answers with the tag of its image.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Network namespaces that stand in for a container on docker0 where no engine runs, and for a neighbouring machine."""
 
-from __future__ import annotations
-
 from tests.support.packages import ADDRESS
 
 # Its resolv.conf is what --dns writes, its environment what --env-file reads.

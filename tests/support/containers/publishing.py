@@ -3,8 +3,6 @@
 The engine that all other tests share has no bridge, because it must change nothing on this machine.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -16,8 +16,6 @@ What such an image hides from a scenario, and what is done about it:
   than to install a package. A scenario that installs something else fetches the lists again
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from pathlib import Path
 

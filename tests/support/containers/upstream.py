@@ -1,7 +1,5 @@
 """The name server of the site: a real dnsmasq in a container of its own, which knows one outside name."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

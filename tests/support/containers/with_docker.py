@@ -4,8 +4,6 @@ No registry can be asked: here `nginx` is busybox with a page at port 80, and `a
 finds names as musl does and prints them as Alpine's.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

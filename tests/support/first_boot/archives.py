@@ -3,8 +3,6 @@
 One web server has Consul's archive, the packages, our repository and the container images.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Stands in for HashiCorp's repository for Fedora, with a signed rpm of Consul for the tests."""
 
-from __future__ import annotations
-
 import platform
 import tempfile
 from pathlib import Path

@@ -3,8 +3,6 @@
 That of Debian and Ubuntu has networkd and resolved. The simulated rpm system has a plain resolv.conf.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator

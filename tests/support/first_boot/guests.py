@@ -4,8 +4,6 @@ The guests' network carries no TCP to this machine, so each guest runs the archi
 that server through the network's DNS.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

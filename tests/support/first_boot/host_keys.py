@@ -3,8 +3,6 @@
 The keys of one table are set together on one machine. It has a second interface, second0, with 192.0.2.7.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from tests.support.packages import ADDRESS, DIG, NAME

@@ -1,7 +1,5 @@
 """Container images as the static files of a registry (the pull half of the OCI distribution specification)."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import json

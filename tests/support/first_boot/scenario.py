@@ -1,7 +1,5 @@
 """The article's scenario on a machine that cloud-init has set up, whichever snippet it got."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

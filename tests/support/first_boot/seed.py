@@ -1,7 +1,5 @@
 """The files by which NoCloud gives a machine its user data."""
 
-from __future__ import annotations
-
 SEED = "/var/lib/cloud/seed/nocloud"
 CERTIFICATE = "/usr/local/share/ca-certificates/archives.crt"
 

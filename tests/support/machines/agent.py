@@ -4,8 +4,6 @@ It needs no network, so a test may take the guest's network to pieces, and no ke
 processor.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import socket
@@ -43,7 +41,7 @@ class Agent:
         with self._lock:
             try:
                 self._connect(seconds)
-            except (OSError, NoAnswerError):
+            except OSError, NoAnswerError:
                 self._drop()
                 return False
         return True

@@ -5,8 +5,6 @@ before systemd starts, once. So one cached disk serves every guest, and no boot 
 has packages installed by dpkg in the root before any boot, as an image's maker does it.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import io
 import shutil

@@ -3,8 +3,6 @@
 `python -m tests.support.machines.enter SOCKET`
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

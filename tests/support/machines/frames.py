@@ -1,7 +1,5 @@
 """Ethernet frames made and read by hand: as much of ARP, IPv4, UDP, TCP, DHCP and DNS as a network of guests needs."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A guest: a QEMU of our own and what tests do with it. Every wait ends, and no guest outlives its block."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

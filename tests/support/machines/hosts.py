@@ -1,7 +1,5 @@
 """Hosts of the scenarios: a guest with an uplink, what lies ready on it, and what an administrator does there."""
 
-from __future__ import annotations
-
 import io
 import json
 import tarfile

@@ -1,7 +1,5 @@
 """Whether guests can use this machine's hardware virtualisation."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -5,8 +5,6 @@ no right to make one, and ends with the test. The outsider is no machine but fra
 it sends, and it sees everything on the wire.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import selectors

@@ -1,7 +1,5 @@
 """How a test talks to QEMU itself: its monitor protocol (QMP) over a Unix socket, one conversation a question."""
 
-from __future__ import annotations
-
 import json
 import socket
 import time
@@ -63,7 +61,7 @@ class Monitor:
         """Return in one word what the guest's processors do, such as running; nothing while QEMU does not answer."""
         try:
             return str(self.ask("query-status")["status"])
-        except (FileNotFoundError, ConnectionRefusedError):  # it has yet to open its socket
+        except FileNotFoundError, ConnectionRefusedError:  # it has yet to open its socket
             return ""
 
 

@@ -1,7 +1,5 @@
 """A program that resolves names as musl does, for the containers of the guests; and the image that holds it alone."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from consul_docker_host.core import run

@@ -1,7 +1,5 @@
 """The disk of a guest that enforces SELinux's reference policy, with a label on every file before its first boot."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import shutil

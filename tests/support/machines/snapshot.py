@@ -10,8 +10,6 @@ the same moment; whoever resumes it writes to a layer of his own. What it cannot
 before its scenario begins: the time, random numbers, a lease.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import inspect

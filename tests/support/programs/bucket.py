@@ -6,8 +6,6 @@ It runs in a network namespace of its own, and serves the files of DIRECTORY whi
 another region than the instance. Without the file DIRECTORY/role, the instance has no credentials.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -1,7 +1,5 @@
 """Give a host the services of a cloud by metadata_service.py, so that a real Consul joins servers with its help."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from consul_docker_host.testbed.host import Host

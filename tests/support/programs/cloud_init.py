@@ -1,7 +1,5 @@
 """Debian's cloud-init, unpacked and not installed, and what it makes of user data."""
 
-from __future__ import annotations
-
 import atexit
 import base64
 import functools

@@ -3,8 +3,6 @@
 The licence of HashiCorp's programs (BUSL) forbids publishing them, as Consul's does, so they never leave the machine.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Stands in for apt.releases.hashicorp.com: Consul's package for the tests in an archive of apt's, served by HTTPS."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

@@ -3,8 +3,6 @@
 containerd and runc are the machine's own.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from consul_docker_host.core.locks import Lock

@@ -1,7 +1,5 @@
 """A real Nomad for the tests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.support.programs.conda import NOMAD

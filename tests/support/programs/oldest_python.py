@@ -1,7 +1,5 @@
 """The oldest Python that hosts may have, from conda-forge, because no supported Debian has it."""
 
-from __future__ import annotations
-
 from consul_docker_host.core import run
 from consul_docker_host.core.workspace import built_once, cache_folder
 from consul_docker_host.testbed.consul_binary import architecture

@@ -1,7 +1,5 @@
 """Podman of other releases of Debian with the programs that it calls, as a small root in the user's cache."""
 
-from __future__ import annotations
-
 import contextlib
 import tempfile
 from pathlib import Path

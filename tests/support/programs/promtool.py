@@ -1,7 +1,5 @@
 """promtool, unpacked from Debian's package: conda-forge's Prometheus lacks it, and installing starts a server."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Registrator without its image: the stand-in's program, and a Docker and a Consul of a few lines for either."""
 
-from __future__ import annotations
-
 import contextlib
 import http.server
 import json

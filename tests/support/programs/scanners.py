@@ -1,7 +1,5 @@
 """The real Trivy and Grype, offline, with databases of made-up advisories. Mark tests with ``needs("micromamba")``."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from contextlib import closing

@@ -3,8 +3,6 @@
 Installed they would change what the scripts do on the machine that runs the tests.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

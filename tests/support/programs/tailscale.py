@@ -1,7 +1,5 @@
 """The part of Tailscale that sets up a host's DNS, built from its own source; its header says what is missing."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from consul_docker_host.core.workspace import built_once, cache_folder, content_key

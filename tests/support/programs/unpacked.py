@@ -1,7 +1,5 @@
 """Debian packages whose programs tests use without an installation, which would change the machine."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import tempfile

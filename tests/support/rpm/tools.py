@@ -1,7 +1,5 @@
 """The first release depends on curl and jq. The simulated rpm systems have both programs, but not in rpm's database."""
 
-from __future__ import annotations
-
 from consul_docker_host.testbed.host import Host
 
 SPEC = """\

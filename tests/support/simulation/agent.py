@@ -1,7 +1,5 @@
 """The answers of host_program/cli/deploy.py on a fake host, as scripts/agent.py prints them."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """Write a deb and an rpm that have only what the deploy reads."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import stat

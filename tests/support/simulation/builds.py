@@ -1,7 +1,5 @@
 """A release of the team's project, and its tiny but real packages."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The report of `consul-docker-host check --json` on a fake host."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tests.support.simulation.cluster import Cluster

@@ -1,7 +1,5 @@
 """A fake Consul cluster. A dead server stays a peer, because `init` sets the autopilot's min_quorum to 3."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """Where the database's current data is, by the hosts' volumes and containers. The deploy's record is never read."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from tests.support.simulation.host import EMPTY, Host

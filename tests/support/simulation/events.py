@@ -1,7 +1,5 @@
 """The events in a fleet's life. They know nothing of the fake hosts, so that containers can take their place."""
 
-from __future__ import annotations
-
 import copy
 import json
 from abc import ABC, abstractmethod

@@ -1,7 +1,5 @@
 """A team with fake hosts, for tests that tell one history."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.support.simulation.events import Command, Result, Team, require

@@ -1,7 +1,5 @@
 """A history as data, which can be printed as a test, replayed and shortened."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import NamedTuple

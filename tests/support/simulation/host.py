@@ -1,7 +1,5 @@
 """A fake host, which treats its applications as host_program/applications/ does."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from typing import NamedTuple

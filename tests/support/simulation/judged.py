@@ -1,7 +1,5 @@
 """A simulated fleet that checks the rules after each command."""
 
-from __future__ import annotations
-
 import traceback
 from collections.abc import Callable, Collection
 from dataclasses import replace

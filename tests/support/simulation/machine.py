@@ -1,7 +1,5 @@
 """The state machine that chooses the events of a fleet's life."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import TYPE_CHECKING
 

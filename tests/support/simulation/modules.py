@@ -1,7 +1,5 @@
 """Keep the modules of a release beside those of the checkout, in one process."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Tell an ordinary, correct deploy: of a working project to all hosts of a healthy fleet, in which no data moves."""
 
-from __future__ import annotations
-
 from tests.support.simulation.database import DATABASE
 from tests.support.simulation.events import CACHE
 from tests.support.simulation.host import SECRETS, Host

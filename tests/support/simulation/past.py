@@ -1,7 +1,5 @@
 """What somebody who has watched the hosts knows of their releases. The deploy's own record is never read."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from tests.support.simulation.database import Database

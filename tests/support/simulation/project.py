@@ -1,7 +1,5 @@
 """What a team has in its checkout: the build, the inventory and the secrets."""
 
-from __future__ import annotations
-
 import os
 import zlib
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """What must hold after every command. Each rule yields its violations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 

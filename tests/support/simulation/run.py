@@ -1,7 +1,5 @@
 """One command with the hosts before and after it, which is what the rules judge."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """What the scripts of pyinfra_deploy/scripts/ do and print on a fake host."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

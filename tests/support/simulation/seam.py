@@ -1,7 +1,5 @@
 """Run the real deploy against the fake hosts. Only this file names the deploy's modules."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

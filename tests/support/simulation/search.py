@@ -1,7 +1,5 @@
 """Search for histories that break a rule, and shorten them."""
 
-from __future__ import annotations
-
 import copy
 import shutil
 import time

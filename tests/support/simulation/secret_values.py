@@ -1,7 +1,5 @@
 """Which values of secrets have been replaced, by the hosts' env files and containers. No record is read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Spare the simulation the work of libraries that has the same result each time, or serves only a log."""
 
-from __future__ import annotations
-
 import functools
 import json
 import sys

@@ -1,7 +1,5 @@
 """All that is fake: the hosts, their clusters and the clock, and what they have seen of the running command."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The choice of a backend: told with its reason, never guessed, nothing installed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

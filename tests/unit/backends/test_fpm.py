@@ -1,7 +1,5 @@
 """fpm's arguments and surroundings: complete scripts, no templates of its own, nothing of the caller's environment."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

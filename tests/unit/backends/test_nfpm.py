@@ -1,7 +1,5 @@
 """nfpm's configuration: one entry a file with everything given, nothing left to the disk or the machine."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A build is all or nothing: dist/ holds the artefacts of one whole build, and is not touched by one that fails."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

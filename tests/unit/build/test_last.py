@@ -1,7 +1,5 @@
 """What is remembered of the last build: a key of all inputs, and artefacts that must still be what was written."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """build.cloud-init with --host, --user-data and --from, as a user types it."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

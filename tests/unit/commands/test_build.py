@@ -1,7 +1,5 @@
 """The tasks that build, render and clean, as a user types them."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The tasks that deploy: one word decides what is done, and every option reaches the fleet."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

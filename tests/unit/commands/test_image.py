@@ -1,7 +1,5 @@
 """The tasks that make images and what read-only hosts take: mistakes come before any work, files go into dist/."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

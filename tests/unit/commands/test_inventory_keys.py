@@ -1,7 +1,5 @@
 """The list of inventory keys."""
 
-from __future__ import annotations
-
 from consul_docker_host.commands.inventory_keys import lines, rows
 from pyinfra_deploy.data import DEFAULTS
 

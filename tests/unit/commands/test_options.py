@@ -1,7 +1,5 @@
 """Each task has the packages that its code needs, and no group that it does not: the table against the code."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import importlib.metadata

@@ -1,7 +1,5 @@
 """Plain words for what Invoke complains about; the command line as a whole is tested with the tasks."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The tasks that publish: settings are loaded once and travel as a value."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The short flags of version 0.1.0 work beside today's."""
 
-from __future__ import annotations
-
 import pytest
 from invoke.parser.parser import Parser
 

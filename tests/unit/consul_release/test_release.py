@@ -1,7 +1,5 @@
 """Consul's packages: made of what HashiCorp has signed and of nothing else, told apart from what may be published."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import platform

@@ -1,7 +1,5 @@
 """Architectures: Debian's names for what the kernel and ELF call otherwise."""
 
-from __future__ import annotations
-
 import platform
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The project's files are the same with git, without `.git`, and where git refuses another user's checkout."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

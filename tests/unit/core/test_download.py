@@ -1,7 +1,5 @@
 """The downloader: a file or an error, never a wait without an end, and no file that its checksum does not vouch for."""
 
-from __future__ import annotations
-
 import hashlib
 import socket
 import threading

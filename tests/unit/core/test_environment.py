@@ -1,7 +1,5 @@
 """The launcher and the environment it makes: the real venv, pip and uv, and packages of our own instead of an index."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

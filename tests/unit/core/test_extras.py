@@ -1,7 +1,5 @@
 """A missing extra is one line, whose command adds it to this installation."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Locks: exclusive and shared, one line for who waits, one error for who waits too long, nothing left by the killed."""
 
-from __future__ import annotations
-
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Root's files are given to the user, and nothing outside the directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """fpm: where it is looked for, and how it gets into the cache."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the user sees: lines at once, times of what is slow, tables in columns."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

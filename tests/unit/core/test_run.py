@@ -1,7 +1,5 @@
 """The one door to other programs: argv lists, an environment from nothing, failures that can be copied and pasted."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

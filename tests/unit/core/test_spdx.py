@@ -1,7 +1,5 @@
 """What every SPDX document begins with, and how its elements are related."""
 
-from __future__ import annotations
-
 from consul_docker_host.core.spdx import DOCUMENT, document, package_reference
 
 

@@ -1,7 +1,5 @@
 """The real uv installs from where pip would, and only what a lock's hashes allow."""
 
-from __future__ import annotations
-
 import functools
 import http.server
 import threading

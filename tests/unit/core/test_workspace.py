@@ -1,7 +1,5 @@
 """Places, and how a file gets its final name: whole or not at all."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Run code that needs the module `drive`, which patches the standard library of its process for gevent."""
 
-from __future__ import annotations
-
 import sys
 
 from consul_docker_host.core.run import run

@@ -1,7 +1,5 @@
 """What the deploy reads and says before it touches a host: inventory, limit, mistakes; in a process, as it runs."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

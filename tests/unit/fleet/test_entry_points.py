@@ -1,7 +1,5 @@
 """The entry points of all packages are read once, however often they are asked for."""
 
-from __future__ import annotations
-
 from importlib import metadata
 
 import pytest

@@ -1,7 +1,5 @@
 """A deploy's start: what is wrong is reported before a process runs, and how that ends is passed on."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Mapping, Sequence

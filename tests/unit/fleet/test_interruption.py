@@ -1,7 +1,5 @@
 """Ctrl-C reaches the deploy while one of its threads works, while nothing runs, and while it asks."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

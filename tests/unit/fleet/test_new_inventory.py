@@ -1,7 +1,5 @@
 """The first inventory: three answers make a file that a deploy accepts."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 from typing import Any

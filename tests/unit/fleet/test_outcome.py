@@ -1,7 +1,5 @@
 """The report: a table with what to do for each host, and JSON that says the same."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A value that a serving one has replaced returns only with --allow, and undoing a mistyped one needs no flag."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 from hashlib import sha256

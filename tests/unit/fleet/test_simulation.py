@@ -1,7 +1,5 @@
 """The real deploy, rollback and status keep their rules in random histories of a fleet with fake hosts."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import sys

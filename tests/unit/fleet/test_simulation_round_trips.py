@@ -1,7 +1,5 @@
 """A deploy that changes nothing sends each host as few commands as that of release 0.6.0."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """The simulation's rules about data and fleets break with release 0.6.0 or a faulty deploy, and hold with this one."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.fleet.planning.risks import Risk, Verdict

@@ -1,7 +1,5 @@
 """Small made-up roots, with a database that dpkg reads, and their SPDX documents."""
 
-from __future__ import annotations
-
 import json
 
 from consul_docker_host.core.programs import python_program

@@ -3,8 +3,6 @@
 The way to the real AWS differs by its address and its credentials alone; both come from the SDK's own variables.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Steps in an image's root: isolated by default, on this machine's network alone where they ask for it."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import re

@@ -1,7 +1,5 @@
 """The boot test of an image: how QEMU boots its copy, what a first boot is given, and what is made of what it shows."""
 
-from __future__ import annotations
-
 import base64
 import json
 from pathlib import Path

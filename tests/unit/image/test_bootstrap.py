@@ -1,7 +1,5 @@
 """Bases in the user's cache: who waits for whom, and which of them go when another one comes."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import platform

@@ -1,7 +1,5 @@
 """The applications' container images are preloaded or refused early, and the boot test has a plan for each."""
 
-from __future__ import annotations
-
 import base64
 import dataclasses
 import os

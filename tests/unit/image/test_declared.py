@@ -1,7 +1,5 @@
 """The table [image] says what flags say; a flag overrides it, and an error names the line of its key."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Disks: where the parts lie, that the same content gives the same numbers, and that real tools find them whole."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Programs of another architecture run for a build alone: the machine's own registrations stay as they are."""
 
-from __future__ import annotations
-
 import os
 import platform
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Existing images: where their root is, what is no such image, and a machine that cannot open one."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A cached base and its archive, compared by the real apt. tests/image/test_updates.py has the real mmdebstrap."""
 
-from __future__ import annotations
-
 import dataclasses
 import shutil
 from concurrent.futures import ThreadPoolExecutor

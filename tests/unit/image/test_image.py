@@ -1,7 +1,5 @@
 """An image's way into dist/images/: nothing before all of it is done, and what names its inputs."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import json

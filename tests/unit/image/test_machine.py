@@ -1,7 +1,5 @@
 """What a machine must have to build an image: everything that is missing is named at once, with its packages."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import platform

@@ -1,7 +1,5 @@
 """Manifests: what is in a root, by what two of them differ, and the same as SPDX."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """A root in a mount namespace of its own: what is mounted there is seen through it alone, and goes with it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The user's services start after the loading of container images, unless that would be a cycle."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.image.ordering import order_after_loading

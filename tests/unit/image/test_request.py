@@ -1,7 +1,5 @@
 """What may be asked of an image: each mistake is one line that names the option, before any work begins."""
 
-from __future__ import annotations
-
 import io
 import json
 import platform

@@ -1,7 +1,5 @@
 """The SPDX document of a root: its system, the vendors of its packages, Consul, and the container images."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import hashlib

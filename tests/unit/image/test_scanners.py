@@ -1,7 +1,5 @@
 """The real Trivy and Grype report the same from the SPDX document of a root as from that root."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

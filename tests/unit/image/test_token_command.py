@@ -1,7 +1,5 @@
 """The programs of a token command are found without running it."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.run import run

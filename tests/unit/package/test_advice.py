@@ -1,7 +1,5 @@
 """A build says in one line each what its settings leave open."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.package.advice import advice
@@ -32,7 +30,7 @@ def test_the_lines_follow_the_settings(shared_work, tmp_path, text, has_standalo
     (tmp_path / "my.toml").write_text(text)
     lines = list(advice(project_settings(shared_work, tmp_path / "my.toml"), has_standalone=has_standalone))
     assert len(lines) == len(starts)
-    assert all(map(str.startswith, lines, starts)), lines
+    assert all(map(str.startswith, lines, starts, strict=True)), lines
 
 
 @pytest.mark.slow

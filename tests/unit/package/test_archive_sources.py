@@ -1,7 +1,5 @@
 """The archive's key and sources: the same bytes in the keyring package, in the snippet, and where they are copied."""
 
-from __future__ import annotations
-
 import configparser
 from pathlib import Path
 

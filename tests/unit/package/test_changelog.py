@@ -1,7 +1,5 @@
 """CHANGELOG.md: read once, written in the forms of deb, rpm and nfpm, and the source of the one time stamp."""
 
-from __future__ import annotations
-
 import json
 from datetime import date
 from pathlib import Path

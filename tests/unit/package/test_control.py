@@ -1,7 +1,5 @@
 """The texts of the packages, beside their files."""
 
-from __future__ import annotations
-
 from debian.deb822 import Deb822, PkgRelation
 
 from consul_docker_host.package import control

@@ -1,7 +1,5 @@
 """The package's description and its files: closed tables, one rule a path, mistakes told with file and key."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The commands of the host's program, as the templates read them; and the manual pages that are made of tables."""
 
-from __future__ import annotations
-
 import gzip
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The user's overlay: where its files land, what is refused, and what validators and user data make of it."""
 
-from __future__ import annotations
-
 import base64
 import json
 

@@ -1,7 +1,5 @@
 """The list of the overlay's files, and its key."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """A package with its own name takes the place of ours, also in the repository and in images."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.workspace import Workspace

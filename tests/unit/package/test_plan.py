@@ -1,7 +1,5 @@
 """The plan: all that both backends are told, the same to both."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

@@ -1,7 +1,5 @@
 """The plans of all packages: made from settings as a value, each with its own tree."""
 
-from __future__ import annotations
-
 from datetime import date
 
 from consul_docker_host.core.workspace import Workspace

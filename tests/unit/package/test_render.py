@@ -1,7 +1,5 @@
 """The tree: the same bytes, modes and times whatever surrounds the build; exactly the files that the settings want."""
 
-from __future__ import annotations
-
 import difflib
 import gzip
 import os

@@ -1,7 +1,5 @@
 """Each maintainer script is assembled into one complete file."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The files of a standalone host follow the settings, and the programs that read them accept them."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

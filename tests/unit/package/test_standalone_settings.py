@@ -1,7 +1,5 @@
 """The standalone snippets decide about every setting, and take host keys at build time."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -4,8 +4,6 @@ Arbitrary text is given to every free-text setting, one at a time. Either the mo
 is read back by its own parser and holds that very value and nothing else.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import re

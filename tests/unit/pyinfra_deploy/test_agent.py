@@ -1,7 +1,5 @@
 """What a deploy asks a host's own agent: the program as it is sent, against an agent that answers as Consul does."""
 
-from __future__ import annotations
-
 import base64
 import json
 import shutil

@@ -1,7 +1,5 @@
 """The secrets of applications and the logins of registries: validated here, and written below a temporary root."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Applications in a deploy: which ones a host runs, Compose, and the wait for them."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The facts of a comparison, asked for by one command."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.run import run

@@ -1,7 +1,5 @@
 """Host data: every mistake with host, key and remedy, and nothing of a secret."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The wait for a host's health ends early if the host has missed a rotation."""
 
-from __future__ import annotations
-
 import json
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Operations as pure text: the host's file, the commands of both families, what counts as healthy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from pyinfra_deploy.facts import Installed

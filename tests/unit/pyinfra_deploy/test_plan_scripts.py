@@ -1,7 +1,5 @@
 """What a host tells the plan about its applications, and how it pulls their images; Docker is a fake."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """The deploy's scripts for missing programs, with real gpg and curl, fake package managers, and a directory for /."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """The deploy in a user's project, by the real pyinfra on its fake hosts: from an installation, and from a checkout."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """How a deploy names the archive: as the keyring package does, byte for byte."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.package import archive_sources

@@ -1,7 +1,5 @@
 """The scripts that a deploy sends: what they do with a host, given arguments that no shell takes for its own words."""
 
-from __future__ import annotations
-
 import os
 from hashlib import sha256
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Versions are ordered as dpkg and python-debian do it."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

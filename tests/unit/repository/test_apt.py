@@ -1,7 +1,5 @@
 """apt's indices, held against what apt-ftparchive makes of the same packages, and against their own sums."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import lzma

@@ -1,7 +1,5 @@
 """A publication is whole or not there: what is served is the old tree or the new one, whatever happens in between."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

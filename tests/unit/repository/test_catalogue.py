@@ -1,7 +1,5 @@
 """What is known of packages: a file is read once, again when it changes, and never believed by its name alone."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A deb read without dpkg says what dpkg says of it."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

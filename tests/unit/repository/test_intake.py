@@ -1,7 +1,5 @@
 """What comes into the repository: every package once, nothing replaced, rpms signed, all mistakes told together."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

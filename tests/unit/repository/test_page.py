@@ -1,7 +1,5 @@
 """The page as text: newest first, nothing of a package taken for markup."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

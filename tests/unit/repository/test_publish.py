@@ -1,7 +1,5 @@
 """``inv repo`` and ``inv repo.key`` as a user types them: what is told, what each mistake costs, and what it leaves."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An rpm read by createrepo_c's library, and the bytes of it that a signature leaves alone."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

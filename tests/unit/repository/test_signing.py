@@ -1,7 +1,5 @@
 """Keys of the archive: made where nobody commits them, refused where hosts would refuse them, used without a trace."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

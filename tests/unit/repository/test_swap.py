@@ -1,7 +1,5 @@
 """A folder takes another's place in one step, and a file that is served is never written to."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """dnf's metadata: every file that repomd.xml names is there with its sum, and holds every package."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 from pathlib import Path

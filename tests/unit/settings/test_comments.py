@@ -1,7 +1,5 @@
 """The comments of settings.toml belong to their keys, also within the example of a service."""
 
-from __future__ import annotations
-
 from consul_docker_host.settings.comments import read_comments, read_service_comments
 
 TEXT = """

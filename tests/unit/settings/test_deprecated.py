@@ -1,7 +1,5 @@
 """Settings of version 0.1.0 keep their meaning, or say that they have none."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

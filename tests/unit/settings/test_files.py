@@ -1,7 +1,5 @@
 """The archive's key that settings name: a file that cannot be used is reported with its remedy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The table of the keys of a host: each leads to a setting, and each kind is one that the host checks."""
 
-from __future__ import annotations
-
 import typing
 
 import pytest

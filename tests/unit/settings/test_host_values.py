@@ -1,7 +1,5 @@
 """--host KEY=VALUE: the rules of a host, and the lines of its settings file."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

@@ -1,7 +1,5 @@
 """Settings and --host name a join token, contain none, and do not contradict it."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """Size and nesting have limits, in files, on standard input and in --set."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

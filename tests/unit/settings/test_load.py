@@ -1,7 +1,5 @@
 """The settings: one complete, commented file; a user's keys win; each mistake is reported once, in its place."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Versions and URLs as people write them, and the true cause where one is refused."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

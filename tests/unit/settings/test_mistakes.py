@@ -1,7 +1,5 @@
 """The words for a wrong value: it is shown so that it can be recognised, and nothing more of it."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.settings.mistakes import key_location, shown

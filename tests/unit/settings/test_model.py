@@ -1,7 +1,5 @@
 """The model of the settings: what it must never hold, and what is derived from it."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

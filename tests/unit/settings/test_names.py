@@ -3,8 +3,6 @@
 Each configuration in CONFIGURATIONS is one that somebody really used, as TOML; the link says where it stands.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """package.name, package.depends and [overlay]: what is accepted, and how each format gets a dependency."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

@@ -1,7 +1,5 @@
 """The line of each key of a TOML file: the scanner finds what tomllib finds, in the line where a reader sees it."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The JSON Schema accepts what the builder accepts, and finds misspelt keys and wrong types."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 

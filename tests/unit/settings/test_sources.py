@@ -1,7 +1,5 @@
 """What a user gives: files in rising order, single keys, standard input, the version of a tag."""
 
-from __future__ import annotations
-
 import io
 import os
 import threading

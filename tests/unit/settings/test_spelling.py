@@ -1,7 +1,5 @@
 """Ordinary ways to write a value are accepted for every key, and give the value that the artefacts need."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

@@ -1,7 +1,5 @@
 """A settings file that is not TOML: each mistake names file, line, key and a remedy that helps."""
 
-from __future__ import annotations
-
 import tomllib
 
 import pytest

@@ -1,7 +1,5 @@
 """The names of other files: each leads to a key of ours, or to the table for Consul's further keys."""
 
-from __future__ import annotations
-
 import re
 
 from consul_docker_host.settings.names import all_tables, fields_of, meant_keys

@@ -1,7 +1,5 @@
 """Single values: what is accepted, what is refused, and that the reason names the value."""
 
-from __future__ import annotations
-
 import pytest
 from pydantic import TypeAdapter, ValidationError
 

@@ -1,7 +1,5 @@
 """cloud-init: the same files as the package's, the packages' digests, and no harm to a user's own configuration."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What a cloud takes: each limit to the byte, in the form in which the cloud counts it."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """The confext: the tree's /etc as a squashfs, the same bytes each time."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

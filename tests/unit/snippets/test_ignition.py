@@ -1,7 +1,5 @@
 """Ignition's configuration: every file of the tree where a host with a read-only /usr finds it."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """install.sh: where it finds the package, and what it refuses first; consul.version in all installers."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import shutil

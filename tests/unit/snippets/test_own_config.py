@@ -1,7 +1,5 @@
 """The user's own cloud-config: the ways to save it, and each mistake with its line."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

@@ -1,7 +1,5 @@
 """The installer of Docker and Consul, with real gpg and curl, fake package managers, and a directory for /."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The installers' downloads with real curl and apt, from a site that only a proxy reaches."""
 
-from __future__ import annotations
-
 import functools
 import http.server
 import shutil

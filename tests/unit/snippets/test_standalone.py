@@ -1,7 +1,5 @@
 """The standalone snippets: small, valid for cloud-init, and with the user's services, files and dependencies."""
 
-from __future__ import annotations
-
 import base64
 import json
 

@@ -1,7 +1,5 @@
 """One cloud-config of a snippet, the user's own, and a host's settings."""
 
-from __future__ import annotations
-
 from consul_docker_host.snippets.user_data import SETTINGS_FILE, joined
 from tests.support.programs.cloud_init import read_yaml
 

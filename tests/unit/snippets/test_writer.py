@@ -1,7 +1,5 @@
 """The YAML that is written reads back as it was, with LibYAML and without it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

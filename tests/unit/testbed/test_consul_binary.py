@@ -1,7 +1,5 @@
 """A real Consul: the official release where its checksum is right, the sources where the site does not answer."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import zipfile

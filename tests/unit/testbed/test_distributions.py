@@ -1,7 +1,5 @@
 """One list of distributions: what the workflow tests is what the list calls official."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The Go toolchain: the machine's own where it is new enough, and builds that depend on the pins alone."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """System packages: read from one list, installed only where that is possible, else told as a command."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

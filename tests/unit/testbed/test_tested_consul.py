@@ -1,7 +1,5 @@
 """A run of the tests uses the Consul that it names, whatever else the cache and the PATH have."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

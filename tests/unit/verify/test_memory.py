@@ -1,7 +1,5 @@
 """What was accepted is remembered in the user's cache, and a cache that cannot be written costs only time."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.verify.memory import remember, was_accepted

@@ -1,7 +1,5 @@
 """Every judge is asked, each must be silent, and all that they say is told at once."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 from pathlib import Path

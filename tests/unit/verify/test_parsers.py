@@ -1,7 +1,5 @@
 """The real parsers: they refuse what their programs refuse, ask once for each content, and bear with this machine."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,6 @@
 """The checks in process: each kind of fault is found, with its file and line, and a sound tree has none."""
 
 # ruff: noqa: E501 - a table of cases reads best with one case a line
-from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path

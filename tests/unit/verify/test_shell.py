@@ -1,7 +1,5 @@
 """Scripts are judged by shellcheck once for each content, and a part's change concerns all that may read it."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The verdict on a plan: every fault and every refusal in one error, and what could not be judged is reported."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host import verify

@@ -3,8 +3,6 @@
 Servers that ``--limit`` leaves out are asked too: only a server makes tokens, and may take the deploy's lock.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Install a new gossip key in a running cluster before the first host gets it; refuse a change that would divide it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Prevent concurrent deploys to a cluster by a lock in the KV store of each datacenter in the inventory."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import socket

@@ -1,7 +1,5 @@
 """Name the hosts that have missed a rotation, each with the command that gives it the cluster's present secrets."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any

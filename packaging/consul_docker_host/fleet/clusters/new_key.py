@@ -4,8 +4,6 @@ The key is a file beside the inventory, in a directory that git ignores; later d
 that runs Consul, or has its data, never gets a new key: it would lose its cluster.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import secrets

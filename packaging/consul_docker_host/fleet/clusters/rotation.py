@@ -3,8 +3,6 @@
 The cluster keeps the state of a rotation, so a run that has stopped is resumed by the next one.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Ask the hosts for their fleet and their cluster before a task changes anything, and refuse foreign ones."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Ask the person at a terminal before the package is removed from all hosts of a named fleet."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING

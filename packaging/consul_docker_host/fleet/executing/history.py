@@ -1,7 +1,5 @@
 """Record a deploy on its hosts, and let them keep its package. A host that cannot do that is still deployed to."""
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Prepare all hosts at once before the first wave: upload the package, and pull the images. Nothing restarts here."""
 
-from __future__ import annotations
-
 import base64
 import json
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Return a fleet to an earlier release: an ordinary rollout, in which each host installs its own kept package."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager

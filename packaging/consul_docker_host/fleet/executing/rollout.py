@@ -3,8 +3,6 @@
 HaltError is the one way to stop. The next run compares the hosts again, and so resumes where this one has stopped.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager

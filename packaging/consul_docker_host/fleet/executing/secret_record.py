@@ -1,7 +1,5 @@
 """Let the hosts remember the values of their secrets, and which have served. One that cannot is still deployed to."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from pyinfra.api.exceptions import DeployError

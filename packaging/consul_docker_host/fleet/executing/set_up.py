@@ -1,7 +1,5 @@
 """Install the programs that hosts lack, on all of them at once, before the first wave."""
 
-from __future__ import annotations
-
 from pyinfra.api.exceptions import DeployError
 from pyinfra.api.host import Host
 from pyinfra.context import host as current

@@ -1,7 +1,5 @@
 """Find what of an inventory can be compared with a host, in a checkout that lacks the package or the secrets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple

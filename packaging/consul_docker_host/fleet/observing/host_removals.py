@@ -1,7 +1,5 @@
 """Observe which packages the installations on the current host would remove. Nothing is changed here."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

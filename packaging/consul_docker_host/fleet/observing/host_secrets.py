@@ -1,7 +1,5 @@
 """Put together what a host has told of its secrets, and what the local files have for it. No host is asked here."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Collection, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Read what a plan needs of the host whose steps pyinfra has just compared. Nothing is changed here."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Download a package that a host has kept, to learn what its applications need. It is never sent to a host."""
 
-from __future__ import annotations
-
 import hashlib
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compare the inventory with the members of its clusters, which one host of each datacenter is asked for."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

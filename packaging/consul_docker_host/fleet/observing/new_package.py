@@ -1,7 +1,5 @@
 """Look into the local package that a host is to get, and compare it with the installed one."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Observe the fleet: compare the hosts with the inventory, and find out what their risks depend on."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Ask the servers for their views during a deploy, and wait until their cluster is ready for the next step."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Find the members of a cluster that the inventory lacks, and say how to retire them. No host is asked here."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ An agent that leaves answers for seconds as if it were a member. One that has jo
 of another node, or an address which the others do not reach, sees a leader all the same.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

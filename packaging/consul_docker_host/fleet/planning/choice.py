@@ -1,7 +1,5 @@
 """Check that the hosts can install a rollback's version, and offer --to if it chooses none. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Name the applications that somebody has stopped or edited, before a deploy changes anything. No host is asked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from consul_docker_host.fleet.outcome import Outcome

@@ -1,7 +1,5 @@
 """Warn of versions that differ, and of applications without a host. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 

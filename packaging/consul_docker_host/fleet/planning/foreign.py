@@ -1,7 +1,5 @@
 """Find the hosts of an inventory that belong to another fleet or another cluster. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Remember where applications ran under each accepted build. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from consul_docker_host.fleet.planning.hosts import Fleet, Names, is_known

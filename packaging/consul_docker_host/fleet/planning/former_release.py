@@ -3,8 +3,6 @@
 A rollback needs that for --to, and if revision.json is missing or outdated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from pyinfra_deploy.history import History, Release, Result

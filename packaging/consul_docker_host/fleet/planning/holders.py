@@ -1,7 +1,5 @@
 """Remember which hosts have each application's data, also when they are gone. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from consul_docker_host.fleet.planning.hosts import Fleet, is_known

@@ -1,7 +1,5 @@
 """What a plan is made from: the hosts as the inventory wants them, and as they were found. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property

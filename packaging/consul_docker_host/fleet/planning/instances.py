@@ -1,7 +1,5 @@
 """Order hosts and limit waves, so that applications come up in their order and each keeps a serving instance."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from enum import IntEnum

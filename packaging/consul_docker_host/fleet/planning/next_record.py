@@ -1,7 +1,5 @@
 """Put together the record that each host is to have before and after a deploy. No host is asked here."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Describe a deploy as a revision of one package, before its first wave and at its end. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

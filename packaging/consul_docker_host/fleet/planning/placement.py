@@ -1,7 +1,5 @@
 """Read on which hosts the inventory places the applications, and in which order cdh.toml has them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Make the plan of a deploy: what changes on each host, in which wave, and at what risk. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum

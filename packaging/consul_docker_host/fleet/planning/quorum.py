@@ -1,7 +1,5 @@
 """Judge from what the servers report whether their cluster keeps its quorum while one of them restarts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Say what the removal of the package stops, and at what risk. Nothing refuses it, and no host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ A value is replaced once a later one has served on a host that has had both. It 
 given it to any host after that, so a host that has missed a change raises no alarm.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 docs/concepts/deploy-record.md defines the terms, and draws the steps that these functions take.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import NamedTuple

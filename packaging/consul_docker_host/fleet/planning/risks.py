@@ -1,7 +1,5 @@
 """Find what a deploy would break, before it changes anything. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -313,7 +311,7 @@ def listed(names: Sequence[str]) -> str:
     return ", ".join(names[:NAMED]) + more
 
 
-def grouped(found: Iterable[tuple[Key, str]]) -> Iterable[tuple[Key, Names]]:
+def grouped[Key](found: Iterable[tuple[Key, str]]) -> Iterable[tuple[Key, Names]]:
     """Group pairs of a key and a host: return each key with all of its hosts."""
     hosts: dict[Key, Names] = {}
     for key, host in found:

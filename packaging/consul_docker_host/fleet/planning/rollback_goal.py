@@ -1,7 +1,5 @@
 """Choose the build to which a rollback returns the hosts of each package. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ The next wave follows from the fleet alone. So the waves of a plan are those tha
 a deploy that loses a host, or finds another leader, asks for the remaining waves again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """What one host has, has had and is to get of an application's secrets. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 

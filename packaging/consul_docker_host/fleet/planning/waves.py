@@ -1,7 +1,5 @@
 """Decide the order of hosts, the size of waves and whether the next wave may follow; no host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Decide which applications each host runs after a rollback. No host is asked here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property

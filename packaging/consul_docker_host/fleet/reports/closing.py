@@ -1,7 +1,5 @@
 """The last lines of a deploy: how many hosts have ended in which state, and what to do next."""
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Sequence

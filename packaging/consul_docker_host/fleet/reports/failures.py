@@ -1,7 +1,5 @@
 """Say at once why an application fails, while the deploy still waits for it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Say which key of the inventory stands for a host setting that a host has complained about."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

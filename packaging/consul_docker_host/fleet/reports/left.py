@@ -1,7 +1,5 @@
 """Report what a removal leaves on the hosts: programs that the package needed, and those that serve the network."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from consul_docker_host.fleet.outcome import Outcome

@@ -1,7 +1,5 @@
 """Show what a deploy is doing: a moving table on a terminal, and lines for a log."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping

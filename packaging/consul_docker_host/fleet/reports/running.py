@@ -1,7 +1,5 @@
 """Describe what runs on a fleet: each application's hosts, health and images, and who deployed the package."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any

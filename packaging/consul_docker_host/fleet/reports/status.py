@@ -1,7 +1,5 @@
 """Show a fleet: every host with its version, role, cluster and health, and how it differs from the inventory."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Write a host's commands so that they work as printed, on this machine and for the inventory's user."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from typing import Any

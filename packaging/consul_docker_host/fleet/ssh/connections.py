@@ -3,8 +3,6 @@
 A deploy asks each server several times for every wave, and a login takes longer than most questions.
 """
 
-from __future__ import annotations
-
 import gevent
 from pyinfra.api.host import Host
 

@@ -1,7 +1,5 @@
 """pyinfra's connector for the deploy: all commands and uploads of a host go through the shell of one ssh connection."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterator
 from dataclasses import replace

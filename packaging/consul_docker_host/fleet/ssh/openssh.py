@@ -1,7 +1,5 @@
 """Log in to a host with the operator's own ``ssh``, so that whatever works for ``ssh HOST`` works for the deploy."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

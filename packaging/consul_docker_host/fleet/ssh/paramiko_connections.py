@@ -1,7 +1,5 @@
 """Keep, resume and test the connection that pyinfra's own connector has made for a user's program."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import gevent
@@ -42,6 +40,6 @@ def _answers(client: Any, seconds: float) -> bool:
         with gevent.Timeout(seconds, TimeoutError):
             # Every server answers this request, if only with a refusal (RFC 4254, 4).
             client.get_transport().global_request("keepalive@openssh.com", wait=True)
-    except (OSError, EOFError, SSHException):
+    except OSError, EOFError, SSHException:
         return False
     return is_active(client)

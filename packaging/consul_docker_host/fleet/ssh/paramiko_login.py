@@ -4,8 +4,6 @@ pyinfra's own reader lacks a part of ssh_config(5): several names in one Include
 system's files. Where there is an ``ssh``, its ``-G`` prints the result of all of them, and pyinfra gets that result.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

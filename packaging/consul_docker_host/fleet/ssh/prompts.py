@@ -1,7 +1,5 @@
 """Answer the prompts of ssh: refuse an unknown host key, and get each password or passphrase once for all hosts."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import re
@@ -129,7 +127,7 @@ def typed(prompt: str) -> str | None:
             # Without a terminal getpass would read the standard input, after this warning.
             warnings.simplefilter("error", getpass.GetPassWarning)
             return getpass.getpass(prompt)
-    except (EOFError, getpass.GetPassWarning, OSError):
+    except EOFError, getpass.GetPassWarning, OSError:
         return None
 
 

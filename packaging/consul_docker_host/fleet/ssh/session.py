@@ -4,8 +4,6 @@ Only this module drives pyinfra. A fault of one host never affects another, wher
 hosts at every operation. It is imported in the deploy's own process, after gevent's patches.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence

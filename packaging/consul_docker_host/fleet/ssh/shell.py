@@ -4,8 +4,6 @@ The login shell only starts that ``sh``, so its syntax does not matter, and its 
 one round trip, and needs neither a new process on the workstation nor a second session on the host.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

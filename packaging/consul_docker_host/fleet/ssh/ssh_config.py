@@ -1,7 +1,5 @@
 """Translate the ``ssh_*`` keys of an inventory for OpenSSH, and ask it how it would reach a host."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path

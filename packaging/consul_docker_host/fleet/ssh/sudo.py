@@ -3,8 +3,6 @@
 Every user of a host can read the command lines of all processes (proc(5)).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from gevent.lock import BoundedSemaphore

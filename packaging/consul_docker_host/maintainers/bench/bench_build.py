@@ -1,7 +1,5 @@
 """Benchmark commands: time them in turn, round by round, and compare their medians as ratios of one run."""
 
-from __future__ import annotations
-
 import shutil
 import statistics
 import sys

@@ -3,8 +3,6 @@
 Both are raw disks. The compression of a qcow2 is timed apart, because mmdebstrap has no such step.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

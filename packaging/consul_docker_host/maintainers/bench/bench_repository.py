@@ -1,7 +1,5 @@
 """Benchmark adding a package to a repository of 2,000, compared with apt-ftparchive and its cache in one run."""
 
-from __future__ import annotations
-
 import io
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Keep the results that benchmarks print: each run notes them, `./inv bench.record` puts the last ones into docs/."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,6 @@
 """The benchmark tasks."""
 
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence

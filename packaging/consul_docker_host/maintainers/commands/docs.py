@@ -1,7 +1,6 @@
 """The task of the documentation."""
 
 # ruff: noqa: PLC0415 - imported where it is needed, as in build.py
-from __future__ import annotations
 
 import inspect
 import json

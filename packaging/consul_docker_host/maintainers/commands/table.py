@@ -1,7 +1,5 @@
 """The tasks of a checkout by name; docs.py adds its own, because it reads this table."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from consul_docker_host.commands import acceptance

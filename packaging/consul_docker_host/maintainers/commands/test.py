@@ -1,7 +1,6 @@
 """The tasks that test and lint."""
 
 # ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-from __future__ import annotations
 
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Write the reference of the commands: those of a host from its own program, the tasks from their options."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """docs/figures.toml: what the benchmarks measured last, with the day and the machine, for the performance page."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

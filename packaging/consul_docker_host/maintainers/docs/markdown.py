@@ -1,7 +1,5 @@
 """Write Markdown that GitHub and the site's parser read in the same way."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Put the recorded results into docs/concepts/performance.md, each between the two comments that name its command."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

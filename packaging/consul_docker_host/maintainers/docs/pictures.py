@@ -3,8 +3,6 @@
 The results are committed, because a checkout's pages show them without a build.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from html import escape
 from pathlib import Path

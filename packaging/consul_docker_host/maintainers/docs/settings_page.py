@@ -1,7 +1,5 @@
 """Write the reference of the settings: texts and defaults from settings.toml, valid values from the model."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 import types

@@ -1,7 +1,5 @@
 """Build the site from docs/ with Sphinx; a warning, such as one on a broken link, is an error."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Refuse a release while the maintainer, the homepage or the repository's address is a placeholder."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 

@@ -1,7 +1,5 @@
 """Pin the container images in packaging/settings.toml: a tag may be moved, the digest behind it names one content."""
 
-from __future__ import annotations
-
 import json
 import re
 import urllib.error

@@ -1,7 +1,5 @@
 """Write locks/: resolve everything in pyproject.toml together, then write one file with hashes for each group."""
 
-from __future__ import annotations
-
 import re
 import sys
 import tempfile

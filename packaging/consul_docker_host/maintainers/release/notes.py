@@ -1,7 +1,5 @@
 """The text of CHANGELOG.md: the notes of one version, and the heading that a release gives to what is unreleased."""
 
-from __future__ import annotations
-
 import re
 from datetime import date
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find out whether a version can be released: a row for each condition, with the remedy where it is not met."""
 
-from __future__ import annotations
-
 import re
 import sys
 import tempfile

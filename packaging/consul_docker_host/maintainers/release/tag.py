@@ -1,7 +1,5 @@
 """Date a version in the checkout, and push its tag, by which the release workflow starts."""
 
-from __future__ import annotations
-
 from datetime import date
 
 from consul_docker_host.core.errors import BuildError

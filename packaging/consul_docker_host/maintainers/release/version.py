@@ -1,7 +1,5 @@
 """The version of the packages, which packaging/settings.toml sets and the manual repeats."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

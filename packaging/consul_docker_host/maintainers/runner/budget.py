@@ -1,7 +1,5 @@
 """Record how long `./inv test` took, set-up included, and compare that with its budget."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

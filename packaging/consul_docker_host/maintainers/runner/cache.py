@@ -5,8 +5,6 @@ through a program, since nothing here imports the tests. What has a key of its o
 as a disk with the package in it, is outdated once others of its kind have been used for a day and it has not.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

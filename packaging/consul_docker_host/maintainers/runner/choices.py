@@ -1,7 +1,5 @@
 """What a user chose of all tests: suites, a shard, retries, a report. All mistakes are reported at once."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Sequence

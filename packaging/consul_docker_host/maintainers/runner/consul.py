@@ -1,7 +1,5 @@
 """Test one release of Consul: the drills of `cdh test`, and the tests of the details that Consul does not document."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """Check the recorded times of the tests against their goals, and against the time limits of the workflows' jobs."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """JUnit reports for what pytest's own --junitxml cannot know: lint and verify, a run that was killed, a retry."""
 
-from __future__ import annotations
-
 import re
 import xml.etree.ElementTree as ET
 from pathlib import Path

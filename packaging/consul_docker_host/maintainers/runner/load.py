@@ -3,8 +3,6 @@
 Each ends by itself when the process that started it is gone, or after LONGEST seconds: a killed run leaves no load.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Runs one test many times, beside a load: whether it is flaky is measured, not guessed."""
 
-from __future__ import annotations
-
 import ast
 import difflib
 import functools

@@ -1,7 +1,5 @@
 """The outcome, time and error of each test, read from the log that pytest-reportlog writes."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Keep the files of the unit and package tests in memory: they copy and remove thousands of trees."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

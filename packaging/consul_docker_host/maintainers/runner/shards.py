@@ -6,8 +6,6 @@ no machine has to know what another one collects. A group without a recorded tim
 some of its suite, by its name.
 """
 
-from __future__ import annotations
-
 import bisect
 import functools
 import json

@@ -1,7 +1,5 @@
 """Run the test suites and linters for the tasks: their pytest directories, options and time limits."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

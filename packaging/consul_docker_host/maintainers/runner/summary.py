@@ -1,7 +1,5 @@
 """The last lines of a test run: times, what did not run and how to get it, each failure and how to repeat it."""
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Iterable, Sequence

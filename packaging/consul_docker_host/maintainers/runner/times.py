@@ -5,8 +5,6 @@ tests/times-long.toml has the same for --long, which takes hours and is therefor
 with the commit at which it passed.
 """
 
-from __future__ import annotations
-
 import json
 import tomllib
 from collections.abc import Mapping
@@ -130,7 +128,7 @@ def read_run(work: Workspace, name: str) -> dict[str, Any] | None:
     """Return the last complete run of a suite, or of a kind of budget.py; None where none is recorded."""
     try:
         record = json.loads((results_folder(work) / f"{name}.json").read_text(encoding="utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return record if isinstance(record, dict) else None
 

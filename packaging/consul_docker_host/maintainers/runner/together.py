@@ -4,8 +4,6 @@ The output of a suite is printed as a whole when the suite ends, so that outputs
 shows how many tests have ended.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait

@@ -1,7 +1,5 @@
 """Gossip keys: which clusters get a new one before their hosts do, and which deploys would divide one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The lock of a deploy: who is asked for it, what is said where it is not to be had, and that it is given back."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

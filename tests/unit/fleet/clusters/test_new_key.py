@@ -1,7 +1,5 @@
 """The gossip key of a new cluster: who gets one, who certainly does not, and where it lies."""
 
-from __future__ import annotations
-
 import base64
 import subprocess
 from pathlib import Path

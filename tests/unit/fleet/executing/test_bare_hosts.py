@@ -1,7 +1,5 @@
 """With cdh_install_missing, the deploy installs what a host lacks before the first wave, and nothing else."""
 
-from __future__ import annotations
-
 import pytest
 
 from pyinfra_deploy.consul import SETTING

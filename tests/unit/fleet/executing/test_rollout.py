@@ -1,7 +1,5 @@
 """Rollouts: whether a cluster bears that its next server restarts, and where a deploy stops."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace

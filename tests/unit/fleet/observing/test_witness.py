@@ -1,7 +1,5 @@
 """Whether a host that was changed is in its cluster: another member decides, never the host itself."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Applications come up in the order of cdh.toml, on hosts where shop serves only once db does."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.fleet.executing import rollout

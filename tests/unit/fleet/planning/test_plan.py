@@ -1,7 +1,5 @@
 """The plan of a deploy from a real package to pyinfra's fake hosts: what it reads of them, prints, and refuses."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 

@@ -4,8 +4,6 @@ The judge does not use the planner's own idea of a fleet: it replays the waves o
 input was made.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A deploy while a server is down: what it refuses, what it still does, and which command it advises."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Waves: their sizes, and when the next may follow."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

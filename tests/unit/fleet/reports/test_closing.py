@@ -1,7 +1,5 @@
 """What a deploy says while it waits, and at its end."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

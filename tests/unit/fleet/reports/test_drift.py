@@ -1,7 +1,5 @@
 """What a deploy says of a host that has missed a rotation, or whose setting does not fit it."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

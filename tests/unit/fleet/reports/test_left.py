@@ -1,7 +1,5 @@
 """What a removal leaves: the programs by name, and where they serve the network."""
 
-from __future__ import annotations
-
 from consul_docker_host.fleet.reports.left import described
 
 

@@ -1,7 +1,5 @@
 """The state of a fleet, against pyinfra's fake hosts."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

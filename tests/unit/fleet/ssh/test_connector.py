@@ -1,7 +1,5 @@
 """A command's result is its own output alone, and a host keeps its connection; here, a local shell is the host."""
 
-from __future__ import annotations
-
 import io
 import os
 import signal

@@ -1,7 +1,5 @@
 """A host whose key nobody has accepted gets nothing, and its fingerprint is shown as ssh shows it."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import threading

@@ -1,7 +1,5 @@
 """Which failed logins are tried again, and which options the deploy adds to those of the operator."""
 
-from __future__ import annotations
-
 import pytest
 from pyinfra.api.exceptions import ConnectError
 

@@ -1,7 +1,5 @@
 """What ssh's prompts are answered with, and how often the operator is asked."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.fleet.ssh import prompts

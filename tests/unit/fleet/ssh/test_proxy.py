@@ -1,7 +1,5 @@
 """A large file passes through a ProxyCommand whole, and its end is noticed."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """Plans against pyinfra's fake hosts: what a deploy would run, and that one host's fault is its own."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

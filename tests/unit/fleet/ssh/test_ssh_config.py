@@ -1,7 +1,5 @@
 """How hosts are reached: OpenSSH reads the operator's files and the inventory's keys; paramiko gets the result."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

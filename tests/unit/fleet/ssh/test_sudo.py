@@ -1,7 +1,5 @@
 """sudo's password: typed once, and in no command line."""
 
-from __future__ import annotations
-
 import getpass
 import subprocess
 from types import SimpleNamespace

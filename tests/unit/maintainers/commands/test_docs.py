@@ -1,7 +1,5 @@
 """The pages that follow from code and data: those of the checkout are current."""
 
-from __future__ import annotations
-
 from consul_docker_host.commands.table import OF_USERS
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.maintainers.commands.docs import generated_pages, tasks_of_cdh, tasks_with_help

@@ -1,7 +1,5 @@
 """The release task: the table comes first, and nothing is pushed unless every condition is met."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

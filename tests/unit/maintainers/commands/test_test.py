@@ -1,7 +1,5 @@
 """The tasks that judge: what each suite needs comes first, and one failure keeps none from running."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The reference of commands: what a program's help and a JSON schema say, as tables."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

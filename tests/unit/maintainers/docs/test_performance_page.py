@@ -1,7 +1,5 @@
 """The performance page: recorded results become tables, without their goals."""
 
-from __future__ import annotations
-
 from consul_docker_host.maintainers.docs.figures import Bar, Benchmark, Curve, Figure
 from consul_docker_host.maintainers.docs.performance_page import with_results
 

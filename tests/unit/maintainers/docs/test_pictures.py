@@ -1,7 +1,5 @@
 """The pictures: drawn from the settings, readable by any viewer, and true to the units."""
 
-from __future__ import annotations
-
 import functools
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The reference of settings and keys: every key is there, with its default, its valid values and its comment."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 

@@ -1,7 +1,5 @@
 """The site: built from the pages, complete without a network, and not built from a page with a fault."""
 
-from __future__ import annotations
-
 import html
 import re
 from pathlib import Path

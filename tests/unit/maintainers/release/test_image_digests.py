@@ -1,7 +1,5 @@
 """The digest of an image comes from its registry, and stays where none answers."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer

@@ -1,7 +1,5 @@
 """The locks, by the real uv: one resolution, a file for each group, and all or none of them written."""
 
-from __future__ import annotations
-
 import pytest
 
 from consul_docker_host.core.errors import BuildError

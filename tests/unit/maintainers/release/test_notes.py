@@ -1,7 +1,5 @@
 """The text of CHANGELOG.md as a release uses it."""
 
-from __future__ import annotations
-
 from datetime import date
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The SPDX document of a package: what it lists, and for which packages it is written."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

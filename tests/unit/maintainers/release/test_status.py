@@ -1,7 +1,5 @@
 """The conditions of a release, each met and each not met, in a checkout with a remote of its own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A release writes its version, dates its notes, and reaches the remote as a whole or not at all."""
 
-from __future__ import annotations
-
 import re
 from datetime import date
 from pathlib import Path

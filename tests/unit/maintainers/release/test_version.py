@@ -1,7 +1,5 @@
 """The version is in one place, from which a release changes it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from consul_docker_host.core.workspace import ROOT, Workspace

@@ -1,7 +1,5 @@
 """The cache: what is current stays, what is outdated goes, and what a process uses or locks stays in any case."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """`./inv test.consul`: the drills and the tests of the table of Consul's internals, with one version of Consul."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Results: read from a record as pytest wrote it, also from a run that was killed."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Shards: each test in exactly one, tests of one host together, and the parts of about the same time."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 
