@@ -5,7 +5,7 @@ from __future__ import annotations
 from host_program.health import codes
 from host_program.health.checks import Line, reasons
 from host_program.health.finding import OK, broken, coded, starting
-from host_program.health.probes import Facts, _isolation_of
+from host_program.health.probes import Facts
 
 # These items cannot work without the cluster's gossip key and tokens.
 DEPENDENT = {"api", "backup", "dns", "dnsmasq", "registrator", "services", "container"}
@@ -15,7 +15,7 @@ MISLEADING = {"joined", "servers"}
 
 def explain(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line, ...]:
     """Return the lines; after a missed rotation the item "consul" names it, and dependent items refer to that."""
-    isolation = _isolation_of(facts)
+    isolation = facts.isolation
     if isolation.is_token_retired and _may_be_catching_up(facts):
         return tuple(dict.fromkeys(map(_ask_to_wait, lines)))
     if isolation.is_token_retired:

@@ -10,7 +10,7 @@ from host_program.consul.stored import data
 from host_program.health.checks import consul, reasons
 from host_program.health.checks.servers import counted
 from host_program.health.finding import STARTING, Finding, broken, ok, starting, warn
-from host_program.health.probes import Facts, _isolation_of, join
+from host_program.health.probes import Facts, join
 from host_program.health.probes.consul import is_server
 from host_program.health.probes.join import JoinError
 from host_program.settings import SET, UNSET, Host
@@ -88,7 +88,7 @@ def _unfinished(facts: Facts) -> Finding | None:
 def _without_quorum(facts: Facts, seconds: float = FORMING_SECONDS) -> Finding | None:
     """Return the finding that too few servers of an existing cluster run; one that is forming has no Raft peers."""
     servers = facts.servers
-    if leading := _isolation_of(facts).leading:
+    if leading := facts.isolation.leading:
         finding = _cut_off(facts, leading[0])
     elif servers.alive < servers.quorum and servers.peers:
         finding = broken(f"no quorum: a leader needs {servers.quorum} servers; {counted(servers)}", RECOVER)

@@ -5,15 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from host_program.health.finding import Finding, broken, ok, warn
-from host_program.health.probes import Facts, _AllFacts
+from host_program.health.probes import Facts
 from host_program.health.probes.obstacles import Effect, Obstacle
 from host_program.system.output import shorten
 
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Yield a line for each effect of the obstacles, and one for each service that a check keeps out of DNS."""
-    if not isinstance(facts, _AllFacts):
-        return
     reported: set[str] = set()
     for effect in Effect:
         # A remedy that an earlier line has is not repeated.

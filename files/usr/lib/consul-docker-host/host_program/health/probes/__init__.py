@@ -41,6 +41,7 @@ from host_program.health.probes.certificates import Certificate
 from host_program.health.probes.consul import Consul
 from host_program.health.probes.disk import FullDisk
 from host_program.health.probes.docker import Docker
+from host_program.health.probes.isolation import Isolation
 from host_program.health.probes.names import Dnsmasq, Resolver, Upstreams
 from host_program.health.probes.network import Guard, Network
 from host_program.health.probes.node import Node
@@ -49,6 +50,7 @@ from host_program.health.probes.ports import Holder
 from host_program.health.probes.published import Published
 from host_program.health.probes.reach import Reach
 from host_program.health.probes.servers import Servers
+from host_program.health.probes.services import Services
 from host_program.health.probes.settings import SettingsFile
 from host_program.health.probes.units import Failed
 from host_program.settings import Host
@@ -100,6 +102,8 @@ class Facts(NamedTuple):
     cache: Cache = Cache()
     left_data: tuple[Difference, ...] = ()
     full_disks: tuple[FullDisk, ...] = ()
+    services: Services = Services()
+    isolation: Isolation = Isolation()
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -125,24 +129,6 @@ class Facts(NamedTuple):
         return _has_dns(self.dnsmasq, self.holders)
 
 
-class _AllFacts(Facts):
-    """The facts with those about the host's services and its isolation. It remains a tuple with the fields of Facts."""
-
-    services: services.Services
-    isolation: isolation.Isolation
-
-    def _with_more(self, services: services.Services, isolation: isolation.Isolation) -> Facts:
-        """Return these facts with those that are no fields of the tuple."""
-        self.services = services
-        self.isolation = isolation
-        return self
-
-
-def _isolation_of(facts: Facts) -> isolation.Isolation:
-    """Return what is known of the cluster apart from this host's own view."""
-    return getattr(facts, "isolation", isolation.Isolation())
-
-
 def gather(host: Host) -> Facts:
     """Gather all facts, as many as possible in parallel."""
     is_root = bool(host.root) or os.geteuid() == 0
@@ -164,7 +150,7 @@ def gather(host: Host) -> Facts:
     http, dns = endpoints.http(host, config), endpoints.dns(host, config)
     agent = consul.ask_agent(host, http, config)
     servers_future = Future(lambda: servers.look(host, agent))
-    services_future = Future(lambda: services.look(host, agent) if is_root else services.Services())
+    services_future = Future(lambda: services.look(host, agent) if is_root else Services())
     certificates_future = Future(lambda: certificates.look(host, agent, config))
     has_backups = bool(of_backups) and consul.is_server(host, agent, config)
     name = consul.own_name(host, agent, config)
@@ -201,7 +187,7 @@ def gather(host: Host) -> Facts:
         engine = docker.ask_inside(host, engine, answered, has_api=has_api)
     is_host_answered = has_dns and (consul_future.get().is_served or not has_usual_port)
     registered = published_future.get()
-    return _AllFacts(
+    return Facts(
         host=host,
         is_root=is_root,
         settings_file=settings.look(host, is_root=is_root),
@@ -233,7 +219,9 @@ def gather(host: Host) -> Facts:
         cache=cache_future.get(),
         left_data=applications.look_at_left_data(host, is_root=is_root),
         full_disks=disk.look(host, engine.engine, data.directory(host, config)),
-    )._with_more(services_future.get(), isolation_future.get())
+        services=services_future.get(),
+        isolation=isolation_future.get(),
+    )
 
 
 def _probe_outage(host: Host, found: Consul, known: Servers) -> Outage | None:
