@@ -19,6 +19,7 @@ FIFTH = "fff1f3a2"
 SIXTH = "fb653f85"
 SEVENTH = "7ab1720e"
 EIGHTH = "6ec8ff5d"
+LAST = "73a5c0e0"
 # The version that each released commit gives its packages.
 RELEASES = {
     FIRST: "0.1.0",
@@ -29,6 +30,7 @@ RELEASES = {
     SIXTH: "0.5.0",
     SEVENTH: "0.6.0",
     EIGHTH: "0.7.0",
+    LAST: "0.8.0",
 }
 # Single files of releases, as COMMIT/PATH, so that the tests that read them need no history.
 COPIES = ROOT / "tests/released/files"
