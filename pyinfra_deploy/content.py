@@ -14,10 +14,9 @@ import struct
 import tarfile
 import zlib
 from collections.abc import Callable, Iterator, Mapping
+from compression import zstd
 from pathlib import Path
 from typing import Any
-
-import zstandard
 
 from pyinfra_deploy.sources import command
 
@@ -28,7 +27,7 @@ CONTROL_HEADER, CONTROL_START = 72, 132
 RPM_LEAD = 96
 AR_HEADER, CPIO_HEADER = 60, 110
 # By their first bytes; the others have xz.
-RPM_PAYLOADS: dict[bytes, Callable[[io.BytesIO], Any]] = {b"\x1f\x8b": gzip.open, b"\x28\xb5": zstandard.open}
+RPM_PAYLOADS: dict[bytes, Callable[[io.BytesIO], Any]] = {b"\x1f\x8b": gzip.open, b"\x28\xb5": zstd.open}
 # What reading a damaged package raises.
 DAMAGED = (
     OSError,
@@ -38,7 +37,7 @@ DAMAGED = (
     tarfile.TarError,
     lzma.LZMAError,
     zlib.error,
-    zstandard.ZstdError,
+    zstd.ZstdError,
 )
 
 
@@ -95,9 +94,6 @@ def _member_at(deb: bytes, header: int) -> tarfile.TarFile:
     """Open the archive that follows this header of ar."""
     size = int(struct.unpack_from("48x10s", deb, header)[0])
     (data,) = struct.unpack_from(f"{size}s", deb, header + AR_HEADER)
-    # Ubuntu's dpkg-deb packs with zstd, which tarfile knows only from Python 3.14 on.
-    if data.startswith(zstandard.FRAME_HEADER):
-        data = zstandard.ZstdDecompressor().decompressobj().decompress(data)
     return tarfile.open(fileobj=io.BytesIO(data))
 
 

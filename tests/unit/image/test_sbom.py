@@ -8,9 +8,9 @@ import json
 import lzma
 import shutil
 import tarfile
+from compression import zstd
 
 import pytest
-import zstandard
 
 from consul_docker_host.core.run import run
 from consul_docker_host.testbed.consul_binary import VERSION
@@ -31,7 +31,7 @@ from tests.unit.image.roots import (
 PRELOAD = "var/lib/consul-docker-host/preload"
 CONFIGURATION = '{"architecture": "amd64", "author": "Zoë"}\r\n'.encode()
 IMAGE_ID = f"sha256:{hashlib.sha256(CONFIGURATION).hexdigest()}"
-COMPRESSIONS = {"none": bytes, "gz": gzip.compress, "bz2": bz2.compress, "xz": lzma.compress, "zst": zstandard.compress}
+COMPRESSIONS = {"none": bytes, "gz": gzip.compress, "bz2": bz2.compress, "xz": lzma.compress, "zst": zstd.compress}
 
 
 def url_of(element):
@@ -211,7 +211,7 @@ def test_an_image_is_listed_for_each_tag_or_by_its_id(tmp_path, tags, names):
     [
         pytest.param(b"", id="empty"),
         pytest.param(gzip.compress(tar_of(docker_members()))[:-40], id="cut"),
-        pytest.param(zstandard.compress(b"no tar"), id="zstd"),
+        pytest.param(zstd.compress(b"no tar"), id="zstd"),
         pytest.param(tar_of({"repositories": {}}), id="legacy"),
         pytest.param(tar_of({"manifest.json": [{"Config": "missing.json"}]}), id="incomplete"),
         pytest.param(tar_of({"index.json": {"manifests": [7]}}), id="wrong"),
