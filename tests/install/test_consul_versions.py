@@ -5,10 +5,10 @@ import time
 
 import pytest
 
+from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.consul_binary import VERSION
 from tests.support.members import DIRECTORY, as_root, findings, fresh_hosts, init, join, token
 from tests.support.packages import ADDRESS, NAME
-from tests.support.releases import THIRD, released_text
 
 pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
@@ -71,7 +71,7 @@ def rules_after_upkeep(server, rules):
 
 def test_a_changed_policy_reaches_the_cluster_unless_its_administrator_has_edited_it(hosts):
     server, client = hosts
-    released = released_text(THIRD, f"files/{POLICY}")
+    released = (ROOT / "tests/released/samples/a5ff597/agent.hcl").read_text()
     header = f'"X-Consul-Token: $(cat {DIRECTORY}/agent.token)"'
     reads = f"echo {header} | curl -sf -H @- http://{ADDRESS}:8500/v1/operator/raft/configuration"
     edited = f'{released}key "ours" {{ policy = "read" }}\n'

@@ -6,9 +6,9 @@ import tomllib
 import pytest
 from jsonschema import Draft7Validator
 
+from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.schema import json_schema
-from tests.support.releases import RELEASES, released_text
 from tests.unit.kit import DEFAULTS, RICH, model_keys
 from tests.unit.settings.test_spelling import ORDINARY, file_with
 
@@ -36,10 +36,10 @@ def test_files_that_build_are_valid():
     assert {text: errors(text) for text in texts if errors(text)} == {}
 
 
-@pytest.mark.parametrize("commit", RELEASES)
-@pytest.mark.parametrize("path", ["packaging/settings.toml", "tests/golden/rich.toml"])
-def test_released_settings_are_valid(commit, path):
-    assert errors(released_text(commit, path)) == []
+def test_released_settings_are_valid():
+    found = {path: errors(path.read_text()) for path in ROOT.glob("tests/released/samples/*/*.toml")}
+    assert len(found) > 10
+    assert {path: each for path, each in found.items() if each} == {}
 
 
 @pytest.mark.parametrize(
