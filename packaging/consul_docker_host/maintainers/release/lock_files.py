@@ -14,7 +14,7 @@ from consul_docker_host.core.uv import fetching_environment
 from consul_docker_host.core.workspace import Workspace, write_text
 
 # The lowest Python that pyproject.toml allows; a lock is valid for every newer one, on every system and processor.
-PYTHON = "3.11"
+PYTHON = "3.15"
 PIN = re.compile(r"^[A-Za-z0-9._-]+==[^\s;\\]+", re.MULTILINE)
 # The caller's settings of uv for its index; none of them is written into a lock.
 UV_SETTINGS = (
