@@ -1,6 +1,6 @@
 module consul-docker-host.example/actionlint
 
-go 1.25.0
+go 1.27.0
 
 tool github.com/rhysd/actionlint/cmd/actionlint
 

@@ -19,7 +19,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.programs import CONSUL_VARIABLE
 from consul_docker_host.core.workspace import ROOT, cache_path, content_key, replacing
-from consul_docker_host.testbed.golang import build_program
+from consul_docker_host.testbed.golang import MissingGoError, build_program
 
 # The versions that the tests run with. The first one can also be built from source, and is the default; the workflow
 # "check" runs tests with the others.
@@ -61,13 +61,22 @@ def consul_binary(version: str = VERSION, machine: str = "") -> Path:
         if not binary.exists():
             with replacing(binary, mode=0o755) as beside:
                 if failure := download(version, beside, machine):
-                    if not is_buildable(version):
-                        hint = f"make the site reachable, or set {index.MIRROR_VARIABLE} to a mirror of it"
-                        raise UnavailableError(f"cannot download Consul {version}: {failure}", hint=hint)
-                    build_program(SOURCE, "github.com/hashicorp/consul", beside, architecture=machine)
+                    _build(version, beside, machine, failure=failure)
                 if machine in ("", architecture()):
                     check_version(beside, version)
     return binary
+
+
+def _build(version: str, target: Path, machine: str, *, failure: str) -> None:
+    """Build a release from source after its download has ended with ``failure``, or say how to get it."""
+    reason = f"cannot download Consul {version}: {failure}"
+    hint = f"make the site reachable, or set {index.MIRROR_VARIABLE} to a mirror of it"
+    if not is_buildable(version):
+        raise UnavailableError(reason, hint=hint)
+    try:
+        build_program(SOURCE, "github.com/hashicorp/consul", target, architecture=machine)
+    except MissingGoError as error:
+        raise UnavailableError(f"{reason}; {error.message}", hint=f"{hint}; to build it, {error.hint}") from error
 
 
 def cached_releases(series: str) -> list[str]:

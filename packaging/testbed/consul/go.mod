@@ -1,6 +1,6 @@
 module consul-docker-host.example/tests/consul
 
-go 1.25.9
+go 1.27.0
 
 tool github.com/hashicorp/consul
 

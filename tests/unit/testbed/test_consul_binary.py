@@ -77,6 +77,13 @@ def test_where_the_site_does_not_answer_it_is_built_from_source(monkeypatch: pyt
     assert consul_binary.consul_binary(machine=other).read_bytes() == other.encode()
 
 
+def test_without_the_site_and_without_go_both_remedies_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(consul_binary, "fetch", unreachable)
+    monkeypatch.setattr("consul_docker_host.core.run.find_program", lambda _: None)
+    with pytest.raises(BuildError, match=r"no route to host.*; go is not on the PATH\n.*mirror.*install Go 1\.27"):
+        consul_binary.consul_binary()
+
+
 def test_a_version_that_is_not_pinned_is_not_built(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(consul_binary, "fetch", unreachable)
     monkeypatch.setattr(consul_binary, "build_program", lambda *_, **__: pytest.fail("it is not open source"))

@@ -49,7 +49,7 @@ def get_release(given: str) -> str:
         raise BuildError(f"--consul {given}: is not a version of Consul", hint=hint)
     try:
         release = index.latest_release() if given == "latest" else index.release_of(given)
-        if not is_buildable(release):  # that one may need Go, which is installed with the other tools
+        if not is_buildable(release):  # that one may be built from source, which happens with the other tools
             with stage(f"getting Consul {release}"):
                 consul_binary(release)
     except BuildError as error:

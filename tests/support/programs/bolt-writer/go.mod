@@ -1,6 +1,6 @@
 module bolt-writer
 
-go 1.25.9
+go 1.27.0
 
 require go.etcd.io/bbolt v1.4.3
 

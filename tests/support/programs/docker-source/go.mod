@@ -1,6 +1,6 @@
 module consul-docker-host.example/tests/docker
 
-go 1.26.3
+go 1.27.0
 
 tool (
 	github.com/docker/cli/cmd/docker

@@ -1,6 +1,6 @@
 module ignition-validate
 
-go 1.24.0
+go 1.27.0
 
 require github.com/coreos/ignition/v2 v2.24.0
 

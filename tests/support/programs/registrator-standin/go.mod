@@ -1,3 +1,3 @@
 module consul-docker-host.example/registrator-standin
 
-go 1.25
+go 1.27.0

@@ -1,6 +1,6 @@
 module consul-docker-host.example/tailscale-dns
 
-go 1.26.6
+go 1.27.0
 
 require tailscale.com v1.102.5
 

@@ -193,12 +193,12 @@ def test_the_builder_s_modules_answer_for_their_sections() -> None:
     put(f"consul/{consul_folder().name}/consul")
     put("consul/000000000000/consul")
     put("go/mod/x")
-    put("go/go-bin-0.1/x")
+    put("go/actionlint-000000000000")
     found = states(cache_path())
     assert {name for name, state in found.items() if state is State.outdated} == {
         "fpm/0.1",
         "consul/000000000000",
-        "go/go-bin-0.1",
+        "go/actionlint-000000000000",
     }
 
 
