@@ -16,8 +16,6 @@ ENCODINGS = {
     (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE): "utf-16",
     (b"",): "utf-8-sig",
 }
-# The end of tomllib's messages.
-POSITION = re.compile(r" \(at (?:line (?P<line>[0-9]+), column (?P<column>[0-9]+)|end of document)\)$")
 # A key or the header of a table. The value is not shown, because it may be a secret.
 KEY = re.compile(r"\s*+(\[++[\w. \"'-]{1,200}+\]*+|[\w.\"'-]{1,200}+)\s*+(?:[=:#].*)?")
 # The beginnings of tomllib's messages about a key or table that the file has already.
@@ -40,9 +38,9 @@ CAUSES: tuple[tuple[tuple[str, ...], str, str, str], ...] = (
     (("Invalid statement",), r"^\s*\0(\{|---)", "this is JSON or YAML", "write [TABLE], and KEY = VALUE below it"),
     (("Expected '='",), r"\0(:\s*$|\{)", "this is YAML or HCL", "write [TABLE], and KEY = VALUE below it"),
     (("Expected '='", "Invalid statement"), "", "expected a key and =", "write KEY = VALUE"),
-    (("Invalid initial character", "Unclosed inline table"), r"\0\s*(#|$|\})",
-     "a table in { } must end in its line, without a comma before the }",
-     "write it in one line, or as [TABLE] with its keys below it"),
+    (("Invalid initial character",), r",\s*\0,", "a table in { } has two commas in a row", "remove one"),
+    (("Invalid initial character",), r"\0$|^\s*\0\[", "a key or the closing } of a table is missing",
+     "write the key, or } behind the table's last value"),
     (VALUE, r"=\s*\0(#|$)", "the value is missing", 'write it behind the =, "" for an empty one, or remove the line'),
     (VALUE, r"=\s*\0(?i:off)\b", "off needs quotes", 'write "off" for a choice, or false for a switch'),
     (VALUE, r"=\s*\0(?i:true|yes|on|y)\s*([#,}]|$)", "a switch is true or false, in lower case", "write true"),
@@ -95,22 +93,20 @@ def decode(name: str, content: bytes) -> str:
 
 def explain_syntax(name: str, text: str, error: Exception) -> BuildError:
     """Return tomllib's error about the text of the file ``name`` as one for the user."""
-    message = str(error)
-    position = POSITION.search(message)
-    if not position:
-        return BuildError(f"{name}: {message}", hint=QUOTES)
-    lines = text.split("\n")
-    number = int(position["line"] or text.rstrip().count("\n") + 1)
-    if message.startswith(UNCLOSED_LITERAL) and not position["line"]:
+    if not isinstance(error, tomllib.TOMLDecodeError):
+        return BuildError(f"{name}: {error}", hint=QUOTES)
+    message, is_at_end = error.msg, error.pos >= len(error.doc)
+    number = text.rstrip().count("\n") + 1 if is_at_end else error.lineno
+    if message.startswith(UNCLOSED_LITERAL) and is_at_end:
         # tomllib has searched the rest of the file for the closing quote.
         number = text.count("\n", 0, text.rfind("'")) + 1
-    line = lines[number - 1]
-    column = int(position["column"] or len(line) + 1) - 1
+    line = text.split("\n")[number - 1]
+    column = len(line) if is_at_end else error.colno - 1
     key = KEY.fullmatch(line)
     where = f"{name}:{number}: {f'{key[1]}: ' if key else ''}"
     if message.startswith(TWICE):
         return BuildError(f"{where}is given twice", hint="keep one of them")
-    cause, remedy = _cause(message[: position.start()], line[:column][-200:], line[column:][:200])
+    cause, remedy = _cause(message, line[:column][-200:], line[column:][:200])
     return BuildError(f"{where}is not TOML: {cause}", hint=remedy)
 
 

@@ -33,6 +33,14 @@ list = [
     { x = 1, y.z = [3] },
 ]
 when = 2026-01-31 10:00:00 # a space in a value
+spread = { # since TOML 1.1 }
+    first = 10:00, # a time without seconds
+    "\\x41\\e" = {
+        deep = 1,
+    },
+    last = [1,] # no comma
+    ,
+}
 [ table . "sub table" ]
 empty = []
 none = {}
@@ -87,6 +95,9 @@ def test_the_scanner_finds_what_tomllib_finds_and_nothing_else() -> None:
         (("table", "list", 2, 1), "        2 ]"),
         (("table", "list", 3, "y", "z", 0), "    { x"),
         (("table", "when"), "when"),
+        (("table", "spread", "first"), "    first"),
+        (("table", "spread", "A\x1b", "deep"), "        deep"),
+        (("table", "spread", "last", 0), "    last"),
         (("table", "sub table", "none"), "none"),
         (("array", 0, "inner", "x"), "x = true"),
         (("array", 0, "more", 1, "y"), "y = "),
