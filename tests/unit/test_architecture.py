@@ -135,10 +135,10 @@ def test_host_code_loads_the_modules_that_mypy_sees() -> None:
 def test_the_hosts_modules_keep_their_bytecode_in_the_given_directory_and_never_in_the_payload(tmp_path) -> None:
     program = (
         "import sys; from pyinfra_deploy import host_code, sources; sources.BYTECODE.append(sys.argv[1]);"
-        "print(host_code.releases.__cached__, sys.pycache_prefix)"
+        "print(host_code.releases.__name__, sys.pycache_prefix)"
     )
-    cached, prefix = run([sys.executable, "-c", program, str(tmp_path)], cwd=ROOT).stdout.split()
-    assert Path(cached) in set(tmp_path.rglob("*.pyc"))
+    name, prefix = run([sys.executable, "-c", program, str(tmp_path)], cwd=ROOT).stdout.split()
+    assert list(tmp_path.rglob(f"{name.replace('.', '/')}.*.pyc"))
     assert prefix == "None"
     assert not list((ROOT / "files").rglob("__pycache__"))
 
