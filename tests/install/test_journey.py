@@ -50,6 +50,7 @@ def user_in(folder, **variables):
     index = index_settings(Path(sys.prefix))[1] | {"UV_SYSTEM_CERTS": "1"}
     (folder / "tools").mkdir()
     (folder / "tools/uv").symlink_to(python_program("uv"))
+    (folder / "tools/python3.15").symlink_to(os.path.realpath(sys.executable))
     tools = {"UV_TOOL_DIR": str(folder / "installed"), "UV_TOOL_BIN_DIR": str(folder / "bin")}
     own = {
         "PATH": f"{folder / 'bin'}:{folder / 'tools'}:{program_path()}",

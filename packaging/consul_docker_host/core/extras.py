@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from packaging.requirements import Requirement
 
 DISTRIBUTION = "consul-docker-host-builder"
+# Without this, uv would begin with the system's Python, which may be too old.
+PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 
 
 def require(extra: str, *, task: str) -> None:
@@ -77,7 +79,7 @@ def install_command(builder: metadata.Distribution, extra: str, prefix: Path) ->
     if (receipt := prefix / "uv-receipt.toml").is_file():
         return ["uv", "tool", "install", *_options_of(receipt), wanted]
     if prefix.parent.name.startswith("archive-v"):  # in uv's cache
-        return ["uvx", "--from", wanted, "cdh", *sys.argv[1:]]
+        return ["uvx", f"--python={PYTHON}", "--from", wanted, "cdh", *sys.argv[1:]]
     return [*python, wanted]
 
 
@@ -101,7 +103,7 @@ def _options_of(receipt: Path) -> Sequence[str]:
     """Return the options that `uv tool install` would forget: the Python, and further packages from an index."""
     tool = tomllib.loads(receipt.read_text(encoding="utf-8"))["tool"]
     others = [each for each in tool["requirements"] if each.keys() <= {"name", "specifier", "extras"}]
-    options = [f"--python={tool['python']}"] if "python" in tool else []
+    options = [f"--python={tool.get('python', PYTHON)}"]
     with_programs = {each.get("from") for each in tool.get("entrypoints", ())}
     for each in others:
         option = "--with-executables-from" if each["name"] in with_programs else "--with"

@@ -51,7 +51,7 @@ def create(path: Path, lock: Path) -> None:
         with zipfile.ZipFile(wheels[0]) as archive:
             archive.extractall(sysconfig.get_path("purelib", "venv", {"base": str(path)}))
     else:
-        run([str(path / "bin/python"), "-Im", "ensurepip"], hint="install python3-venv")
+        run([str(path / "bin/python"), "-Im", "ensurepip"], hint=f"install python{sysconfig.get_python_version()}-venv")
     _pip(path, "install", "--no-user", "--no-compile", "--require-hashes", "--no-deps", f"--requirement={lock}")
     if not (path / "bin/uv").exists():
         hint = "see pip config list: a target, prefix or root in it leads elsewhere"
@@ -63,7 +63,7 @@ def install(path: Path, lock: Path) -> None:
     options, variables = index_settings(path)
     options += ["--no-config", "--require-hashes", "--no-deps", f"--python={path}/bin/python", "--requirement=-"]
     # Unlike pip, uv fails where it cannot write its cache, as in a container whose user has no home.
-    if not os.access(next(folder for folder in cache_path().parents if os.path.exists(folder)), os.W_OK):  # noqa: PTH110 - Path.exists raises without permission
+    if not os.access(next(folder for folder in cache_path().parents if folder.exists()), os.W_OK):
         options.append("--no-cache")
     argv = [str(path / "bin/uv"), "pip", "install", *options]
     run(argv, env=variables, stdin=lock.read_text(encoding="utf-8"), timeout=INSTALL_SECONDS, hint=_again(variables))

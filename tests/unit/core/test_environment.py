@@ -1,5 +1,6 @@
 """The launcher and the environment it makes: the real venv, pip and uv, and packages of our own instead of an index."""
 
+import ast
 import os
 import re
 import shutil
@@ -14,6 +15,7 @@ import pytest
 
 from consul_docker_host.core.environment import Environment, ensure, read_requirements
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.speed import scaled
@@ -153,8 +155,7 @@ def test_the_first_start_makes_the_environment_and_the_second_does_nothing(check
     # python3 is too old, and a newer one is beside it.
     fakes = tmp_path / "fakes"
     fake_program(fakes, "python3", "exit 1")
-    fake_program(fakes, "python3.14", "exit 1")
-    fake_program(fakes, "python3.13", f'exec {sys.executable} "$@"')
+    fake_program(fakes, "python3.15", f'exec {sys.executable} "$@"')
     first = checkout.inv(
         "build", "--settings", "my file.toml", program=elsewhere / "inv", env={"PATH": path_with(fakes)}
     )
@@ -291,32 +292,49 @@ def test_a_configuration_that_leads_elsewhere_is_named(checkout: Checkout, tmp_p
     assert f"pip did not install into {checkout.venv}: uv\n  see pip config list" in ended.stderr
 
 
-# What a fake Python answers: whether it is 3.11 or later, and whether it has venv and ensurepip.
-NEW_WITHOUT_VENV = 'case "$2" in *ensurepip*) exit 1 ;; *) exit 0 ;; esac'
-OLD = "exit 1"
+@pytest.fixture
+def old_machine(tmp_path: Path) -> dict[str, str]:
+    """Give the variables of a user on whose PATH every Python is too old, and who has no uv."""
+    for name in ("python3", "python3.15"):
+        fake_program(tmp_path / "fakes", name, "exit 1")
+    for name in ("cut", "dirname", "readlink"):
+        (tmp_path / "fakes" / name).symlink_to(shutil.which(name))
+    return {"PATH": str(tmp_path / "fakes"), "HOME": str(tmp_path / "my home")}
 
 
-@pytest.mark.parametrize(
-    ("python3", "python312", "package"),
-    [(NEW_WITHOUT_VENV, OLD, "python3-venv"), (OLD, NEW_WITHOUT_VENV, "python3.12-venv"), (OLD, OLD, "python3-venv")],
-)
-def test_the_package_to_install_is_named(
-    checkout: Checkout, tmp_path: Path, python3: str, python312: str, package: str
-) -> None:
-    fakes = tmp_path / "fakes"
-    for name in ("python3", "python3.14", "python3.13", "python3.12", "python3.11"):
-        fake_program(fakes, name, {"python3": python3, "python3.12": python312}.get(name, OLD))
-    fake_program(fakes, "apt-get", f'echo apt-get "$@" >>{tmp_path}/log')
-    fake_program(fakes, "id", "echo 1000")
-    install = f"apt-get install -y --no-install-recommends {package}"
-    ended = checkout.inv("--list", env={"PATH": path_with(fakes)})
-    message = "inv: python3 (3.11 or later) with venv is missing"
-    assert (ended.returncode, ended.stderr) == (1, f"{message}. Run: sudo {install}\n")
-    assert not (tmp_path / "log").exists()
-    fake_program(fakes, "id", "echo 0")
-    ended = checkout.inv("--list", env={"PATH": path_with(fakes)})
-    assert (ended.returncode, ended.stderr) == (1, f"{message}: {install}\n{message}: install it\n")
-    assert (tmp_path / "log").read_text() == f"apt-get update -qq\n{install}\n"
+def test_with_an_older_python_one_command_is_named(checkout: Checkout, tmp_path: Path, old_machine) -> None:
+    message = "inv: Python 3.15 or later is missing. Run: {} python install 3.15\n"
+    ended = checkout.inv("--list", env=old_machine)
+    get_uv = f'curl -LsSf https://astral.sh/uv/install.sh | sh && "{tmp_path}/my home/.local/bin/uv"'
+    assert (ended.returncode, ended.stdout, ended.stderr) == (1, "", message.format(get_uv))
+    fake_program(tmp_path / "fakes", "uv", "exit 1")
+    assert checkout.inv("--list", env=old_machine).stderr == message.format("uv")
+    assert not checkout.venv.exists()
+
+
+@pytest.mark.parametrize("variable", ["HOME", "XDG_DATA_HOME", "XDG_BIN_HOME", "UV_PYTHON_BIN_DIR", "SUDO_USER"])
+def test_the_python_of_uv_is_found_outside_the_path(checkout: Checkout, tmp_path: Path, old_machine, variable) -> None:
+    env = old_machine | {variable: str(tmp_path / "other")}
+    (tmp_path / "other").mkdir()
+    # The pinned uv says where it would put the link. Under sudo, the user has run it before.
+    of_uv = {"HOME": env[variable]} if variable == "SUDO_USER" else env
+    directory = Path(run([python_program("uv"), "python", "dir", "--bin"], env=of_uv).stdout.strip())
+    directory.mkdir(parents=True, exist_ok=True)
+    python = fake_program(tmp_path / "cpython", "python3.15", '[ "$1" = -c ] || { echo "$0"; exit 7; }')
+    (directory / "python3.15").symlink_to(python)
+    fake_program(tmp_path / "fakes", "getent", 'echo "user:x:1:1::$2:/bin/sh"')
+    ended = checkout.inv("--list", env=env)
+    assert (ended.returncode, ended.stdout) == (7, f"{python}\n")
+
+
+@pytest.mark.parametrize("start", ["import tasks", "from consul_docker_host.api import tasks"])
+def test_an_import_by_an_older_python_ends_with_the_remedy(start: str) -> None:
+    for name in ("tasks.py", "packaging/consul_docker_host/__init__.py"):
+        ast.parse((ROOT / name).read_text(encoding="utf-8"), feature_version=(3, 8))
+    program = f"import sys; sys.version_info = (3, 14, 0); {start}"
+    ended = run([sys.executable, "-c", program], cwd=ROOT, env={"PYTHONPATH": f"{ROOT}/packaging"}, check=False)
+    assert ended.returncode == 1
+    assert re.fullmatch(r".* needs Python 3\.15 or later, .*\n  run `uv python install 3\.15`.*\n", ended.stderr)
 
 
 @pytest.mark.long
@@ -404,7 +422,9 @@ def test_the_test_group_has_all_others(checkout: Checkout) -> None:
 
 def test_launcher_and_builder_agree_on_the_oldest_python() -> None:
     launcher = (ROOT / "inv").read_text(encoding="utf-8")
+    package = (ROOT / "packaging/consul_docker_host/__init__.py").read_text(encoding="utf-8")
     project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
     oldest = re.search(r'requires-python = ">=3\.(\d+)"', project)
     assert oldest
-    assert set(re.findall(r"version_info < \(3, (\d+)\)", launcher)) == {oldest[1]}
+    for text in (launcher, package):
+        assert set(re.findall(r"(?:\(3, |3\.)(\d+)", text)) == {oldest[1]}
