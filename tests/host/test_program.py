@@ -14,6 +14,8 @@ from tests.host.conftest import REPOSITORY
 
 PROGRAM = REPOSITORY / "files/usr/lib/consul-docker-host"
 MODULES = sorted([PROGRAM / "__main__.py", *(PROGRAM / "host_program").rglob("*.py")])
+# The deploy and the images bring these to a host.
+SCRIPTS = sorted([*REPOSITORY.glob("pyinfra_deploy/scripts/*.py"), *REPOSITORY.glob("packaging/images/**/*.py")])
 # The oldest Python among the systems that the package supports.
 OLDEST = (3, 9)
 # What takes longest to import among all that a command might use, and what brings it along.
@@ -44,6 +46,13 @@ def test_a_module_needs_no_more_than_the_oldest_python(module: Path) -> None:
     # Annotations are not evaluated, so that they may be written as today.
     futures = [node.module for node in tree.body if isinstance(node, ast.ImportFrom)]
     assert futures[:1] in (["__future__"], [])
+
+
+@pytest.mark.parametrize("script", SCRIPTS, ids=lambda path: str(path.relative_to(REPOSITORY)))
+def test_a_script_has_the_oldest_syntax_and_needs_no_module_that_the_newest_python_lacks(script: Path) -> None:
+    tree = ast.parse(script.read_text(encoding="utf-8"), feature_version=OLDEST)
+    own = {"host_program", *(path.stem for path in script.parent.glob("*.py"))}
+    assert imports(tree) - own - sys.stdlib_module_names == set()
 
 
 def test_every_command_that_a_script_calls_is_accepted() -> None:

@@ -1,13 +1,16 @@
-"""The host's program works with Python 3.9, as Enterprise Linux 9 and Amazon Linux 2023 have it."""
+"""What runs on a host works with Python 3.9, as Enterprise Linux 9 and Amazon Linux 2023 have it, and with 3.15."""
 
 import json
+import re
 
 import pytest
 
+from consul_docker_host.core.workspace import ROOT
+from pyinfra_deploy import script
 from tests.install import compose_kit
 from tests.support.containers.application import PROGRAM
 from tests.support.packages import DIG, NAME
-from tests.support.programs import oldest_python
+from tests.support.programs import pythons
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.needs("micromamba")]
 COMPOSE = """services:
@@ -16,6 +19,7 @@ COMPOSE = """services:
     ports: ["80"]
     environment: {{SERVICE_NAME: shop, VERSION: "{}"}}
 """
+PROVISION = ROOT / "packaging/images/packer/provision.sh"
 IMPORT_ALL = f"""
 import importlib, pkgutil, sys
 sys.path.insert(0, "/usr/lib/{NAME}")
@@ -25,8 +29,8 @@ print(len([importlib.import_module(name) for name in names]))
 """
 
 
-@pytest.fixture(scope="module")
-def sites(lab, upstream, installer, tmp_path_factory):
+@pytest.fixture(scope="module", params=[pythons.OLDEST, pythons.NEWEST])
+def sites(request, lab, upstream, installer, tmp_path_factory):
     """Give a server and a client with the package and an application, before `init`."""
     project = tmp_path_factory.mktemp("project")
     with (
@@ -36,14 +40,23 @@ def sites(lab, upstream, installer, tmp_path_factory):
         compose_kit.write_files(project, {"shop/compose.yaml": COMPOSE.format(1)})
         package = compose_kit.build(project, "1.0.0", ["shop"])
         for host in (server, client):
-            oldest_python.install(host)
+            pythons.replace_python3(host, request.param)
             host.put(f"/etc/default/{NAME}", "DRAIN_SECONDS=1\n")
             assert "Traceback" not in compose_kit.install(host, package)
         yield compose_kit.Site(server, project), compose_kit.Site(client, project)
 
 
 def test_every_module_can_be_imported(sites):
-    assert int(sites[0].host.output(["python3", "-ISBc", IMPORT_ALL])) > 100
+    assert int(sites[0].host.output(["python3", "-Werror", "-ISBc", IMPORT_ALL])) > 100
+
+
+def test_every_script_of_the_images_can_be_imported(sites):
+    scripts = sorted((ROOT / "packaging/images").rglob("*.py"))
+    sites[0].host.run("mkdir /root/scripts")
+    for path in scripts:
+        sites[0].host.put(f"/root/scripts/{path.name}", path.read_text())
+    program = f"import sys; sys.path.insert(0, '/root/scripts'); import {', '.join(path.stem for path in scripts)}"
+    assert sites[0].host.run(["python3", "-Werror", "-ISBc", program]).output == ""
 
 
 def test_init_and_join_make_a_cluster_that_resolves_the_application(sites):
@@ -54,6 +67,24 @@ def test_init_and_join_make_a_cluster_that_resolves_the_application(sites):
     for host in (server, client):
         host.wait_until(f"{DIG} shop.service.consul | grep -Fx {client.address()}", 60)
         host.wait_until(f"{NAME} check", 60)
+
+
+def test_the_scripts_of_the_deploy_answer(sites):
+    def answer(command, stdin=""):
+        return sites[0].host.output(f"echo '{stdin}' | {command}", seconds=120)
+
+    env_file = (script.HOST_PROGRAM / "applications/env_file.py").read_text()
+    assert json.loads(answer(script.command("applications.py", env_file), "{}"))["started"] == ["shop"]
+    assert json.loads(answer(script.command("healthy.py", "60", "[]", "[]")).splitlines()[-1])["ok"]
+    logins = json.dumps({"registry.example": {"auth": "YTpi"}})
+    assert answer(script.command("logins.py", "compare"), logins).split() == ["asked", "registry.example"]
+    assert json.loads(answer(script.command("pull.py", "10"), "{}")) == []
+    assert json.loads(answer(script.agent_command("api", "status/peers"))) == [f"{sites[0].host.address()}:8300"]
+
+
+def test_the_python_inside_packer_s_script_accepts_a_healthy_host(sites):
+    (line,) = re.findall(rf"{NAME} check --json \| python3 -c '[^']+'", PROVISION.read_text())
+    sites[0].host.wait_until(line, 60)
 
 
 def test_an_update_replaces_the_container(sites):

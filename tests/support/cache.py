@@ -40,7 +40,7 @@ from tests.support.machines.disk import disk_name
 from tests.support.machines.musl import program_name
 from tests.support.machines.snapshot import current_keys
 from tests.support.pipelines.systems import SLIM
-from tests.support.programs import conda, docker_release, oldest_python, podman_release, promtool, tailscale
+from tests.support.programs import conda, docker_release, podman_release, promtool, pythons, tailscale
 from tests.support.programs.registrator import standin_name
 from tests.support.releases import RELEASES
 
@@ -83,7 +83,7 @@ def sections() -> dict[str, dict[str, Any]]:
     disks = [name(each) for each in debians for name in (disk_name, cloud_disk_name)]
     return {
         **{program.name: {"current": [program.cached_name()], "is_all": True} for program in conda.PROGRAMS},
-        oldest_python.NAME: {"current": [oldest_python.cached_name()], "is_all": True},
+        pythons.NAME: {"current": [*map(pythons.cached_name, (pythons.OLDEST, pythons.NEWEST))], "is_all": True},
         promtool.NAME: {"current": [promtool.cached_name()], "is_all": True},
         "bolt-writer": {"current": [source_key("bolt-writer")], "is_all": True},
         "cloud-init": {"current": ["library"], "is_all": True},

@@ -1,6 +1,6 @@
 """`cdh test` in a privileged container under cgroup v2, as in GitLab's pipeline: its own engine boots a test host.
 
-The container has the guest's programs, and this checkout's builder with the Docker SDK of this environment.
+The container has the guest's programs, a lent Python, and this checkout's builder with this environment's Docker SDK.
 """
 
 import importlib.metadata
@@ -13,17 +13,19 @@ import pytest
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.speed import VARIABLE, scaled
 from tests.support import machines
+from tests.support.machines.disk import changed_disk
 from tests.support.machines.guest import ONE_PROCESSOR
 from tests.support.machines.hosts import TOOLS, TOOLS_TAR, Uplink, ifupdown
+from tests.support.programs.pythons import NEWEST, PYTHON, unpack
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.needs("micromamba")]
 SDK = ("docker", "requests", "urllib3", "idna", "certifi", "charset-normalizer")
 CODE = "/srv/code"
 PYTHONPATH = f"PYTHONPATH={CODE}/packaging:{CODE}/sdk"
 # The cache is on a volume, as a job's directory is: overlayfs does not stack.
 VOLUMES = "-v /usr:/usr:ro -v /srv:/srv -v /cache -e XDG_CACHE_HOME=/cache"
 CONTAINER = f"docker run --rm --network none {VOLUMES} -e {PYTHONPATH}"
-PREPARE = "python3 -c 'from consul_docker_host.testbed.cgroups import allow_nested_containers as go; go()'"
+PREPARE = f"{PYTHON} -c 'from consul_docker_host.testbed.cgroups import allow_nested_containers as go; go()'"
 EMULATION_SLOWNESS = 4
 # None of this concerns cgroups, and it takes most of an emulated boot.
 MASKED = ("dnsmasq", "networking", "ldconfig", "systemd-journal-catalog-update", "e2scrub_reap")
@@ -47,7 +49,8 @@ def runner(lab):
     """Give a machine with Docker and cgroup v2."""
     more = Uplink(files={**code(), "/etc/docker/daemon.json": json.dumps(WITHOUT_NETWORK)})
     plan = lab.plan("runner", 1, distribution="debian-13", uplink=ifupdown(1), has_package=False, more=more)
-    guest = lab.guest(replace(plan, accelerator=ONE_PROCESSOR, kernel_arguments=LEAN))
+    disk = changed_disk(plan.disk, "python", [NEWEST, PYTHON], unpack)
+    guest = lab.guest(replace(plan, disk=disk, accelerator=ONE_PROCESSOR, kernel_arguments=LEAN))
     guest.wait_for_boot()
     assert guest.service("docker").is_active, guest.report()
     assert guest.output("stat --file-system --format %T /sys/fs/cgroup") == "cgroup2fs"
@@ -58,7 +61,7 @@ def runner(lab):
 def test_systemd_boots_below_the_engine_of_a_privileged_container(runner):
     runner.run(f"sh {CODE}/systemd_root.sh /srv/root.tar")
     # The shell stays in the container's root cgroup beside Python, as a job's does.
-    job = f"sh -c 'python3 {CODE}/job.py /srv/root.tar; exit $?'"
+    job = f"sh -c '{PYTHON} {CODE}/job.py /srv/root.tar; exit $?'"
     options = f"--privileged -e {VARIABLE}={scaled(EMULATION_SLOWNESS)}"
     found = json.loads(runner.output(f"{CONTAINER} {options} {TOOLS} {job}", seconds=600))
     assert found == {"before": "0::/", "system": "running", "service": "active", "type": "domain", "limit": "67108864"}

@@ -29,17 +29,18 @@ from tests.support.machines.hosts import Uplink, ifupdown
 from tests.support.machines.kvm import has_kvm
 from tests.support.pipelines.runner import CERTIFICATES
 from tests.support.pipelines.systems import proxies
+from tests.support.programs import pythons
 from tests.support.programs.docker_release import PROGRAMS, docker_folder
 from tests.vm.test_newest_docker import ENGINE
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(6000)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(6000), pytest.mark.needs("micromamba")]
 
 PROJECT = "/root/project"
 OTHER_IMAGE = "localhost/own-blog:1"
-INSTALL = """
+INSTALL = f"""
 apt-get update --quiet
-apt-get install --yes --quiet --no-install-recommends mmdebstrap python3-venv
-python3 -m venv /opt/cdh
+apt-get install --yes --quiet --no-install-recommends mmdebstrap
+{pythons.PYTHON} -m venv /opt/cdh
 /opt/cdh/bin/pip install --cert /var/tmp/trusted --no-deps --requirement /var/tmp/build.txt
 /opt/cdh/bin/pip install --no-deps /var/tmp/*.whl
 """
@@ -76,7 +77,8 @@ tar -c . | docker import - {OTHER_IMAGE}
 
 
 def install_tools(wheel, tree):
-    """Put cdh, its Consul, its images and Docker's programs into a guest's root."""
+    """Put cdh, its Python, its Consul, its images and Docker's programs into a guest's root."""
+    pythons.unpack(tree)
     consul = consul_binary()
     shutil.copytree(consul.parent, tree / "root/.cache/consul-docker-host/consul" / consul.parent.name)
     for name in PROGRAMS:
@@ -122,7 +124,8 @@ def machine(lab):
     (wheel,) = lab.folder.glob("*.whl")
     more = Uplink(files=guest_files())
     plan = lab.plan("current", 1, distribution="debian-13", uplink=ifupdown(1), has_package=False, more=more)
-    key = [INSTALL, LOAD, wheel.read_bytes(), (ROOT / "locks/build.txt").read_bytes(), docker_folder().name]
+    key = [INSTALL, LOAD, pythons.NEWEST, docker_folder().name]
+    key += [wheel.read_bytes(), (ROOT / "locks/build.txt").read_bytes()]
     disk = changed_disk(plan.disk, "cdh", key, partial(install_tools, wheel))
     # With a clock that counts instructions, the timeouts of the hosts hold in an emulator too.
     plan = replace(plan, accelerator=KVM if has_kvm() else COUNTED, kernel_arguments=QUICK_ARGUMENTS)
