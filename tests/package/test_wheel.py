@@ -21,6 +21,15 @@ LEFT_BEHIND = (
     *("dist/a.deb", "build/a", "secret.key", ".env", "packaging/images/mkosi/packages/a.deb"),
     *(f"{folder}__pycache__/a.pyc" for folder in ("files/usr/", BUILDER, "pyinfra_deploy/")),
 )
+IMPORT_ALL = """
+import importlib, os, pkgutil, sys, consul_docker_host as top
+assert top.__file__.startswith(os.getcwd())
+for each in pkgutil.iter_modules(top.__path__, "consul_docker_host."):
+    if each.ispkg and not each.name.endswith(".maintainers"):
+        for inner in pkgutil.iter_modules(importlib.import_module(each.name).__path__, each.name + "."):
+            importlib.import_module(inner.name)
+print(*sys.modules)
+"""
 
 
 def build(source, target):
@@ -74,6 +83,14 @@ def test_the_wheel_has_the_packages_version_ranges_and_extras(wheel):
     assert metadata.get_all("Provides-Extra") == ["all", "aws", "deploy", "image", "repo", "test", "verify"]
     requirements = [line.partition(";")[0] for line in metadata.get_all("Requires-Dist")]
     assert [line for line in requirements if ">=" not in line] == []
+
+
+def test_no_module_of_cdh_loads_the_maintainers_tools(wheel, tmp_path):
+    with zipfile.ZipFile(wheel) as archive:
+        archive.extractall(tmp_path)  # noqa: S202 - our own wheel
+    loaded = run([sys.executable, "-Bc", IMPORT_ALL], cwd=tmp_path).stdout.split()
+    assert "consul_docker_host.commands.cdh" in loaded
+    assert [name for name in loaded if ".maintainers" in name] == []
 
 
 def test_the_sdist_has_only_sources_and_builds_the_same_wheel(source, wheel, tmp_path):
