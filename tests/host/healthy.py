@@ -9,7 +9,6 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 from unittest.mock import Mock
 
 import pytest
@@ -24,7 +23,6 @@ from tests.host import network as servers
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost
 from tests.host.network import Network
 
-T = TypeVar("T")
 ADDRESS = servers.ADDRESS
 
 EVERYWHERE = "0.0.0.0"  # noqa: S104 (nothing is bound: fakes say it)
@@ -266,7 +264,7 @@ def in_process(
             raise ConnectionRefusedError
         return servers.answer_request(healthy.data, request)
 
-    def inside(path: str, function: Callable[[], T]) -> T:
+    def inside[T](path: str, function: Callable[[], T]) -> T:
         assert path == str(healthy.host.root / f"proc/{PROCESS}/ns/net")
         thread.is_inside = True
         try:

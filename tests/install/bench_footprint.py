@@ -11,7 +11,7 @@ import statistics
 import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import pytest
 
@@ -30,7 +30,6 @@ from tests.support.packages import NAME, READY_SECONDS, Installer
 from tests.support.releases import SECOND, released_package
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.timeout(3600)]
-T = TypeVar("T")
 PACKAGES = ("bind9-dnsutils", "curl", "docker.io")
 # Three rounds take a minute, so that periodic work falls equally into the idle and the busy period.
 ROUND_SECONDS, CONTAINERS_A_ROUND, APPLIES_A_ROUND = 20, 6, 3

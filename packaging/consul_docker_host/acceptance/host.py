@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from consul_docker_host.acceptance import SCRIPTS
 from consul_docker_host.acceptance.subject import Subject
@@ -14,7 +14,6 @@ from consul_docker_host.core.run import Result
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.testbed.host import Host
 
-T = TypeVar("T")
 WORK = "/var/tmp/cdh-test"
 # Has the line of an HTTP header, so that no command line has the token.
 TOKEN_HEADER = f"{WORK}/token-header"

@@ -35,7 +35,7 @@ def fetch(url: str, target: Path, *, connect: float = CONNECT_SECONDS, seconds: 
             if answer.length:
                 raise OSError(f"the connection was cut {answer.length} bytes before the end")
     except urllib.error.HTTPError as error:
-        error.close()  # it is the answer too, and Python 3.14 warns of one that nobody closed
+        error.close()  # it is the answer too, and Python warns of one that nobody closed
         raise
     except (http.client.HTTPException, ValueError) as error:
         # The error for a malformed proxy quotes it, or a part of its password.

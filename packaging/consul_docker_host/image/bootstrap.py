@@ -60,7 +60,7 @@ def base_key(request: Request) -> str:
     """Return one key for everything that the plain system depends on."""
     # The hooks count by their content, because their paths depend on the checkout.
     command = [word for word in mmdebstrap_command(request, Path("target")) if str(ANSWERS) not in word]
-    sources = [Path(mirror).read_bytes() for mirror in request.mirrors if os.path.isfile(mirror)]  # noqa: PTH113 - a line may be too long for a path
+    sources = [Path(mirror).read_bytes() for mirror in request.mirrors if Path(mirror).is_file()]
     return content_key([*command, ANSWERS.read_bytes(), INITRAMFS.read_bytes(), *sources])[:16]
 
 

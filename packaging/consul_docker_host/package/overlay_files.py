@@ -126,7 +126,7 @@ def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]
         if _is_left_out(name, exclude):
             continue
         real = Path(os.path.realpath(path))
-        link = str(path.readlink()) if os.path.islink(path) else ""  # noqa: PTH114 - it raises no PermissionError
+        link = str(path.readlink()) if path.is_symlink() else ""
         if real != path and top in real.parents and _is_excluded(target := str(real.relative_to(top)), exclude):
             yield Found(name=name, fault=f"leads to {target}, which is excluded; remove the link")
         elif fault := _name_fault(path.name):

@@ -3,14 +3,13 @@
 import functools
 import tomllib
 from collections.abc import Mapping
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 from pydantic import BaseModel, Field, StrictInt, create_model
 
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.settings import values as v
 
-T = TypeVar("T", bound=BaseModel)
 # A key of another kind needs a field in model.py.
 TYPES = {"path": v.HostFile, "count": Annotated[StrictInt, Field(ge=0, le=99)], "text": v.Text}
 

@@ -12,8 +12,8 @@ MOST_LEVELS = 32
 LONGEST_WORD = 1000
 # A comment, a string (also one without its end, so that no text is scanned twice), a word, or a mark of the structure.
 TOKEN = re.compile(
-    r'#[^\n]*|"""(?>(?:[^"\\]++|\\.|"(?!""))*)"{0,5}|"(?>(?:[^"\\\n]++|\\[^\n])*)"?|'
-    r"'''(?>(?:[^']++|'(?!''))*)'{0,5}|'[^'\n]*+'?|(?P<word>\w++)|(?P<mark>[\[\]{}.,=\n])",
+    r'#[^\n]*|"""(?:[^"\\]++|\\.|"(?!""))*+"{0,5}|"(?:[^"\\\n]++|\\[^\n])*+"?|'
+    r"'''(?:[^']++|'(?!''))*+'{0,5}|'[^'\n]*+'?|(?P<word>\w++)|(?P<mark>[\[\]{}.,=\n])",
     re.DOTALL,
 )
 

@@ -3,9 +3,8 @@
 import re
 import urllib.parse
 
-# Groups are atomic, not possessive: Debian 12's Python 3.11.2 keeps a part of a failed possessive repetition.
-SUFFIX = r"[A-Za-z0-9]++(?>(?:[._-][A-Za-z0-9]++)*)"
-VERSION = re.compile(rf"[vV]?(?P<release>[0-9]++(?>(?:\.[0-9]++)*))(?P<pre>[._-]?{SUFFIX})?(?P<rest>(?:[+~]{SUFFIX})*)")
+SUFFIX = r"[A-Za-z0-9]++(?:[._-][A-Za-z0-9]++)*+"
+VERSION = re.compile(rf"[vV]?(?P<release>[0-9]++(?:\.[0-9]++)*+)(?P<pre>[._-]?{SUFFIX})?(?P<rest>(?:[+~]{SUFFIX})*)")
 # What `git describe` adds to a tag: the commits since then, and whether files have changed.
 SINCE_TAG = re.compile(r"(?:-(?P<commits>[0-9]+)-(?P<commit>g[0-9a-f]{4,}))?(?:-(?P<dirty>dirty))?\Z")
 PRERELEASE = re.compile(r"-[A-Za-z]|[._]?(?i:alpha|beta|preview|pre|rc|dev|a|b)(?![A-Za-z])")

@@ -2,7 +2,6 @@
 
 import re
 import tomllib
-import types
 import typing
 from collections.abc import Iterator, Mapping
 
@@ -158,6 +157,6 @@ def _toml(value: object) -> str:
         return str(value).lower()
     if isinstance(value, str):
         return f'"{value}"'
-    if isinstance(value, Mapping | types.MappingProxyType):
+    if isinstance(value, Mapping):
         return "{}"
     return str(value)

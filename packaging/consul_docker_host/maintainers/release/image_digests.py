@@ -33,7 +33,7 @@ def pin_images(work: Workspace) -> None:
             digest = find_digest(name, tag)
         except (OSError, HTTPException, ValueError) as error:
             if isinstance(error, urllib.error.HTTPError):
-                error.close()  # it is the answer too, and Python 3.14 warns of one that nobody closed
+                error.close()  # it is the answer too, and Python warns of one that nobody closed
             say(f"packaging/settings.toml: {name}:{tag} is unchanged, its registry gives no digest: {error}")
             return match[0]
         say(f"packaging/settings.toml: {name}:{tag} has {digest}")
