@@ -11,8 +11,11 @@ gc.set_threshold(100_000)
 atexit.register(gc.freeze)
 read_once()
 
-from gevent import monkey
+from gevent import config, monkey
 
+# gevent starts programs by a fork in Python, which is unsafe beside the threads of its default resolver. Only
+# paramiko resolves names in this process.
+config.resolver = "block"
 monkey.patch_all()
 
 import json

@@ -4,6 +4,7 @@ import base64
 import hashlib
 import json
 import logging
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -58,6 +59,8 @@ def deploy(tmp_path, monkeypatch):
     monkeypatch.setattr("consul_docker_host.fleet.ssh.session.no_root", lambda *_: "")
     monkeypatch.setattr("consul_docker_host.fleet.ssh.session.note_package", lambda _: "")
     monkeypatch.setattr(application_secrets, "own_settings", str)
+    # gevent's Popen runs Python after a fork, which is unsafe beside the threads of a pytest worker.
+    monkeypatch.setattr("pyinfra.connectors.util.Popen", subprocess.Popen)
 
     def run(data, *, dry=False):
         def steps():
@@ -214,13 +217,14 @@ def test_a_secret_of_an_interrupted_deploy_is_applied(tmp_path, monkeypatch):
 
 DEPLOY = """
 from contextlib import nullcontext
+from consul_docker_host.fleet.inventory import deploy_mistakes
 from pyinfra_deploy import application_secrets, index, secret_data
 for module in (application_secrets, secret_data):
     module.applications_index = lambda _: (index.Indexed(name="shop", variables=("PASSWORD",)),)
 drive.guarded = lambda *_: nullcontext(str)
 drive.change_keys = lambda *_, dry, say, **__: say("is due") if dry else sys.exit("the cluster was changed")
 hosts, dry = json.loads(sys.argv[1])
-assert drive.deploy_mistakes({"a": hosts["@fake/b"] | {"cdh_application_secrets": "shop.env"}})
+assert deploy_mistakes({"a": hosts["@fake/b"] | {"cdh_application_secrets": "shop.env"}})
 asked = drive.Asked(action="deploy", inventory="fleet.py", limit="", waves="1", dry=dry, json=True)
 assert drive.deploy(asked, hosts, ("1",), hosts) == 1
 """
