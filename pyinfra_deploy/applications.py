@@ -16,12 +16,11 @@ from pyinfra_deploy.steps import CHOOSE, COMPOSE
 # The state of each application before the steps, by which `cdh deploy` plans its waves.
 STATES = "consul_docker_host_applications"
 # The host's latest check, whose warnings about applications and data `cdh deploy` shows.
-LAST_CHECK = operations._LAST_CHECK
 
 
 def note_states() -> None:
     """Record which applications the host runs, and how they are."""
-    host.connector_data[LAST_CHECK] = check = known(Check)
+    host.connector_data[operations.LAST_CHECK] = check = known(Check)
     host.connector_data[STATES] = operations.application_states(check)
 
 

@@ -12,7 +12,7 @@ from pyinfra_deploy import operations, script
 from pyinfra_deploy.comparison import Question, known
 from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.project import HASHICORP, read_project
-from pyinfra_deploy.steps import _RENEW_KEY
+from pyinfra_deploy.steps import RENEW_KEY
 
 SUBJECT = "key of Consul's repository"
 # The key of a host's connector_data that has the lines of scripts/key-state.sh.
@@ -50,7 +50,7 @@ def renew(data: Mapping[str, Any]) -> None:
     state = host.connector_data[_STATE] = known(KeyState, arguments=_arguments(data))
     if is_outdated():
         operations.note_difference(SUBJECT, f"{state['outdated']} would be replaced")
-        _replace(arguments=_arguments(data), name=_RENEW_KEY)
+        _replace(arguments=_arguments(data), name=RENEW_KEY)
 
 
 def is_outdated() -> bool:

@@ -54,6 +54,7 @@ from pyinfra_deploy.facts import (
 )
 from pyinfra_deploy.index import package_version
 from pyinfra_deploy.instructions import Instructions, instructions_in, with_instructions
+from pyinfra_deploy.old_package import HasOldPackage, refuse_old_package
 from pyinfra_deploy.program_facts import FoundPrograms, installs_missing, needs_of, spares_compose
 from pyinfra_deploy.project import ProjectError, read_project
 from pyinfra_deploy.repository import CHANNELS, KEY_FILES, channels, source_file, source_files, source_text
@@ -124,6 +125,7 @@ def consul_docker_host(**arguments: object) -> None:
     placed = {secret_target(name): str(data[name]) for name in SECRETS if data[name]}
     applied = applied_paths(data)
     ask_at_once(tuple(questions(data, applied)))
+    refuse_old_package(data)
     applications.note_states()
     if not data["cdh_role"] and known(RunsServer):
         raise MissingRoleError
@@ -178,6 +180,7 @@ def applied_paths(data: Mapping[str, Any]) -> tuple[str, ...]:
 
 def questions(data: dict[str, Any], applied: tuple[str, ...]) -> Iterator[Question]:
     """Yield what the steps ask of every host; ``applied`` are the files after whose change the host has to apply."""
+    yield HasOldPackage, {}
     if data[SECURE]:
         yield cluster.HostMember, {}
     if not data["cdh_role"]:

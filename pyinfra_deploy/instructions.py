@@ -5,12 +5,11 @@ pyinfra gives a host's steps nothing but that host's data, so the instructions t
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, fields, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from pyinfra_deploy.history import Release
-    from pyinfra_deploy.project import Project
-    from pyinfra_deploy.revision import Build
+lazy from pyinfra_deploy.history import Release
+lazy from pyinfra_deploy.project import Project
+lazy from pyinfra_deploy.revision import Build
 
 KEY = "consul_docker_host_instructions"
 
@@ -59,26 +58,16 @@ class Instructions:
 
 
 _NONE = Instructions()
-# Up to release 0.7.0, each instruction was a key of its own, which a caller's data may still have.
-FORMER_KEYS = {each.name: f"consul_docker_host_{each.name}" for each in fields(Instructions)}
-# Public functions of those releases put these instructions into the data that their callers can read.
-_RETURNED = ("project", "consul_version", "entry", "without_package", "release", "source", "kept_package")
 
 
 def instructions_in(data: Mapping[str, Any]) -> Instructions:
     """Return the instructions in a host's data."""
     instructions: Instructions = data.get(KEY, _NONE)
-    by_former_keys = {name: data[key] for name, key in FORMER_KEYS.items() if key in data}
-    return replace(instructions, **by_former_keys)
+    return instructions
 
 
 def with_instructions(data: Mapping[str, Any], added: Instructions) -> dict[str, Any]:
     """Return a copy of a host's data with further instructions; a field that ``added`` does not set stays as it is."""
-    changes = {name: value for name in FORMER_KEYS if (value := getattr(added, name)) != getattr(_NONE, name)}
-    former = {key: changes[name] for name, key in FORMER_KEYS.items() if name in changes and _is_visible(name, data)}
-    return {**data, **former, KEY: replace(instructions_in(data), **changes)}
-
-
-def _is_visible(name: str, data: Mapping[str, Any]) -> bool:
-    """Return whether a caller may look for an instruction under its former key."""
-    return name in _RETURNED or FORMER_KEYS[name] in data
+    names = (each.name for each in fields(Instructions))
+    changes = {name: value for name in names if (value := getattr(added, name)) != getattr(_NONE, name)}
+    return {**data, KEY: replace(instructions_in(data), **changes)}

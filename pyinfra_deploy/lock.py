@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from pyinfra.api.facts import FactBase
 
 from pyinfra_deploy import script
-from pyinfra_deploy.deprecated import warn_deprecated
 from pyinfra_deploy.repository import NAME
 
 KEY = f"{NAME}/deploy"
@@ -53,40 +52,15 @@ class AcquiredLock(FactBase[Answer | None]):
         return answer_of(output)
 
 
-class TakenLock(AcquiredLock):
-    """The deprecated name of AcquiredLock, for which a key that another program holds is ``taken`` too."""
-
-    def command(self, who: str) -> str:
-        """Acquire the lock."""
-        warn_deprecated("lock.TakenLock", "lock.AcquiredLock")
-        return super().command(who)
-
-    def process(self, output: list[str]) -> Answer:
-        """Return the answer."""
-        answer = super().process(output)
-        return Answer(state="taken", text=answer.text) if answer.state == "foreign" else answer
-
-
-class RenewedLock(FactBase[Answer | bool | None]):
+class RenewedLock(FactBase[Answer | None]):
     """The result of renewing the lock: ``held``, maybe by a new session; None if the host's agent gives no answer."""
 
-    is_session_only = False
-
-    def command(self, who: str = "", session: str = "") -> str:
-        """Renew the session, or acquire the lock with a new one.
-
-        Deprecated: with the session as the only argument, the fact is whether that session still exists.
-        """
-        self.is_session_only = not (who and session)
-        if self.is_session_only:
-            warn_deprecated("lock.RenewedLock(session)", "lock.RenewedLock(who, session)")
-            return script.agent_command("extend", session or who)
+    def command(self, who: str, session: str) -> str:
+        """Renew the session, or acquire the lock with a new one."""
         return script.agent_command("renew", KEY, f"{NAME} deploy", str(SECONDS), who, session)
 
-    def process(self, output: list[str]) -> Answer | bool | None:
+    def process(self, output: list[str]) -> Answer | None:
         """Return the answer; a host whose package is unusable gives none, because the next one may answer."""
-        if self.is_session_only:
-            return output[-1] != "404"
         try:
             return answer_of(output)
         except script.UnusableHostError:

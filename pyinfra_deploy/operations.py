@@ -49,7 +49,6 @@ from pyinfra_deploy.facts import (
     PlacedFiles,
 )
 from pyinfra_deploy.index import file_pattern, local_packages
-from pyinfra_deploy.index import package_version as package_version  # noqa: PLC0414 - a released name
 from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.repository import KEY_FILES, NAME, source_files
 from pyinfra_deploy.sources import command
@@ -69,7 +68,7 @@ WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
 # What differs on a host, by its subject; kept with the host, because an operation is evaluated several times.
 SHOWN_DIGITS = 12
 DIFFERENCES = "consul_docker_host_differences"
-_LAST_CHECK = "consul_docker_host_check"
+LAST_CHECK = "consul_docker_host_check"
 _health_checks: WeakSet[OperationMeta] = WeakSet()
 Commands = Generator[StringCommand | FileUploadCommand]
 
@@ -220,7 +219,7 @@ def has_other_content(have: Installed, digest: str, package_name: str = NAME) ->
 
 def _has_lost_files(have: Installed) -> bool:
     """Return whether the check before the steps has missed files of the installed package, and report it."""
-    has_lost = drift.has_lost_files(host.connector_data.get(_LAST_CHECK))
+    has_lost = drift.has_lost_files(host.connector_data.get(LAST_CHECK))
     if has_lost:
         note_difference("package", f"{have.version} -> {have.version} to restore its deleted files")
     return has_lost

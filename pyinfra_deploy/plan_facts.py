@@ -21,7 +21,7 @@ class Stored:
     variables: dict[str, str] = field(default_factory=dict)  # the installed package's variables, as an env file
     index: list[dict[str, Any]] = field(default_factory=list)  # that of the installed package
     built_in: dict[str, Any] = field(default_factory=dict)  # the settings that the installed package was built with
-    _past: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)  # its secrets, as salted digests
+    past: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)  # its secrets, as salted digests
 
 
 class StoredApplications(FactBase[Stored]):

@@ -1,7 +1,6 @@
 """The format of revision.json, in which every host has the fleet's name, its last deploy, and where its data is.
 
-It is a file of its own, because release 0.6.0 drops from history.json what it does not know. It has the names of
-secrets, and neither their values nor their digests.
+It has the names of secrets, and neither their values nor their digests.
 """
 
 from typing import Annotated

@@ -13,6 +13,7 @@ from pyinfra_deploy.facts import SETTINGS_FILE, Check, HostSettings, IsApplied
 from pyinfra_deploy.history import Release
 from pyinfra_deploy.host import host_data, wait_until_healthy
 from pyinfra_deploy.instructions import instructions_in
+from pyinfra_deploy.old_package import HasOldPackage, refuse_old_package
 from pyinfra_deploy.releases import DIRECTORY
 from pyinfra_deploy.steps import APPLY, INSTALL
 
@@ -22,7 +23,8 @@ def rolled_back() -> None:
     data = host_data()
     told = instructions_in(host.data.dict())
     paths = (SETTINGS_FILE,)
-    ask_at_once([(HostSettings, {}), (IsApplied, {"paths": paths}), (Check, {})])
+    ask_at_once([(HostSettings, {}), (IsApplied, {"paths": paths}), (Check, {}), (HasOldPackage, {})])
+    refuse_old_package(data)
     applications.note_states()
     done = _choose(data) if told.chooses else []
     if told.release:

@@ -51,8 +51,7 @@ def pin_command(family: str, version: str) -> str:
 
 def agent_command(*arguments: str) -> str:
     """Return the shell command that sends an action of cli/deploy.py, with its arguments, to the host."""
-    sources = [(HOST_PROGRAM / name).read_text(encoding="utf-8") for name in ("consul/lock.py", "cli/deploy.py")]
-    return shlex.join(["sh", "-c", text_of(LAUNCHER), LAUNCHER, text_of("agent.py"), *sources, *arguments])
+    return shlex.join(["sh", "-c", text_of(LAUNCHER), LAUNCHER, text_of("agent.py"), *arguments])
 
 
 def raise_unusable(output: list[str]) -> None:

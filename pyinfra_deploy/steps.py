@@ -6,4 +6,4 @@ WRITE, LOG_IN = "Write the secrets of applications", "Write the logins of regist
 INIT, JOIN = "Start the cluster", "Join the cluster"
 INSTALL_CONSUL, PIN_CONSUL = "Install Consul", "Pin Consul"
 SET = "Set what differs between hosts"
-_RENEW_KEY = "Renew the key of Consul's repository"
+RENEW_KEY = "Renew the key of Consul's repository"

@@ -173,7 +173,7 @@ def main(source: str) -> None:
         "variables": {path.stem: read(path) for path in SHIPPED.glob("*.variables")},
         "index": index,
         "built_in": json.loads(read(BUILT_IN) or "{}"),
-        "_past": {name: past_secrets(env_file, name) for name in {path.stem for path in with_secrets}},
+        "past": {name: past_secrets(env_file, name) for name in {path.stem for path in with_secrets}},
     }
     json.dump(answer, sys.stdout)
 

@@ -28,8 +28,6 @@ STEADY_SECONDS = 5.0
 WORKING = "application-working"
 # No wait gives a host the secrets of a rotation. But a server that has just started may not know its token yet.
 _MISSED_ROTATION, _MISSED_SECONDS = "missed-rotation", 15.0
-# Releases up to 0.5 have no codes, and begin that line with these words.
-AT_WORK = re.compile(r"([a-z0-9_-]+: )(its unit .*)", re.DOTALL)
 UNITS = (
     "consul.service",
     "dnsmasq.service",
@@ -54,14 +52,12 @@ class Bad(NamedTuple):
     text: str
     remedy: str = "consul-docker-host check"
     state: str = ""
-    code: str | None = None
+    code: str = ""
 
     @property
     def is_at_work(self) -> bool:
         """Whether it is an application whose unit has not started all containers yet."""
-        if self.code is not None:
-            return self.code == WORKING
-        return (self.name, self.state) == ("application", "starting") and bool(AT_WORK.match(self.text))
+        return self.code == WORKING
 
     @property
     def application(self) -> str:
@@ -98,7 +94,7 @@ def bad_items(may: list[str], must: list[str], check: str | None = None) -> list
     try:
         links = json.loads(check)["links"]
         bad = [
-            Bad(item["name"], str(item["text"]), item["remedy"], item["state"], item.get("code"))
+            Bad(item["name"], str(item["text"]), item["remedy"], item["state"], item.get("code", ""))
             for item in links
             if (item["state"] not in {"ok", "warn"} and not _may_break(item, may))
             or (item["state"] != "ok" and item["name"] in must)

@@ -13,7 +13,6 @@ from consul_docker_host.acceptance.subject import Application
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.testbed import speed
 from pyinfra_deploy import host_code
-from pyinfra_deploy.check_report import with_code
 
 Container = dict[str, Any]
 # Why an application does not run, by its name: the outcome of its checks ("fail" or "skip"), and the reason.
@@ -91,14 +90,14 @@ def containers(host: InstalledHost, name: str) -> list[Container]:
 
 def _is_at_work(item: dict[str, str]) -> bool:
     """Return whether an item of `check` is an application whose unit has not started all containers yet."""
-    return bool(with_code(item)["code"] == host_code.codes.APPLICATION_WORKING)
+    return bool(item["code"] == host_code.codes.APPLICATION_WORKING)
 
 
 def _is_of_busy_host(item: dict[str, str]) -> bool:
     """Return whether an item of `check` says no more than that Docker, systemd or the application's unit is slow."""
     codes = host_code.codes
     slow = (codes.APPLICATION_UNANSWERED, codes.APPLICATION_NOT_STARTED, codes.APPLICATION_FINISHING)
-    return with_code(item)["code"] in slow
+    return item["code"] in slow
 
 
 def await_units(host: InstalledHost) -> None:

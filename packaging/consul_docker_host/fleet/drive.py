@@ -36,6 +36,7 @@ from consul_docker_host.fleet.ssh.connections import close_all
 from consul_docker_host.fleet.ssh.session import Tell, begin_logins, silent
 from pyinfra_deploy.data import Hosts
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
+from pyinfra_deploy.old_package import TOO_OLD
 from pyinfra_deploy.rollback import rolled_back
 
 ACTIONS: dict[str, Callable[[], object]] = {
@@ -112,7 +113,7 @@ def _kind_of(asked: Asked) -> Callable[..., Rollout]:
     def command_for(version: str, limit: str) -> str:
         return command_line(replace(asked, to=version, limit=limit or asked.limit), asked.allow)
 
-    return partial(Rollback, version=asked.to, _command_for=command_for) if asked.action == "rollback" else Rollout
+    return partial(Rollback, version=asked.to, command_for=command_for) if asked.action == "rollback" else Rollout
 
 
 def _with_early_failures(asked: Asked, rollout: Rollout, recorder: Recorder) -> Tell:
@@ -138,7 +139,9 @@ def run_rollout(rollout: Rollout, asked: Asked, recorder: Recorder) -> None:
     rollout.steps = partial(admission.checking, rollout.steps)
     may_be_unchanged = asked.action == "deploy" and not asked.dry and names_all_keys(rollout.hosts)
     is_unchanged = may_be_unchanged and rollout.is_up_to_date()
-    if is_unchanged and not recorder.is_due(rollout):
+    # The comparison does not fail for a host outside of --limit.
+    has_old_package = any(TOO_OLD in each.compared.reason for each in rollout.fleet.observed.values())
+    if is_unchanged and not has_old_package and not recorder.is_due(rollout):
         return
     rollout.tell("", "ask all hosts for their fleet")
     refusal = admission.refusal()
@@ -241,12 +244,10 @@ def rotate(asked: Asked, hosts: Hosts) -> int:
 
 
 @contextmanager
-def guarded(
-    hosts: Hosts, asked: Asked, show_line: Callable[[str], None] = say, *, note: Callable[[str], None] | None = None
-) -> Iterator[Callable[[], str]]:
+def guarded(hosts: Hosts, asked: Asked, show_line: Callable[[str], None] = say) -> Iterator[Callable[[], str]]:
     """Hold the clusters' lock while hosts are changed; yield a function that returns why it was lost, or nothing."""
     if asked.dry:
         yield lambda: ""
         return
-    with lock_clusters(hosts, asked.action, tell=silent, say=note or show_line) as lock:  # `note` is its former name
+    with lock_clusters(hosts, asked.action, tell=silent, say=show_line) as lock:
         yield lock.fault

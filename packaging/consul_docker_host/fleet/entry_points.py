@@ -4,13 +4,14 @@ gevent asks for them at each of its patches and pyinfra for each host, and each 
 """
 
 from importlib import metadata
+from typing import Any
 
 
 def read_once() -> None:
     """Answer everybody who asks for entry points from now on by those of this moment."""
     installed = metadata.entry_points()
 
-    def select(**parameters: str) -> object:
+    def select(**parameters: Any) -> object:
         return installed.select(**parameters)
 
     metadata.entry_points = select  # type: ignore[assignment]

@@ -10,7 +10,7 @@ from host_program.consul import api
 
 def test_a_refusal_that_is_not_utf_8_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(api, "fetch", lambda *_, **__: (500, b"no \xff keyring"))
-    reply = deploy.answer(deploy.Agent(Mock(values={}), "", "key"), deploy.change_gossip, [])
+    reply = deploy.answer(deploy.Agent(Mock(values={"MANAGEMENT_TOKEN_FILE": ""}), "", "key"), deploy.change_gossip, [])
     assert reply == {"state": "refused", "text": "no \ufffd keyring 500"}
 
 
@@ -24,4 +24,7 @@ def test_a_refusal_that_is_not_utf_8_is_reported(monkeypatch: pytest.MonkeyPatch
 )
 def test_the_report_on_unhealthy_servers_is_passed_on(monkeypatch, status, body, reply):
     monkeypatch.setattr(api, "fetch", lambda *_, **__: (status, body))
-    assert deploy.read_api(deploy.Agent(Mock(values={}), "", ""), "operator/autopilot/health") == reply
+    assert (
+        deploy.read_api(deploy.Agent(Mock(values={"MANAGEMENT_TOKEN_FILE": ""}), "", ""), "operator/autopilot/health")
+        == reply
+    )

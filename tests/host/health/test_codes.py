@@ -1,4 +1,4 @@
-"""The host prints the same codes in `check --json` that the deploy derives from the text of an earlier release."""
+"""The host prints the codes in `check --json` by which the deploy knows the state of an application."""
 
 from unittest.mock import Mock
 
@@ -7,7 +7,6 @@ import pytest
 from host_program.cli.check import as_json
 from host_program.health.checks import Line, application
 from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, Seen
-from pyinfra_deploy.check_report import with_code
 
 
 @pytest.mark.parametrize(
@@ -29,4 +28,3 @@ def test_the_line_of_an_application_has_its_code(monkeypatch, seen, is_running, 
     (finding,) = application.check(Mock(applications=[Seen("shop", unit, **seen)]))
     (line,) = as_json((Line("application", finding),))["links"]
     assert (line["code"], line["application"]) == (code, "shop")
-    assert with_code({"name": "application", **finding._asdict()}) == line

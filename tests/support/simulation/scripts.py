@@ -127,8 +127,11 @@ class Scripts:
     def installed_sh(self, _manager, package):
         host = self.host
         if package == PACKAGE and host.is_partial:
-            return [host.family, f"partial {host.version}" if "partial" in self.text_of("installed.sh") else ""]
+            return [host.family, f"partial {host.version}"]
         return [host.family, {PACKAGE: host.package_version, "consul": host.consul}[package]]
+
+    def old_package_sh(self):
+        """Print nothing, because every build is of this release."""
 
     def content_sh(self, _package):
         build = self.host.build
@@ -302,9 +305,8 @@ class Scripts:
             "index": host.build.index if host.build else [],
             "built_in": host.build.built_in if host.build else {},
         }
-        if "_past" in self.text_of("applications.py"):
-            paths = (*host.files_in(SECRETS), *host.files_in(PAST_SECRETS))
-            answer["_past"] = {name: self._past_secrets(name) for name in {PurePath(path).stem for path in paths}}
+        paths = (*host.files_in(SECRETS), *host.files_in(PAST_SECRETS))
+        answer["past"] = {name: self._past_secrets(name) for name in {PurePath(path).stem for path in paths}}
         return json.dumps(answer)
 
     def _past_secrets(self, name):

@@ -14,6 +14,12 @@ BUSY = ("broken", "the container engine does not answer")
 UNSEEN = ("broken", "has not been started")
 FINISHING = ("starting", "its containers are ready, and its unit is about to finish")
 SERVES = ("ok", "serves")
+CODES = {
+    JOB[1]: "application-working",
+    BUSY[1]: "application-unanswered",
+    UNSEEN[1]: "application-not-started",
+    FINISHING[1]: "application-finishing",
+}
 
 
 class Clock:
@@ -39,7 +45,10 @@ def host_with(clock, *phases):
         end = 0
         state, text = next((line for seconds, line in phases if clock.now < (end := end + seconds)), phases[-1][1])
         lines = [("warn", "keeps its own conf/a"), (state, text)][state == "ok" :]
-        links = [{"name": "application", "state": state, "text": f"shop: {text}"} for state, text in lines]
+        links = [
+            {"name": "application", "state": state, "text": f"shop: {text}", "code": CODES.get(text, "")}
+            for state, text in lines
+        ]
         return SimpleNamespace(stdout=json.dumps({"links": links}))
 
     return SimpleNamespace(run=run)

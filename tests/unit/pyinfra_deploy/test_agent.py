@@ -2,7 +2,6 @@
 
 import base64
 import json
-import shutil
 import threading
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -16,7 +15,6 @@ from consul_docker_host.core.run import run
 from pyinfra_deploy import script
 from pyinfra_deploy.plan_facts import ApiAnswers
 from tests.host.conftest import copy_tree, render
-from tests.support.releases import export_release
 from tests.unit.kit import fake_program, path_with
 
 pytestmark = pytest.mark.slow
@@ -97,12 +95,6 @@ def rendered(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return render(tmp_path_factory.mktemp("rendered") / "tree")
 
 
-@pytest.fixture(scope="module")
-def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Give the source of the release whose hosts lack the command."""
-    return export_release("b12270f", tmp_path_factory.mktemp("release") / "source")
-
-
 @pytest.fixture
 def host(rendered: Path, tmp_path: Path) -> Iterator[Host]:
     """Give a host with an agent that leads and has a token of its own."""
@@ -160,47 +152,19 @@ def test_only_the_leader_hands_over(host: Host) -> None:
         assert host.agent.lines().count("POST operator/raft/transfer-leader") == count
 
 
-@pytest.mark.parametrize("old", ["host", "deploy"])
-@pytest.mark.needs("history")
-def test_a_mixed_cluster_is_locked_and_changed_alike(host: Host, release: Path, old: str) -> None:
-    """The host, or else the deploy, is of the release before the command."""
-    scripts = release / "pyinfra_deploy/scripts"
-    if old == "host":
-        shutil.rmtree(host.root / LIBRARY / "host_program")
-        shutil.copytree(release / "files" / LIBRARY / "host_program", host.root / LIBRARY / "host_program")
-
-    def ask(*arguments: str) -> str:
-        stdin = f"{OPERATORS}\n{NEW_KEY}\n"
-        if old == "host":
-            return host.ask(*arguments, stdin=stdin)
-        argv = ["sh", str(scripts / "python.sh"), (scripts / "agent.py").read_text(), *arguments]
-        return run(argv, env={"PATH": "/usr/bin:/bin", "CONSUL_DOCKER_HOST_ROOT": str(host.root)}, stdin=stdin).stdout
-
+def test_the_agent_tells_of_itself_and_of_other_members(host: Host) -> None:
     member = {"Name": "a", "Addr": "192.0.2.9", "Status": 3}
-    host.agent.answers |= dict.fromkeys(
-        ("POST operator/keyring", "PUT operator/keyring", f"PUT session/renew/{SESSION}"), (200, "")
-    )
-    host.agent.answers |= {"GET agent/self": itself(verifies=True, encrypted="false")}
-    host.agent.answers |= {"GET agent/members": (200, json.dumps([member]))}
-    host.write("run/consul-docker-host/base.d/encrypt.json", json.dumps({"encrypt": NEW_KEY}))
-    assert [ask(*LOCK), ask(*RENEW)] == [f"held {SESSION}\n"] * 2
-    assert host.agent.token(f"PUT kv/story/deploy?acquire={SESSION}") == OPERATORS
-    assert json.loads(ask("itself"))["joined"] is True
-    assert ask("membership") + ask("seen", "0", "a@192.0.2.9") == "member\na has left the cluster\n"
-    assert ask("gossip-look", TARGET) + ask("gossip-change") + ask("destroy", SESSION) == "same\nchanged\n200\n"
-    taken_by(host, '{"who": "bob", "since": "now", "action": "deploy"}', {**DEPLOY, "ID": SESSION})
-    assert ask(*LOCK).startswith('taken {"who": "bob"')
-    assert ask("forget", *LOCK[1:3], '{"who": "bob", "since": "now", "action": "deploy"}') == "forgotten\n"
+    host.agent.answers["GET agent/self"] = itself(verifies=True, encrypted="false")
+    host.agent.answers["GET agent/members"] = (200, json.dumps([member]))
+    assert json.loads(host.ask("itself"))["joined"] is True
+    assert host.ask("membership") + host.ask("seen", "0", "a@192.0.2.9") == "member\na has left the cluster\n"
 
 
-@pytest.mark.needs("history")
-def test_the_former_deploy_waits_for_a_new_host(host: Host, release: Path, tmp_path: Path) -> None:
-    link = {"name": "dns", "state": "broken", "text": "no answer", "remedy": "restart it"}
-    fake_program(tmp_path / "bin", "consul-docker-host", f"echo '{json.dumps({'links': [link]})}'")
-    fake_program(tmp_path / "bin", "systemctl", "")
-    argv = ["python3", "-ISB", str(release / "pyinfra_deploy/scripts/healthy.py"), "0", "[]", "[]"]
-    environment = {"PATH": path_with(tmp_path / "bin"), "CONSUL_DOCKER_HOST_ROOT": str(host.root)}
-    assert run(argv, env=environment, check=False).stderr == "dns: no answer -> restart it\n"
+def test_only_the_lock_with_the_given_value_is_forgotten(host: Host) -> None:
+    value = '{"who": "bob", "since": "now", "action": "deploy"}'
+    taken_by(host, value, {**DEPLOY, "ID": SESSION})
+    assert host.ask("forget", *LOCK[1:3], LOCK[-1], stdin="\n") == ""
+    assert host.ask("forget", *LOCK[1:3], value, stdin="\n") == "forgotten\n"
 
 
 def test_an_answer_waits_for_no_line_of_a_standard_input_that_stays_open(host: Host) -> None:

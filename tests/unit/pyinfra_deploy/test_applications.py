@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from pyinfra_deploy.data import PROJECT, applications_of, mistakes, settings_lines, with_defaults
+from pyinfra_deploy.data import applications_of, mistakes, settings_lines, with_defaults
+from pyinfra_deploy.instructions import KEY, Instructions
 from pyinfra_deploy.operations import application_states, is_fine
 from pyinfra_deploy.project import read_project
 from pyinfra_deploy.scripts import healthy
@@ -19,11 +20,17 @@ PULLING = "its unit gets the images and starts the containers"
 def project(tmp_path):
     text = '[docker]\napplications = ["shop"]\n[[applications]]\nname = "shop"\n[[applications]]\nname = "blog"\n'
     (tmp_path / "cdh.toml").write_text(text)
-    return {PROJECT: read_project(tmp_path)}
+    return {KEY: Instructions(project=read_project(tmp_path))}
 
 
 def report(*lines):
-    return {"links": [{"name": "application", "state": state, "text": text, "remedy": ""} for state, text in lines]}
+    return {"links": [line_of(state, text) for state, text in lines]}
+
+
+def line_of(state, text):
+    name, _, rest = text.partition(": ")
+    code = "application-working" if rest in {PULLING, JOB[1]} else ""
+    return {"name": "application", "state": state, "text": text, "remedy": "", "code": code, "application": name}
 
 
 @pytest.mark.parametrize(
@@ -50,7 +57,7 @@ def test_a_name_is_refused_only_if_the_package_s_project_is_known_to_lack_it(pro
         "a: cdh_applications: cdh.toml has no application 'shpo'; it has shop, blog"
     ]
     assert mistakes("a", project | data | {"cdh_package_name": "other"}) == []
-    assert mistakes("a", {PROJECT: read_project(None)} | data) == []
+    assert mistakes("a", {KEY: Instructions(project=read_project(None))} | data) == []
 
 
 def test_each_application_s_line_counts():
@@ -78,10 +85,9 @@ def test_the_timeout_does_not_run_while_the_unit_is_at_work(tmp_path, text, pull
         ([(800, JOB), (80, DEAF), (1, SERVES)], "", 880),
         ([(100, JOB), (1, CRASHED)], CRASHED[1], 190),
         ([(30, CRASHED), (5, JOB)] * 100, CRASHED[1], 105),
-        ([(1, ("broken", "web has stopped; its log: a: its unit waits"))], "web has stopped", 90),
         ([(1, JOB)], f"application: shop: after 990 s, {JOB[1]}", 990),
     ],
-    ids=["slow job", "crash after it", "endless attempts", "words in a log", "endless job"],
+    ids=["slow job", "crash after it", "endless attempts", "endless job"],
 )
 def test_the_work_of_the_unit_has_a_limit_of_its_own(monkeypatch, capsys, phases, said, seconds):
     clock = Clock()

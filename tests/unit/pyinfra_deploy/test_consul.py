@@ -2,8 +2,8 @@
 
 import pytest
 
-from pyinfra_deploy.consul import SETTING
 from pyinfra_deploy.data import mistakes
+from pyinfra_deploy.instructions import KEY, Instructions
 from pyinfra_deploy.project import ProjectError, read_project
 from tests.unit.fleet.ssh.test_session import as_it_should_be, fake, plan
 
@@ -17,7 +17,9 @@ def planned(tmp_path, setting, *, have="", pin="", program="", family="deb", **d
         "consul.sh version": ["asked", *filter(None, [program])],
     }
     others = {name: answer for name, answer in as_it_should_be().items() if name != "installed.sh"}
-    return plan({"@fake/a": fake(tmp_path, answers | others, **{SETTING: setting}, **data)})["@fake/a"]
+    return plan({"@fake/a": fake(tmp_path, answers | others, **{KEY: Instructions(consul_version=setting)}, **data)})[
+        "@fake/a"
+    ]
 
 
 @pytest.mark.parametrize(

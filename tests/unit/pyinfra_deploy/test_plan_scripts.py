@@ -125,14 +125,14 @@ def test_the_present_secrets_are_told_with_the_salt_of_the_former_ones(root):
         "KEY": [past.salted(sha256(b"made up").hexdigest()), 7],
         "/etc/db/tls.key": [past.salted(sha256(b"key\n").hexdigest()), 8],
     }
-    assert root.ask(StoredApplications, {})._past == {
+    assert root.ask(StoredApplications, {}).past == {
         "db": {"text": past.model_dump_json(), "salt": past.salt, "held": held}
     }
 
 
 def test_a_damaged_file_of_former_secrets_gets_a_new_salt(root):
     root.write(PATH.format("db")[1:]).write_bytes(b'\xff{"salt":""}')
-    first, second = (root.ask(StoredApplications, {})._past["db"] for _ in range(2))
+    first, second = (root.ask(StoredApplications, {}).past["db"] for _ in range(2))
     assert first["salt"] != second["salt"]
     assert past_in(first["text"], first["salt"]) == Past(salt=first["salt"])
 

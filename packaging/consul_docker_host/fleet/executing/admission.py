@@ -1,10 +1,12 @@
-"""Ask the hosts for their fleet and their cluster before a task changes anything, and refuse foreign ones."""
+"""Ask the hosts for their fleet and their cluster before a task changes anything, and refuse foreign or old ones."""
 
-from collections.abc import Callable, Collection, Mapping
+import shlex
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
 from pyinfra.api.exceptions import DeployError
+from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.fleet.inventory import Asked
@@ -12,11 +14,14 @@ from consul_docker_host.fleet.planning.foreign import Identities
 from consul_docker_host.fleet.planning.plan import Refusal
 from consul_docker_host.fleet.planning.risks import listed
 from consul_docker_host.fleet.reports.closing import command_line
-from consul_docker_host.fleet.ssh.session import ask, names_of, silent
+from consul_docker_host.fleet.ssh.advice import as_root_on, as_user_on
+from consul_docker_host.fleet.ssh.session import Session, ask, names_of, silent
 from pyinfra_deploy.comparison import ask_with_next
 from pyinfra_deploy.data import Hosts, has_membership
 from pyinfra_deploy.history import Identity
+from pyinfra_deploy.host import host_data
 from pyinfra_deploy.identity import identity_questions, read_identity
+from pyinfra_deploy.old_package import TOO_OLD, HasOldPackage, Upgrade, needed_upgrade
 
 _MANUAL = "to move a host or rename a fleet on purpose, follow \"The fleet's name\" in the manual's page on fleets"
 
@@ -35,12 +40,13 @@ class Admission:
         self._identities = Identities(hosts=everyone, inventory=Path(asked.inventory).name)
 
     def refusal(self) -> Refusal | None:
-        """Ask all hosts, and return the refusal if one belongs to another fleet or cluster; else None.
+        """Ask all hosts, and return the refusal if one belongs to another fleet or cluster, or is too old.
 
-        Servers outside of --limit count too, because they make the join tokens and hold the lock.
+        Servers outside of --limit count too, because they make the join tokens and hold the lock. An old package
+        counts on every host, because the plan needs each host's applications.
         """
         identities = self._identities
-        answers = _identities_of(identities.hosts)
+        answers, upgrades = _identities_of(identities.hosts)
         identities.found = {host: answers[host] for host in identities.hosts if host in answers}
         foreign = identities.foreign(self._asked.allow if self._asked.action == "deploy" else ())
         self.ignored = set(foreign).difference(self._chosen, names_of(identities.hosts, "server"))
@@ -49,9 +55,23 @@ class Admission:
         for host, line in foreign.items():
             self._say(f"warning: {line}; it is ignored, so check its address")
             del identities.found[host]
+        if old := {host: upgrades[host] for host in identities.found if host in upgrades}:
+            lines = (line for host, upgrade in old.items() for line in self._upgrade_lines(host, upgrade))
+            again = command_line(self._asked, self._asked.allow)
+            return Refusal("\n".join(lines), f"upgrade {listed(list(old))} as shown above, then run: {again}")
         for line in identities.other_inventories(self._chosen):
             self._say(line)
         return None
+
+    def _upgrade_lines(self, host: str, upgrade: Upgrade) -> Iterator[str]:
+        """Yield the refusal of an old host, with the command that upgrades it from this machine."""
+        data = self._identities.hosts[host]
+        commands = [f"{as_root_on(host, data)} {each}" for each in upgrade.commands]
+        if package := upgrade.package:
+            receiver = shlex.quote(f"cat >{shlex.quote(package.name)}")
+            commands.insert(0, f"{as_user_on(host, data)} {receiver} <{shlex.quote(str(package))}")
+        yield f"refused: {host} {TOO_OLD}"
+        yield f"  to upgrade it, {upgrade.first_step}run: {' && '.join(commands)}"
 
     def _remedy(self, refused: Mapping[str, str]) -> str:
         """Return the advice. It has the command that renames a fleet only if nothing points to a wrong address."""
@@ -82,11 +102,23 @@ class Admission:
             raise DeployError(f"{line}; check the address in {self._asked.inventory}")
 
 
-def _identities_of(hosts: Hosts) -> dict[str, Identity]:
-    """Return the identities of the hosts that answer. If all have the same CA, no agent need name its servers."""
-    answers, _ = ask(hosts, lambda _opened, _host: read_identity(with_peers=False), silent)
+def _identities_of(hosts: Hosts) -> tuple[dict[str, Identity], dict[str, Upgrade]]:
+    """Return the identities of the hosts that answer, and the upgrades of those whose package is too old.
+
+    If all have the same CA, no agent need name its servers.
+    """
+    upgrades: dict[str, Upgrade] = {}
+
+    def question(_opened: Session, host: Host) -> Identity:
+        ask_with_next([(HasOldPackage, {})])
+        identity = read_identity(with_peers=False)
+        if upgrade := needed_upgrade(host_data()):
+            upgrades[host.name] = upgrade
+        return identity
+
+    answers, _ = ask(hosts, question, silent)
     authorities = {each.cluster.ca for each in answers.values()}
     if len(authorities) > 1 or "" in authorities:
         answering = {name: hosts[name] for name in answers}
         answers, _ = ask(answering, lambda _opened, _host: read_identity(with_peers=True), silent)
-    return answers
+    return answers, upgrades

@@ -2,7 +2,6 @@
 
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
@@ -14,9 +13,8 @@ from consul_docker_host.fleet.reports.progress import shown
 from pyinfra_deploy.data import FLEET, Hosts
 from pyinfra_deploy.host import consul_docker_host_removed
 
-if TYPE_CHECKING:
-    # Importing this module patches the standard library for gevent.
-    from consul_docker_host.fleet.inventory import Asked
+# Importing this module patches the standard library for gevent.
+lazy from consul_docker_host.fleet.inventory import Asked
 
 
 def confirm_removal(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) -> None:

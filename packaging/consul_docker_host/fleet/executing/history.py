@@ -156,7 +156,7 @@ class Recorder:
         history = releases.read_history(host_data())
         self._write_record(opened, host, history)
         state = outcomes[host.name].state if host.name in outcomes else State.OK
-        # A canary has not served yet: it must not push out a kept package, nor be what release 0.6.0 returns to.
+        # A canary has not served yet: it must not push out a kept package, nor count as served in history.json.
         if state is State.OK and not has_stopped and not _has_accepted(history, self._records.revisions.get(host.name)):
             return
         entries = concluded(history, self.time, state, has_stopped=has_stopped)

@@ -46,7 +46,7 @@ class Rollback(Rollout):
     """A rollout to the release of ``version``, or else to the former one. It reads no local package and no secret."""
 
     version: str = ""
-    _command_for: CommandFor = lambda version, _limit: f"{command()} deploy.rollback --to {version}"
+    command_for: CommandFor = lambda version, _limit: f"{command()} deploy.rollback --to {version}"
     histories: dict[str, History] = field(init=False, default_factory=dict)
     lacking: dict[str, Release] = field(init=False, default_factory=dict)
     _settings: dict[str, str] = field(init=False, default_factory=dict)
@@ -113,7 +113,7 @@ class Rollback(Rollout):
         """Choose the release for the hosts of each package, and return the first; stop if there is none."""
         groups = (group for group in by_package(self.all_hosts) if self.hosts.keys() & set(group))
         packages = [{name: self.histories[name] for name in group if name in self.histories} for group in groups]
-        choice = Choice(hosts=self.hosts, command_for=self._command_for)
+        choice = Choice(hosts=self.hosts, command_for=self.command_for)
         with self._refusing(choice.offers(packages)):
             self._goals = goals_of(packages, self.version)
             for goal in () if self.version else self._goals:

@@ -337,7 +337,7 @@ class Rollout:
             overtaken = self.give_up_order(outcomes, list(self.fleet.changing))
             if not overtaken:
                 raise HaltError(f"stopped at {wave.name}: {bad_names(failed)}")
-            self.fleet = replace(self.fleet, overtaken=tuple(overtaken), _repeated=tuple(each.host for each in failed))
+            self.fleet = replace(self.fleet, overtaken=tuple(overtaken), repeated=tuple(each.host for each in failed))
         else:
             for outcome in failed:
                 self.fleet = self.fleet.with_failed(outcome)
@@ -419,13 +419,12 @@ class Rollout:
         self._just_asked = frozenset(views)
         self.fresh_until = time.monotonic() + FRESH_SECONDS
 
-    def stop(self, reason: str = "", *, why: str = "") -> bool:
-        """Record why the deploy stops; no more hosts are changed. ``why`` is the former name of ``reason``."""
+    def stop(self, reason: str) -> None:
+        """Record why the deploy stops; no more hosts are changed."""
         left = sum(name not in self.done for name in self.hosts)
-        self.stopped = why or reason
+        self.stopped = reason
         if left:
             self.stopped += f"; {count_of(left, 'host')} {'was' if left == 1 else 'were'} not tried"
-        return False
 
     def outcomes(self) -> tuple[Outcome, ...]:
         """Return the results of all hosts in the inventory's order, also of those that were not tried."""

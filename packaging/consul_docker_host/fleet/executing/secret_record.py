@@ -33,7 +33,7 @@ class SecretRecord:
             return
         now = int(datetime.now(UTC).timestamp())
         self._files = {(application, host): past for application, host, past in self._memory.begun(now, deployer())}
-        stored = {(name, host): self._before.observed[host]._secret_values[name].stored for name, host in self._files}
+        stored = {(name, host): self._before.observed[host].secret_values[name].stored for name, host in self._files}
         self._write({key: past for key, past in self._files.items() if past != stored[key]})
 
     def finish(self) -> None:

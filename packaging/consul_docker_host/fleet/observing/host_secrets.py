@@ -21,7 +21,7 @@ def found_secrets(data: Mapping[str, Any], stored: Stored, check: Mapping[str, A
     healthy = {name for name, state in operations.application_states(check).items() if state in FINE}
     serving = healthy.difference(operations.outdated_applications(check))
     found = {}
-    for application, answer in sorted(stored._past.items()):
+    for application, answer in sorted(stored.past.items()):
         sources = _sources(data, application)
         held = (
             Value(name=name, digest=digest, time=max(time, 0))
@@ -51,7 +51,7 @@ def with_wanted(
     found: Observed, data: Mapping[str, Any], variables: Mapping[str, Mapping[str, str]], differing: Collection[str]
 ) -> dict[str, Secrets]:
     """Return a host's secrets with the local values; ``differing`` has the paths that the deploy writes."""
-    result = dict(found._secret_values)
+    result = dict(found.secret_values)
     for application in sorted({*variables, *(found.applications or found.started or ())}):
         sources = _sources(data, application)
         own = result.get(application) or Secrets(stored=Past(salt=secrets.token_hex(16)), sources=sources)

@@ -75,10 +75,10 @@ class HostState:
             history=read_history(self.data),
             is_unread=self.is_unread,
             is_outdated=bool(operations.outdated_applications(self.check)),
-            _drift=drift_of(self.check, self.data["cdh_may_break"]),
+            drift=drift_of(self.check, self.data["cdh_may_break"]),
             agent=known(Itself),
             sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
-            _secret_values=found_secrets(self.data, self.stored, self.check),
+            secret_values=found_secrets(self.data, self.stored, self.check),
         )
 
     def _required(self) -> dict[str, Names] | None:
@@ -105,7 +105,7 @@ class HostState:
             keeps_settings=self._keeps_host_settings(),
             keeps_consul=self.keeps_consul(files),
             upgrades_unmanaged_server=self._upgrades_unmanaged_server(),
-            _secret_values=with_wanted(found, self.data, self.secrets, self.differences),
+            secret_values=with_wanted(found, self.data, self.secrets, self.differences),
         )
 
     def _needs(self) -> Needs:

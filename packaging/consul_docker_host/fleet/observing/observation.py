@@ -15,12 +15,12 @@ from consul_docker_host.fleet.planning.hosts import Fleet, Names, Observed
 from consul_docker_host.fleet.planning.placement import Application
 from consul_docker_host.fleet.ssh.session import Session, ask, silent
 from pyinfra_deploy import operations
-from pyinfra_deploy.applications import LAST_CHECK
 from pyinfra_deploy.comparison import ask_at_once, ask_with_next
 from pyinfra_deploy.content import content_digest
 from pyinfra_deploy.data import Hosts, package_name
 from pyinfra_deploy.facts import Api, Check, Content, HostSettings, Itself
 from pyinfra_deploy.host import host_data
+from pyinfra_deploy.old_package import HasOldPackage, refuse_old_package
 from pyinfra_deploy.releases import history_questions
 from pyinfra_deploy.script import one_line
 
@@ -40,7 +40,7 @@ class Observer:
             self.compared_steps()
         finally:
             # Steps that have not asked for the check are not those of a deploy, or got no answer at all.
-            if LAST_CHECK in current.connector_data:
+            if operations.LAST_CHECK in current.connector_data:
                 self.states[current.name] = self.read_state()
 
     def observed(self, compared: Outcome) -> Observed:
@@ -71,7 +71,10 @@ def with_other_hosts(fleet: Fleet, everyone: Hosts) -> Fleet:
     """Return the fleet with the hosts that --limit leaves out."""
 
     def question(_opened: Session, _host: Host) -> Observed:
-        ask_at_once([*history_questions(host_data()), (HostSettings, {}), (Check, {}), (Itself, {})])
+        ask_at_once(
+            [*history_questions(host_data()), (HostSettings, {}), (Check, {}), (Itself, {}), (HasOldPackage, {})]
+        )
+        refuse_old_package(host_data())
         found = HostState(is_chosen=False).as_found()
         # In a rollback, the inventory may name applications that the former package lacks.
         return replace(found, applications=None) if fleet.is_rollback else found
@@ -96,7 +99,7 @@ def with_catalog(fleet: Fleet, everyone: Hosts) -> Fleet:
         members = [name for name in hosts if name in fleet.observed and fleet.observed[name].sees_leader]
         new = {name for host in hosts for name in fleet.starting(host) if name in hosts[host].with_data}
         new -= {name for host in hosts for name in fleet.running(host)}
-        # The record knows more, but the deploys of release 0.6.0 are not in it.
+        # The record knows more, but it may be missing or outdated.
         if members and new:
             # Under ACLs, a server may read the most.
             asked = max(members, key=lambda name: hosts[name].is_server)

@@ -20,9 +20,9 @@ def stopped_risks(fleet: Fleet) -> Iterator[Risk]:
         if _may_start(fleet, host, drift):
             is_sure = drift.starts_at_apply or fleet.observed[host].restarts is not None
             result = f"the deploy {'would' if is_sure else 'may'} start it"
-            yield _risk(fleet, host, drift, Code._STOPPED_STARTS, result)
+            yield _risk(fleet, host, drift, Code.STOPPED_STARTS, result)
         elif drift.fails_health:
-            yield _risk(fleet, host, drift, Code._STAYS_STOPPED, "the deploy would leave it stopped")
+            yield _risk(fleet, host, drift, Code.STAYS_STOPPED, "the deploy would leave it stopped")
 
 
 def drift_warnings(fleet: Fleet) -> Iterator[FleetWarning]:
@@ -61,7 +61,7 @@ def _found(fleet: Fleet) -> Iterator[tuple[str, Drift]]:
     """Yield each stopped or edited application with its host, unless the deploy takes it off that host."""
     for host in filter(fleet.observed.__contains__, fleet.targets):
         leaving = fleet.stopping(host)
-        yield from ((host, each) for each in fleet.observed[host]._drift if each.application not in leaving)
+        yield from ((host, each) for each in fleet.observed[host].drift if each.application not in leaving)
 
 
 def _may_start(fleet: Fleet, host: str, drift: Drift) -> bool:
@@ -71,7 +71,7 @@ def _may_start(fleet: Fleet, host: str, drift: Drift) -> bool:
 
 def _risk(fleet: Fleet, host: str, drift: Drift, code: Code, result: str) -> Risk:
     remedy = f"when it may run again, start it with: {_start_command(fleet, host, drift)}"
-    if others := [name for name in fleet.changing if not any(each.is_stopped for each in fleet.observed[name]._drift)]:
+    if others := [name for name in fleet.changing if not any(each.is_stopped for each in fleet.observed[name].drift)]:
         remedy += f" ; or to change only the other hosts, add: --limit {','.join(others)}"
     text = f"somebody has stopped {drift.application} on {host}, perhaps to copy its data, and {result}"
     return Risk(code=code, subject=drift.application, hosts=(host,), text=text, remedy=remedy)

@@ -25,7 +25,7 @@ def remembered(revision: Revision, fleet: Fleet, hosts: Collection[str]) -> Revi
     return revision.model_copy(update={"accepted": tuple(entries)})
 
 
-def _pin_all(revision: Revision) -> Revision:
+def pin_all(revision: Revision) -> Revision:
     """Return the revision with all applications pinned, so that a rollback moves none of them.
 
     An outdated record may not know that an application has data.

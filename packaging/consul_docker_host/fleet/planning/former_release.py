@@ -19,10 +19,10 @@ def last_deploy(histories: Histories) -> Release | None:
 
 def good_releases(histories: Histories) -> list[Release]:
     """Return each release that has served, and has not failed or been rolled back since; the newest comes last."""
-    return [each for each in _served_releases(histories) if not _is_disproved(each, histories)]
+    return [each for each in served_releases(histories) if not is_disproved(each, histories)]
 
 
-def _served_releases(histories: Histories) -> list[Release]:
+def served_releases(histories: Histories) -> list[Release]:
     """Return one entry for each build that has served on a host, the oldest first.
 
     Packages that were merely found on a host come before those that a deploy has seen serve.
@@ -35,7 +35,7 @@ def _served_releases(histories: Histories) -> list[Release]:
     return distinct
 
 
-def _is_disproved(release: Release, histories: Histories) -> bool:
+def is_disproved(release: Release, histories: Histories) -> bool:
     """Return whether a release has failed on a host, or was rolled back, since the time of its entry."""
     return any(_speaks_against(history, release) for history in histories.values())
 

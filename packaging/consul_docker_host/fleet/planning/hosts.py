@@ -95,11 +95,11 @@ class Observed:
     upgrades_unmanaged_server: bool = False  # its running server gets a new Consul before the host has our package
     sees_leader: bool = False
     is_outdated: bool = False  # an application still runs with former files or secrets
-    _drift: tuple[Drift, ...] = ()  # the applications that somebody has stopped or edited there
+    drift: tuple[Drift, ...] = ()  # the applications that somebody has stopped or edited there
     agent: Mapping[str, Any] = field(default_factory=dict)  # the fact Itself
     is_unread: bool = False  # it has the package, but has not told what its applications have
     is_postponed: bool = False  # a server that is done, but for applications that start or stop in a later wave
-    _secret_values: Mapping[str, Secrets] = field(default_factory=dict)
+    secret_values: Mapping[str, Secrets] = field(default_factory=dict)
 
     @property
     def is_known(self) -> bool:
@@ -122,7 +122,7 @@ class Fleet:
     has_begun: bool = False
     passed_waves: int = 0  # the waves of clients in which a host has succeeded
     overtaken: Names = ()  # these go first, and the order of cdh.toml no longer holds, because it has led to a failure
-    _repeated: Names = ()  # the failed hosts whose second turn follows those of ``overtaken``
+    repeated: Names = ()  # the failed hosts whose second turn follows those of ``overtaken``
 
     def steps(self, host: str) -> Names:
         """Return the steps that would change a host."""

@@ -6,7 +6,7 @@ from functools import cached_property
 
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning import revisions
-from consul_docker_host.fleet.planning.former_applications import _pin_all, placement_of, remembered
+from consul_docker_host.fleet.planning.former_applications import pin_all, placement_of, remembered
 from consul_docker_host.fleet.planning.hosts import Fleet, Names, is_known
 from pyinfra_deploy.history import History
 from pyinfra_deploy.revision import Build, Revision
@@ -61,7 +61,7 @@ class Attempt:
         if revision is None:
             return None
         if self.fleet.is_rollback:
-            return _pin_all(revision) if is_guessed else revision
+            return pin_all(revision) if is_guessed else revision
         have_build = [each.has(revision.build) for each in self.histories.values() if each.has_package]
         all_answer = all(is_known(self.fleet, host) for host in self.hosts)
         if all_answer and have_build and all(have_build) and serves_everywhere(self.fleet, self.histories):

@@ -30,7 +30,7 @@ class Memory:
         self._fleet = fleet
         self._secrets: dict[str, dict[str, Secrets]] = {}  # by application and host
         for host in filter(fleet.observed.__contains__, fleet.targets):
-            for application, secrets in fleet.observed[host]._secret_values.items():
+            for application, secrets in fleet.observed[host].secret_values.items():
                 self._secrets.setdefault(application, {})[host] = secrets
         self._known = {(name, host): each.known() for name, own in self._secrets.items() for host, each in own.items()}
 

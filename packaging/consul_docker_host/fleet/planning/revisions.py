@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from consul_docker_host.fleet.planning.former_release import Histories, _is_disproved, _served_releases, last_deploy
+from consul_docker_host.fleet.planning.former_release import Histories, is_disproved, last_deploy, served_releases
 from pyinfra_deploy.data import Hosts, package_name
 from pyinfra_deploy.history import KEPT_PACKAGES, History, Release, Result
 from pyinfra_deploy.instructions import instructions_in
@@ -57,7 +57,7 @@ def _precedes(revision: Revision, head: Revision) -> bool:
 def _has_changed(history: History, head: Revision) -> bool:
     """Return whether a host has got a package after the revision ``head``, without a revision that records it.
 
-    That happens if somebody installs one with apt or dnf, or deploys with cdh 0.6.0.
+    That happens if somebody installs one with apt or dnf, or if the last deploy was one of cdh 0.6.0.
     """
     own = history.record.revision
     if own and history.last_time in {history.record.seen, own.time}:
@@ -76,7 +76,7 @@ def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
     last = last_deploy(histories)
     if last is None:
         return None
-    served = sorted(_served_releases(histories), key=lambda each: _position_in(head, each))
+    served = sorted(served_releases(histories), key=lambda each: _position_in(head, each))
     good = [each.build for each in served if _is_good(each, histories, head)]
     earlier = [each for each in good if not each.is_same(last.build)]
     is_accepted = len(earlier) < len(good) and last.result is Result.SERVED
@@ -109,12 +109,12 @@ def _is_good(release: Release, histories: Histories, head: Revision | None) -> b
     The verdict of the revision ``head`` holds, unless a later entry in a host's history contradicts it.
     """
     if head and entry_of(head, release.build):
-        return not _is_disproved(replace(release, time=max(release.time, head.time)), histories)
+        return not is_disproved(replace(release, time=max(release.time, head.time)), histories)
     if head and release.time <= head.time:
         is_undecided = head.build.is_same(release.build) and not head.failed_on
         if not is_undecided:
             return False
-    return _reached_all(release, histories) and not _is_disproved(release, histories)
+    return _reached_all(release, histories) and not is_disproved(release, histories)
 
 
 def _reached_all(release: Release, histories: Histories) -> bool:

@@ -31,8 +31,8 @@ class Code(StrEnum):
     ONLY_COPY_STOPS = "only-copy-stops"
     DOWNGRADE = "downgrade"
     LAST_INSTANCE = "last-instance"
-    _STOPPED_STARTS = "stopped-starts"
-    _STAYS_STOPPED = "stays-stopped"
+    STOPPED_STARTS = "stopped-starts"
+    STAYS_STOPPED = "stays-stopped"
     OTHER_PACKAGE = "other-package"
     PROGRAM_REMOVED = "program-removed"
     OUTDATED_SECRET = "outdated-secret"  # noqa: S105 - a name
@@ -44,7 +44,7 @@ ALWAYS_REFUSED = (
     Code.OUTDATED_DATA,
     Code.SECRET_EMPTIED,
     Code.PROGRAM_REMOVED,
-    Code._STAYS_STOPPED,
+    Code.STAYS_STOPPED,
 )
 
 

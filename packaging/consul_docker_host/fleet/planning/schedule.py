@@ -11,10 +11,10 @@ from enum import StrEnum
 from consul_docker_host.fleet.planning.hosts import Fleet, Names
 from consul_docker_host.fleet.planning.instances import Harm, Instances
 from consul_docker_host.fleet.planning.waves import LARGEST, servers_in_order, wave_size
-from pyinfra_deploy.steps import _RENEW_KEY, APPLY, CHOOSE, COMPOSE, INIT, INSTALL, LOG_IN, SET, WAIT, WRITE
+from pyinfra_deploy.steps import APPLY, CHOOSE, COMPOSE, INIT, INSTALL, LOG_IN, RENEW_KEY, SET, WAIT, WRITE
 
 # The steps that a client can take before its servers, unlike a change of Consul or of the cluster's secrets.
-REPAIRS = frozenset((CHOOSE, WRITE, LOG_IN, INSTALL, COMPOSE, APPLY, WAIT, _RENEW_KEY))
+REPAIRS = frozenset((CHOOSE, WRITE, LOG_IN, INSTALL, COMPOSE, APPLY, WAIT, RENEW_KEY))
 QUIET = "on which nothing restarts"
 
 
@@ -65,7 +65,7 @@ def next_wave(fleet: Fleet, sizes: Sequence[str]) -> Wave | None:
     clients = [name for name in turns if not fleet.targets[name].is_server]
     wave = (
         clients_wave(fleet, sizes, [name for name in fleet.overtaken if name in (*postponed, *clients)])
-        or clients_wave(fleet, sizes, [name for name in fleet._repeated if name in (*postponed, *clients)])
+        or clients_wave(fleet, sizes, [name for name in fleet.repeated if name in (*postponed, *clients)])
         or repair_wave(fleet, servers, clients)
         or clients_wave(fleet, sizes, awaited_clients(fleet, servers, clients))
         or servers_wave(fleet, servers, turns)

@@ -4,7 +4,6 @@ import shlex
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from consul_docker_host.core.invocation import command
 from consul_docker_host.fleet.clusters import missed_rotation
@@ -15,9 +14,8 @@ from consul_docker_host.fleet.planning.risks import Verdict, listed
 from consul_docker_host.fleet.planning.waves import DEFAULT
 from pyinfra_deploy.script import printable
 
-if TYPE_CHECKING:
-    # Importing this module patches the standard library for gevent.
-    from consul_docker_host.fleet.inventory import Asked
+# Importing this module patches the standard library for gevent.
+lazy from consul_docker_host.fleet.inventory import Asked
 
 INTERRUPTED = "interrupted"
 

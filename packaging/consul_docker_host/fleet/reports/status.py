@@ -32,6 +32,7 @@ from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.data import APPLICATIONS, NOT_SET, Hosts
 from pyinfra_deploy.facts import Check, Itself
 from pyinfra_deploy.host import consul_docker_host, host_data
+from pyinfra_deploy.old_package import TOO_OLD, refuse_old_package
 from pyinfra_deploy.plan_facts import RunningImages
 from pyinfra_deploy.releases import read_history
 from pyinfra_deploy.script import one_line, printable
@@ -47,7 +48,8 @@ def report_status(hosts: Hosts, *, as_json: bool, everyone: Hosts | None = None)
     """Print the tables or the JSON; return 0 if every host is healthy, and differs in nothing that can be compared."""
     parts = {name: comparable(data) for name, data in hosts.items()}
     compared = compare(hosts, {name: each.data for name, each in parts.items() if each.data is not None})
-    answers, _ = ask({name: hosts[name] for name in hosts if compared[name].step != "connect"}, look, silent)
+    readable = (name for name, each in compared.items() if each.step != "connect" and TOO_OLD not in each.reason)
+    answers, _ = ask({name: hosts[name] for name in readable}, look, silent)
     rows = [described(compared[name], answers.get(name) or {}, parts[name].missing) for name in hosts]
     warnings = _fleet_warnings({**(everyone or {}), **hosts}, compared, answers)
     closing = list(_closing_lines(rows, compared))
@@ -118,6 +120,8 @@ def compare(hosts: Hosts, usable: Hosts) -> dict[str, Outcome]:
     def steps() -> None:
         if current.name in usable:
             consul_docker_host()
+        else:
+            refuse_old_package(host_data())
 
     return {each.host: each for each in run_steps({**hosts, **usable}, steps, dry=True, tell=silent)}
 

@@ -4,8 +4,12 @@ import shlex
 from collections.abc import Mapping
 from typing import Any
 
-from consul_docker_host.fleet.outcome import root_shell_lines as root_shell_lines  # noqa: PLC0414 - a released name
 from consul_docker_host.fleet.ssh.ssh_config import arguments_of, target_of
+
+
+def as_user_on(name: str, data: Mapping[str, Any]) -> str:
+    """Return what precedes a command that is to run as the inventory's user on a host."""
+    return as_root_on(name, {**data, "_sudo": False, "_doas": False})
 
 
 def as_root_on(name: str, data: Mapping[str, Any]) -> str:

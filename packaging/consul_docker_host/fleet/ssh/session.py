@@ -34,11 +34,11 @@ from consul_docker_host.fleet.ssh.connector import Connector
 from consul_docker_host.fleet.ssh.openssh import CONNECT_SECONDS
 from consul_docker_host.fleet.ssh.shell import TAIL
 from pyinfra_deploy import comparison, consul_key
-from pyinfra_deploy.applications import LAST_CHECK, STATES
+from pyinfra_deploy.applications import STATES
 from pyinfra_deploy.data import Hosts, package_name, with_defaults
 from pyinfra_deploy.facts import AgentStart, Check, Itself
 from pyinfra_deploy.instructions import instructions_in
-from pyinfra_deploy.operations import DIFFERENCES, installed, is_health_check
+from pyinfra_deploy.operations import DIFFERENCES, LAST_CHECK, installed, is_health_check
 from pyinfra_deploy.script import UnusableHostError, one_line, printable
 from pyinfra_deploy.unknown import UnknownAnswerError
 

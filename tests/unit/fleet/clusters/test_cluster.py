@@ -4,7 +4,8 @@ import pytest
 
 from consul_docker_host.fleet.clusters import cluster
 from consul_docker_host.fleet.clusters.cluster import NoTokenError, entry_for, invited, mixed_mistakes
-from pyinfra_deploy.cluster import ENTRY, Entry, Member, NewToken
+from pyinfra_deploy.cluster import Member, NewToken
+from pyinfra_deploy.instructions import KEY, Entry, Instructions
 
 NEW, OURS, THEIRS = Member(), Member(cluster="ours", role="server"), Member(cluster="theirs", role="server")
 FORMING = Member(cluster="ours", role="server", is_forming=True)
@@ -56,12 +57,16 @@ def test_each_role_gets_its_own_token_which_is_revoked_also_after_an_interruptio
         return f"of-{role}" if fact is NewToken else revoked.append(stdin.strip()) or True
 
     monkeypatch.setattr(cluster, "first_answer", first_answer)
-    hosts = {"b": {ENTRY: entry, "cdh_role": "server"}, "x": {ENTRY: entry}, "y": {ENTRY: entry}}
+    hosts = {
+        "b": {KEY: Instructions(entry=entry), "cdh_role": "server"},
+        "x": {KEY: Instructions(entry=entry)},
+        "y": {KEY: Instructions(entry=entry)},
+    }
     given = []
 
     def interrupt():
         with invited(hosts, {"a": {}}, print) as with_tokens:
-            given.extend(data[ENTRY].token for data in with_tokens.values())
+            given.extend(data[KEY].entry.token for data in with_tokens.values())
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):

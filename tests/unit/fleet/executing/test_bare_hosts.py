@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyinfra_deploy.consul import SETTING
+from pyinfra_deploy.instructions import KEY, Instructions
 from pyinfra_deploy.program_facts import installs_missing
 from pyinfra_deploy.project import HASHICORP, read_project
 from tests.support.simulation.fleet import SimulatedFleet
@@ -84,9 +84,9 @@ def test_engine_among_the_extra_packages_gets_no_rival(fleet):
 
 
 def test_key_needs_a_chosen_version():
-    assert installs_missing({"cdh_install_missing": True, SETTING: "1.14"})
-    assert not installs_missing({"cdh_install_missing": True, SETTING: "", "cdh_consul": ""})
-    assert not installs_missing({SETTING: "1.14"})
+    assert installs_missing({"cdh_install_missing": True, KEY: Instructions(consul_version="1.14")})
+    assert not installs_missing({"cdh_install_missing": True, KEY: Instructions(consul_version=""), "cdh_consul": ""})
+    assert not installs_missing({KEY: Instructions(consul_version="1.14")})
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,10 @@ from consul_docker_host.fleet.executing.rollout import Rollout, View
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning import placement
 from consul_docker_host.fleet.planning.placement import multiplied_data
-from pyinfra_deploy.data import PROJECT, applications_of
+from pyinfra_deploy.data import applications_of
 from pyinfra_deploy.host import INSTALL
 from pyinfra_deploy.index import Indexed
+from pyinfra_deploy.instructions import KEY, Instructions
 from pyinfra_deploy.project import Project
 
 SETTINGS = "Set what differs between hosts"
@@ -19,7 +20,11 @@ def inventory(wanted, order="db shop"):
     """Return hosts with these applications, or with the default for None; a name that begins with s is a server's."""
     project = Project(package_name="p", datacenter="dc1", applications=tuple(order.split()))
     return {
-        name: {PROJECT: project, "cdh_role": "server" if name[0] == "s" else "client", "cdh_packages": "/nonexistent"}
+        name: {
+            KEY: Instructions(project=project),
+            "cdh_role": "server" if name[0] == "s" else "client",
+            "cdh_packages": "/nonexistent",
+        }
         | ({} if names is None else {"cdh_applications": names.split()})
         for name, names in wanted.items()
     }

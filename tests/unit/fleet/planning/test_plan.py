@@ -12,7 +12,6 @@ from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning.risks import Code
 from consul_docker_host.fleet.reports.plan_report import plan_as_json
 from consul_docker_host.fleet.ssh.session import silent
-from pyinfra_deploy.check_report import with_code
 from pyinfra_deploy.content import content_digest, files_in
 from pyinfra_deploy.host import consul_docker_host
 from pyinfra_deploy.operations import with_block
@@ -45,7 +44,9 @@ def host(package, tmp_path):
     def make(running, *, version="1.1.0", differing=(), secrets="PASSWORD=a\n", stored=None, links=(JOINED,), **data):
         (tmp_path / "db.env").write_text(secrets)
         digests = {path: hashlib.md5(each).hexdigest() for path, each in files.items()}  # noqa: S324 - dpkg's
-        serving = [{"name": "application", "state": "ok", "text": f"{name}: serves"} for name in running]
+        serving = [
+            {"name": "application", "state": "ok", "text": f"{name}: serves", "application": name} for name in running
+        ]
         has = {"started": running, "data": {"db": ["volume db_data"]} if "db" in running else {}}
         has["built_in"] = json.loads(files["/usr/lib/consul-docker-host/defaults.json"]) | {"version": version}
         has["index"] = json.loads(files[f"{SHIPPED}/index.json"])
@@ -185,12 +186,6 @@ def test_a_host_that_dies_during_the_deploy_keeps_the_last_instance_from_being_r
     assert one.outcomes()[1] == Outcome(host="b", state=State.WAITING, applications=("shop",))
 
 
-def test_only_a_line_without_a_code_is_read_as_english():
-    line = {"name": "application", "state": "starting", "text": "shop: its unit waits for the job a"}
-    assert with_code(line) == line | {"code": "application-working", "application": "shop"}
-    assert with_code(line | {"code": "", "application": "shop"})["code"] == ""
-
-
 def test_a_host_that_has_the_package_but_no_python_is_unknown(host):
     hosts = {"a": host(["db"]), "b": host([], cdh_applications=["db"])}
     hosts["a"]["fake_responses"] |= {"applications.py": [], "check.sh": []}
@@ -203,7 +198,15 @@ def test_a_host_that_has_the_package_but_no_python_is_unknown(host):
         ({"differing": [f"{SHIPPED}/shop.variables"]}, False),
         ({"stored": SECRET}, False),
         ({"cdh_applications": ["db", "shop"]}, False),
-        ({"links": [JOINED, {"name": "application", "state": "broken", "text": "shop: has exited"}]}, False),
+        (
+            {
+                "links": [
+                    JOINED,
+                    {"name": "application", "state": "broken", "text": "shop: has exited", "application": "shop"},
+                ]
+            },
+            False,
+        ),
         ({"links": [JOINED, {"name": "consul", "state": "warn", "text": "its program was replaced"}]}, True),
         ({"differing": ["/etc/consul.d/own.hcl"]}, True),
         ({"stored": {"built_in": {"address": "169.254.1.2"}}}, True),

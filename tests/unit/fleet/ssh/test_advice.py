@@ -2,7 +2,8 @@
 
 import pytest
 
-from consul_docker_host.fleet.ssh.advice import as_root_on, root_shell_lines
+from consul_docker_host.fleet.outcome import root_shell_lines
+from consul_docker_host.fleet.ssh.advice import as_root_on
 
 
 @pytest.mark.parametrize(

@@ -14,9 +14,9 @@ from consul_docker_host.fleet.outcome import Outcome, State, as_json, summary
 from consul_docker_host.fleet.ssh.session import ask, run_steps
 from host_program.settings import APPLY
 from pyinfra_deploy import operations
-from pyinfra_deploy.cluster import ENTRY, Entry
 from pyinfra_deploy.facts import AgentStart, Check, InstalledPackage
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
+from pyinfra_deploy.instructions import KEY, Entry, Instructions
 
 FINE = json.dumps({"version": 1, "ok": True, "state": "ok", "links": [{"name": "joined", "state": "ok"}]})
 BLOCK = '# BEGIN deploy: set from the inventory, changed at the next deploy\nDATACENTER="dc1"\n# END deploy\n'
@@ -118,7 +118,10 @@ def test_what_was_written_is_applied_also_where_the_host_seems_to_have_applied_i
 
 
 def test_a_host_whose_check_finds_consul_well_is_not_asked_for_a_reason_to_restart(tmp_path):
-    items = [{"name": "consul", "state": "ok", "text": "runs"}, {"name": "backup", "state": "warn"}]
+    items = [
+        {"name": "consul", "state": "ok", "text": "runs", "code": "consul-current"},
+        {"name": "backup", "state": "warn"},
+    ]
     check = json.dumps({"links": items})
     host = fake(tmp_path, as_it_should_be() | {"check.sh": check, "outdated.sh": '{"value": ["it was asked"]}'})
     assert plan({"@fake/a": host})["@fake/a"].differences == ()
@@ -150,7 +153,12 @@ def test_steps_without_the_other_hosts_make_no_host_a_member(tmp_path):
 
 def test_each_host_has_the_names_of_its_own_steps(tmp_path):
     entry = Entry(servers=("@fake/a",), is_new=True)
-    host = fake(tmp_path, as_it_should_be() | {"member.sh": "asked"}, cdh_secure_cluster=True, **{ENTRY: entry})
+    host = fake(
+        tmp_path,
+        as_it_should_be() | {"member.sh": "asked"},
+        cdh_secure_cluster=True,
+        **{KEY: Instructions(entry=entry)},
+    )
     assert [each.changed for each in plan({"@fake/a": host, "@fake/b": host}).values()] == [
         ("Start the cluster", "Apply the settings"),
         ("Join the cluster", "Apply the settings"),

@@ -4,9 +4,6 @@ The request is a JSON object on standard input, so that no list of processes sho
 "arguments", the operator's "token" (empty: the host's management token, or else the agent's own), and a "key": a gossip
 key or a join token. The answer is an object with a "state" and a "text", or with a "value"; it is empty if there is no
 agent or no cluster.
-
-The deploy sends this module and consul/lock.py to hosts of release 0.1, which lack the command, so both import only
-what pyinfra_deploy/scripts/agent.py provides there. Actions that such hosts never get import the rest themselves.
 """
 
 from __future__ import annotations
@@ -50,9 +47,7 @@ class Agent:
 
     def __init__(self, host: Host, token: str, key: str) -> None:
         self.host = host
-        # Release 0.1 does not have this key.
-        has_management = bool(host.values.get("MANAGEMENT_TOKEN_FILE"))
-        self.own = (api.read_token(host, "MANAGEMENT_TOKEN_FILE") if has_management else "") or None
+        self.own = api.read_token(host, "MANAGEMENT_TOKEN_FILE") or None
         self.token = token or self.own
         self.key = key
 
@@ -294,7 +289,7 @@ def hand_over(agent: Agent) -> Reply:
 
 def revoke(agent: Agent) -> Reply:
     """Revoke the join token that is the request's key; a token does not contain its ID."""
-    from host_program.cluster import invitations, join_token  # noqa: PLC0415 - not in release 0.1
+    from host_program.cluster import invitations, join_token  # noqa: PLC0415 - it would slow down every other action
 
     secret = join_token.parse(agent.key.encode()).secret
     invitations.revoke(agent.host, api.ask(agent.host, "acl/token/self", token=secret).text("AccessorID"))
@@ -303,7 +298,7 @@ def revoke(agent: Agent) -> Reply:
 
 def why_outdated(agent: Agent) -> Reply:
     """Return why `apply` would restart the agent although no setting has changed."""
-    from host_program.consul.restarting import outdated  # noqa: PLC0415 - not in release 0.1
+    from host_program.consul.restarting import outdated  # noqa: PLC0415 - it would slow down every other action
 
     return {"value": outdated.reasons(agent.host)}
 
@@ -313,8 +308,7 @@ ACTIONS: dict[str, Callable[..., Reply]] = {
     "lock": acquire,
     "renew": acquire,
     "forget": forget,
-    # These two answer with the HTTP status.
-    "extend": lambda agent, session: {"value": agent.lock(session=session).renew()[0]},
+    # This one answers with the HTTP status.
     "destroy": lambda agent, session: {"value": agent.lock(session=session).release()},
     "membership": membership,
     "itself": describe,

@@ -54,7 +54,7 @@ class Lock:
         server whose restart takes long:
         https://developer.hashicorp.com/consul/docs/manage/scale/autopilot#dead-server-cleanup
         """
-        status, text = self.renew() if self.session else (NOT_FOUND, "")
+        status, text = self._renew() if self.session else (NOT_FOUND, "")
         if status == NOT_FOUND:
             self.session = ""
             self.session = self._create(name, seconds, node)
@@ -65,7 +65,7 @@ class Lock:
             raise RefusedError(status, text)
         return text.strip() == "true"
 
-    def renew(self) -> tuple[int, str]:
+    def _renew(self) -> tuple[int, str]:
         """Start the session's TTL anew, and return the HTTP status and the answer."""
         return self._send("PUT", f"session/renew/{quote(self.session, safe='')}")
 
