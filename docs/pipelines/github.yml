@@ -34,7 +34,10 @@ jobs:
           persist-credentials: false
           lfs: true
           submodules: recursive
-      - run: pipx install "$CDH_SOURCE"
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
+      - run: pip install "$CDH_SOURCE"
       - run: cdh build --version "$VERSION"
       - if: vars.REGISTRY != ''
         run: printenv PASSWORD | docker login --username "$USERNAME" --password-stdin "$REGISTRY"
@@ -75,6 +78,9 @@ jobs:
           persist-credentials: false
           lfs: true
           submodules: recursive
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
       # Unlike a name, a pattern may match nothing.
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
@@ -90,7 +96,7 @@ jobs:
       - run: |
           sudo apt-get update -qq
           sudo apt-get install -y -qq debian-archive-keyring dosfstools e2fsprogs fdisk mmdebstrap mtools ovmf qemu-system-x86 qemu-utils
-      - run: pipx install "consul-docker-host-builder[image] @ $CDH_SOURCE"
+      - run: pip install "consul-docker-host-builder[image] @ $CDH_SOURCE"
       - run: sudo "$(command -v cdh)" image --fresh --version "$VERSION"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
@@ -135,12 +141,15 @@ jobs:
           persist-credentials: false
           lfs: true
           submodules: recursive
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
       # The package that the job `package` has tested. Nothing is built again.
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: dist
           path: dist
-      - run: pipx install "consul-docker-host-builder[deploy] @ $CDH_SOURCE"
+      - run: pip install "consul-docker-host-builder[deploy] @ $CDH_SOURCE"
       - run: |
           if [ -n "$DEPLOY_SECRETS" ]; then printenv DEPLOY_SECRETS | base64 -d | tar -xz --no-same-owner; fi
           eval "$(ssh-agent -s)" >/dev/null && trap 'ssh-agent -k >/dev/null' EXIT

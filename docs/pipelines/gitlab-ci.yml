@@ -9,22 +9,22 @@ stages:
   - publish
 
 default:
-  image: debian:trixie
+  image: python:3.15-slim-trixie
 
 variables:
   CDH_SOURCE: "git+https://git.example.com/consul-docker-host.git@COMMIT"
   # The runner fetches the content of Git LFS by default, but submodules only with these two.
   GIT_SUBMODULE_STRATEGY: recursive
   GIT_SUBMODULE_FORCE_HTTPS: "true"
-  PIPX_BIN_DIR: /usr/local/bin
+  PIP_ROOT_USER_ACTION: ignore
   XDG_CACHE_HOME: $CI_PROJECT_DIR/.cache
 
 package:
   stage: package
   timeout: 30 minutes
   before_script:
-    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git pipx skopeo
-    - pipx install "$CDH_SOURCE"
+    - apt-get update -qq && apt-get install -y -qq --no-install-recommends git skopeo
+    - pip install "$CDH_SOURCE"
     - if [ -n "$DOCKER_AUTH_CONFIG" ]; then mkdir -p ~/.docker && printenv DOCKER_AUTH_CONFIG >~/.docker/config.json; fi
   script:
     # Without a tag: the version in cdh.toml.
@@ -54,9 +54,9 @@ disk-image:
   rules:
     - if: $CI_COMMIT_TAG || $CI_PIPELINE_SOURCE == "schedule" || $CI_PIPELINE_SOURCE == "web"
   before_script:
-    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git gpg gpgv pipx skopeo
+    - apt-get update -qq && apt-get install -y -qq --no-install-recommends git gpg gpgv skopeo
     - apt-get install -y -qq debian-archive-keyring dosfstools e2fsprogs fdisk mmdebstrap mtools ovmf qemu-system-x86 qemu-utils
-    - pipx install "consul-docker-host-builder[image] @ $CDH_SOURCE"
+    - pip install "consul-docker-host-builder[image] @ $CDH_SOURCE"
     - if [ -n "$DOCKER_AUTH_CONFIG" ]; then mkdir -p ~/.docker && printenv DOCKER_AUTH_CONFIG >~/.docker/config.json; fi
   script:
     - cdh image --fresh --version "$CI_COMMIT_TAG"
@@ -71,7 +71,7 @@ publish:
   rules:
     - if: $CI_COMMIT_TAG
   before_script:
-    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates curl
+    - apt-get update -qq && apt-get install -y -qq --no-install-recommends curl
   script:
     - |
       # The registry has no directories.
@@ -91,8 +91,8 @@ deploy:
   environment: production
   resource_group: production
   before_script:
-    - apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git openssh-client pipx
-    - pipx install "consul-docker-host-builder[deploy] @ $CDH_SOURCE"
+    - apt-get update -qq && apt-get install -y -qq --no-install-recommends git openssh-client
+    - pip install "consul-docker-host-builder[deploy] @ $CDH_SOURCE"
   script:
     - if [ -n "$DEPLOY_SECRETS" ]; then printenv DEPLOY_SECRETS | base64 -d | tar -xz --no-same-owner; fi
     - ssh-agent sh -c 'printenv DEPLOY_SSH_KEY | ssh-add -q - && cdh deploy --inventory "$DEPLOY_INVENTORY"'

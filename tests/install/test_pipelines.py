@@ -22,9 +22,14 @@ from tests.support.pipelines.gitlab import Pipeline
 from tests.support.pipelines.runner import new_runner
 from tests.support.pipelines.services import SHARED, running_services
 from tests.support.pipelines.systems import jenkins_image
+from tests.support.pipelines.toolchains import offer_python_to_uv
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("root", "git", "gpg", "gpg-agent"), pytest.mark.timeout(3000)]
-pytestmark += [pytest.mark.only_on("debian-13")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.only_on("debian-13"),
+    pytest.mark.needs("root", "git", "micromamba", "gpg", "gpg-agent"),
+    pytest.mark.timeout(3000),
+]
 
 
 @pytest.fixture(scope="module")
@@ -74,10 +79,11 @@ def on_gitlab(services, registry, fleet, path, origin, tag):
 def on_jenkins(services, registry, fleet, path, origin, tag):
     """Run all stages on one agent; tests/unit/test_pipelines.py refuses steps of other kinds."""
     text = path.read_text()
-    variables = dict(re.findall(r"(?m)^ +(\w+) = '(.+)'$", text)) | {"TAG_NAME": tag}
+    variables = dict(re.findall(r"(?m)^ +(\w+) = '(.+)'$", text)) | {"TAG_NAME": tag, "WORKSPACE_TMP": "/tmp/job@tmp"}
     variables |= {"DEPLOY_INVENTORY": "fleet.py", "DEPLOY_SECRETS": fleet.secrets, "DEPLOY_SSH_KEY": "/tmp/key"}
     kept = f"{SHARED}/artefacts/jenkins"
     with new_runner(services, jenkins_image(services.engine), "jenkins") as agent:
+        offer_python_to_uv(agent)
         agent.start_docker()
         agent.add_official_debian()
         registry.log_in(agent)

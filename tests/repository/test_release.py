@@ -30,7 +30,7 @@ from tests.unit.kit import copy_checkout, inv, walk
 pytestmark = [
     pytest.mark.long,
     pytest.mark.only_on("debian-13"),
-    pytest.mark.needs("root", "git", "gpg", "gpg-agent", "gpgconf"),
+    pytest.mark.needs("root", "git", "micromamba", "gpg", "gpg-agent", "gpgconf"),
     pytest.mark.timeout(2400),
 ]
 

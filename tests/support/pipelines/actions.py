@@ -5,6 +5,7 @@ from consul_docker_host.testbed.consul_binary import consul_binary
 from consul_docker_host.testbed.golang import actionlint_program
 from consul_docker_host.testbed.images import put_file
 from tests.support.pipelines.services import CONSUL
+from tests.support.pipelines.toolchains import GO, install_python
 
 # An artefact keeps neither owners nor modes.
 COPY = "cp --recursive --no-preserve=mode"
@@ -24,11 +25,13 @@ def cache(workflow, runner, *, path, key, restore_keys):
 
 
 def setup_python(workflow, runner, *, python_version):
-    """Put this Python on the PATH, without the other programs of its conda environment."""
-    runner.step(f"""cd "$RUNNER_TEMP"
-"$CONDA/bin/conda" create --yes --prefix "$PWD/conda" --override-channels --channel conda-forge python={python_version}
-mkdir python && ln -s "$PWD"/conda/bin/python* python/""")
-    runner.variables["PATH"] = f"{runner.variables['RUNNER_TEMP']}/python:{runner.variables['PATH']}"
+    install_python(runner, python_version)
+
+
+def setup_go(workflow, runner, *, go_version, cache):
+    """Put this machine's Go on the PATH of the later steps."""
+    runner.add_to_path(f"{GO}/bin")
+    assert f" go{go_version}." in runner.step("go version"), f"the rehearsal has no Go {go_version}"
 
 
 def upload_artifact(workflow, runner, *, name, path, if_no_files_found="warn", retention_days=0):
@@ -66,6 +69,7 @@ ACTIONS = {
     "actions/checkout": checkout,
     "actions/deploy-pages": deploy_pages,
     "actions/download-artifact": download_artifact,
+    "actions/setup-go": setup_go,
     "actions/setup-python": setup_python,
     "actions/upload-artifact": upload_artifact,
     "actions/upload-pages-artifact": upload_pages_artifact,

@@ -26,8 +26,6 @@ RUNNER_VARIABLES = {
     "CONDA": "/usr/share/miniconda",
     "GITHUB_OUTPUT": "/tmp/step.output",
     "GITHUB_REPOSITORY": "owner/repository",
-    "PIPX_BIN_DIR": "/opt/pipx_bin",
-    "PIPX_HOME": "/opt/pipx",
     "RUNNER_TEMP": "/builds/temp",
 }
 CONDA = '#!/bin/sh\nexec "$CONDA/micromamba" --root-prefix "$HOME/.conda" "$@"\n'
@@ -118,11 +116,9 @@ class Workflow:
         with new_runner(self.services, github_image(self.services.engine, label), name) as runner:
             host = runner.host
             runner.variables |= RUNNER_VARIABLES | {"GITHUB_ACTOR": ACTOR, "GITHUB_REF_NAME": self.ref}
-            runner.variables["PATH"] = f"{RUNNER_VARIABLES['PIPX_BIN_DIR']}:{runner.variables['PATH']}"
-            writable = [RUNNER_VARIABLES[key] for key in ("PIPX_BIN_DIR", "PIPX_HOME", "RUNNER_TEMP")]
-            host.run(["install", "-d", "-o", USER, *writable])
+            host.run(["install", "-d", "-o", USER, RUNNER_VARIABLES["RUNNER_TEMP"]])
             host.put("/usr/bin/gh", GH.format(release=f"{self.artefacts}/release"), mode=0o755)
-            if "$CONDA" in text or "setup-python" in text:
+            if "$CONDA" in text:
                 conda = RUNNER_VARIABLES["CONDA"]
                 put_file(host.container, f"{conda}/micromamba", find_program("micromamba").resolve(), mode=0o755)
                 host.put(f"{conda}/bin/conda", CONDA, mode=0o755)

@@ -9,6 +9,7 @@ from tests.support.pipelines.cuts import rehearse
 from tests.support.pipelines.runner import WORKSPACE, debian_archive, new_runner
 from tests.support.pipelines.services import SHARED
 from tests.support.pipelines.systems import gitlab_image
+from tests.support.pipelines.toolchains import PYTHON_VERSION, install_python
 
 JOB_KEYS = {"artifacts", "before_script", "cache", "dependencies", "image", "rules", "script", "stage", "timeout"}
 # These do not change what runs in the container.
@@ -51,6 +52,7 @@ class Pipeline:
         assert set(job) <= JOB_KEYS, f"{name}: has keys that the rehearsal would not follow"
         earlier = [other for other in self.jobs if self._stage_of(other) < self._stage_of(name)]
         with new_runner(self.services, gitlab_image(self.services.engine, job["image"]), name, user="root") as runner:
+            install_python(runner, PYTHON_VERSION)
             self._check_out(runner)
             for other in job.get("dependencies", earlier):
                 runner.step(f"cp --recursive {SHARED}/artefacts/{other}/. .")

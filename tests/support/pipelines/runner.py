@@ -18,6 +18,7 @@ from consul_docker_host.testbed.images import cached_tar, recipe_lock
 from consul_docker_host.testbed.with_docker import docker_recipe
 from tests.support.pipelines.services import SHARED, Services, running_container
 from tests.support.pipelines.systems import USER, proxies
+from tests.support.pipelines.toolchains import go_mount
 
 WORKSPACE = "/builds/project"
 BASES = "/srv/bases"
@@ -79,6 +80,10 @@ class Runner:
         search = f"grep -qsF -- {shlex.quote(text)} {log} {WORKSPACE}/build/results/*.log"
         return self.host.run(search, check=False).returncode == 0
 
+    def add_to_path(self, directory):
+        """Let the later steps look for programs in this directory first."""
+        self.variables["PATH"] = f"{directory}:{self.variables['PATH']}"
+
     def check_out(self, origin, ref, *, depth, path="."):
         """Clone a branch or tag with a detached HEAD; the depth 0 stands for the whole history."""
         shallow = f"--depth={depth}" if depth else ""
@@ -115,6 +120,7 @@ def new_runner(services, image, name, *, user=USER):
             # Docker cannot keep its layers on the overlay of a container's root.
             *(Mount(path, None) for path in ("/builds", "/var/lib/docker")),
             Mount(BASES, str(cache_folder("images")), type="bind", read_only=True),
+            go_mount(),
         ],
     }
     with running_container(services.engine, image, services.folder, name=name, **options) as host:

@@ -47,8 +47,7 @@ class Services:
         run([*git, "--work-tree=.", "add", "--all"], cwd=tree)
         run([*git, "--work-tree=.", "commit", "--allow-empty", "--message=Rehearse"], cwd=tree)
         run([*git, "repack", "-d", "--window=0"])
-        # pipx refuses a URL without a host.
-        return f"file://localhost{SHARED}/{name}"
+        return f"file://{SHARED}/{name}"
 
 
 @contextlib.contextmanager

@@ -7,6 +7,7 @@ from dataclasses import replace
 from consul_docker_host.core.run import network_environment
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.images import Recipe, base_image, derived_image, prepare
+from tests.support.pipelines.toolchains import PYTHON_VERSION
 
 USER = "runner"
 # Like the official image, it has no package lists and starts no service. Recommended packages would only cost time.
@@ -22,14 +23,27 @@ SLIM = Recipe(
 )
 AGENT = ("ca-certificates", "docker-cli", "docker.io", "git", "python3-venv", "sudo")
 # A part of https://github.com/actions/runner-images/blob/main/images/ubuntu/Ubuntu2404-Readme.md
-HOSTED = ("binutils", "curl", "gnupg", "iproute2", "openssh-client", "pipx", "rpm", "ruby", "systemd", "xz-utils")
+HOSTED = (
+    "binutils",
+    "curl",
+    "gnupg",
+    "iproute2",
+    "openssh-client",
+    "python3-pip",
+    "rpm",
+    "ruby",
+    "systemd",
+    "xz-utils",
+)
 # A runner has these for its other programs, such as Chromium.
 HOSTED_LIBRARIES = ("libglib2.0-0t64",)
+# https://github.com/docker-library/python/blob/master/3.15/slim-trixie/Dockerfile
+PYTHON_IMAGE = ("ca-certificates", "netbase", "tzdata")
 ADD_USER = f"""useradd --uid 1001 --groups docker {USER}
 install -d -o {USER} -g {USER} -m 750 /home/{USER}
 echo '{USER} ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/{USER}
 """
-UNSTABLE = ("ca-certificates", "git", "python3-venv", "rpm", "rust-coreutils", "sudo-rs")
+UNSTABLE = ("ca-certificates", "git", "python3", "rpm", "rust-coreutils", "sudo-rs")
 # Ubuntu has these under the usual names. A diversion keeps them there when apt installs or upgrades the originals.
 PREFER_RUST = """for program in /usr/lib/cargo/bin/coreutils/* /usr/lib/cargo/bin/sudo; do
     name=${program##*/}
@@ -48,9 +62,9 @@ def unstable_image(engine):
 
 
 def gitlab_image(engine, name):
-    """Return the stand-in for the image that a job of GitLab names."""
-    assert name == f"debian:{SLIM.suite}", f"the rehearsal has no stand-in for the image {name}"
-    return base_image(engine, SLIM)
+    """Return the stand-in for the image that a job of GitLab names, without its Python."""
+    assert name == f"python:{PYTHON_VERSION}-slim-{SLIM.suite}", f"the rehearsal has no stand-in for the image {name}"
+    return _with_packages(engine, base_image(engine, SLIM), "gitlab", PYTHON_IMAGE)
 
 
 def github_image(engine, label):
