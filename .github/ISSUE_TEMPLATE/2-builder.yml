@@ -20,6 +20,6 @@ body:
     id: system
     attributes:
       label: System, Python and commit
-      placeholder: Ubuntu 24.04, Python 3.12, git rev-parse --short HEAD
+      placeholder: Ubuntu 24.04, Python 3.15, git rev-parse --short HEAD
     validations:
       required: true

@@ -40,49 +40,30 @@ jobs:
           persist-credentials: false
           # The upgrade tests build earlier releases from their commits.
           fetch-depth: 0
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false
       # Base images, fpm and Consul are keyed by content in this directory; this key only decides when it is saved again.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
           key: check-${{ matrix.shard }}-${{ matrix.consul }}-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**', 'packaging/testbed/**') }}
           restore-keys: check-${{ matrix.shard }}-${{ matrix.consul }}-
-      # The tests get Traefik, Vault and other programs with micromamba, which has to be on sudo's PATH.
+      # The tests get Traefik, Vault and other programs with micromamba.
       - run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       # Root: the tests install system packages and make namespaces and base images.
-      - run: sudo --preserve-env=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL ./inv test --strict --all --shard "$SHARD/4"
+      # sudo has a PATH of its own, on which ./inv would find Ubuntu's older Python and Go.
+      - run: sudo --preserve-env=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL env "PATH=$PATH" ./inv test --strict --all --shard "$SHARD/4"
         env:
           SHARD: ${{ matrix.shard }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
         if: always()
-
-  # The other Pythons that a builder's machine may have. The jobs above have Ubuntu's own, which is 3.12.
-  python:
-    name: Python ${{ matrix.version }}
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        version: ["3.11", "3.13", "3.14"]
-    env:
-      XDG_CACHE_HOME: /var/tmp/cache
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-          # Some tests read earlier releases from their commits.
-          fetch-depth: 0
-      # The tests get Compose with micromamba.
-      - run: |
-          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
-          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
-      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
-        with:
-          python-version: ${{ matrix.version }}
-      # sudo has a PATH of its own, on which ./inv would find Ubuntu's.
-      - run: sudo --preserve-env=XDG_CACHE_HOME env "PATH=$PATH" ./inv test.unit --strict
 
   build:
     name: build
@@ -92,6 +73,9 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
       - run: ./inv build
       - run: cd dist && sha256sum --check SHA256SUMS
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

@@ -35,6 +35,9 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
       - id: read
         run: echo "matrix=$(PYTHONPATH=packaging python3 -m consul_docker_host.testbed.distributions "$WHICH")" >>"$GITHUB_OUTPUT"
         env:
@@ -56,20 +59,27 @@ jobs:
           persist-credentials: false
           # The upgrade tests build earlier releases from their commits.
           fetch-depth: 0
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false
       # fpm and Consul are keyed by content in this directory; this key only decides when it is saved again.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
           key: install-${{ matrix.architecture }}-${{ hashFiles('locks/test.txt', 'tests/support/**', 'packaging/consul_docker_host/testbed/**') }}
           restore-keys: install-${{ matrix.architecture }}-
-      # The tests get Traefik, Vault and other programs with micromamba, which has to be on sudo's PATH.
+      # The tests get Traefik, Vault and other programs with micromamba.
       - if: runner.arch == 'X64'
         run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       # The arm64 runners have no conda, so their summary lists the tests that need micromamba as not run.
       - run: >-
-          sudo --preserve-env=XDG_CACHE_HOME ./inv test.install --distro "$DISTRO" --args=--official
+          sudo --preserve-env=XDG_CACHE_HOME env "PATH=$PATH" ./inv test.install --distro "$DISTRO" --args=--official
           ${{ runner.arch == 'X64' && '--strict' || '' }} ${{ !inputs.all && '--long' || '' }}
         env:
           DISTRO: ${{ matrix.distro }}

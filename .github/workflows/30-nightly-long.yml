@@ -31,6 +31,13 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false
       # Disks, images and Consul are keyed by content in this directory; this key only decides when it is saved again.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
@@ -38,7 +45,7 @@ jobs:
           key: vm-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**') }}
           restore-keys: vm-
       # Root: disks are made by mmdebstrap, and system packages are installed.
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv bench.host
+      - run: sudo --preserve-env=XDG_CACHE_HOME env "PATH=$PATH" ./inv bench.host
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache
         if: always()
 
@@ -50,10 +57,19 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          # The upgrade tests build earlier releases from their commits.
-          fetch-depth: 0
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false
+      # The test gets a Python for its container with micromamba.
+      - run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       # Root: the system is made by mmdebstrap.
-      - run: sudo ./inv test.install --strict --long --story unstable
+      - run: sudo env "PATH=$PATH" ./inv test.install --strict --long --story unstable
 
   long:
     name: long ${{ matrix.turn }}
@@ -72,13 +88,20 @@ jobs:
           persist-credentials: false
           # The upgrade tests build earlier releases from their commits.
           fetch-depth: 0
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false
       # Images and Consul are keyed by content in this directory; this key only decides when it is saved again.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: /var/tmp/cache/consul-docker-host
           key: long-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**') }}
           restore-keys: long-
-      # The tests get Nomad, Vault and other clients with micromamba, which has to be on sudo's PATH.
+      # The tests get Nomad, Vault and other clients with micromamba.
       - run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
@@ -91,7 +114,7 @@ jobs:
           [ -n "$ALL" ] || export CONSUL_DOCKER_HOST_TEST_SEED=new
           shard=$(((2 * day + TURN) % 12 + 1))
           kept=XDG_CACHE_HOME,CONSUL_DOCKER_HOST_TEST_CONSUL,CONSUL_DOCKER_HOST_TEST_SEED
-          sudo --preserve-env="$kept" ./inv test --strict --long --shard "$shard/12"
+          sudo --preserve-env="$kept" env "PATH=$PATH" ./inv test --strict --long --shard "$shard/12"
         env:
           ALL: ${{ inputs.all && 'yes' || '' }}
           TURN: ${{ matrix.turn }}

@@ -24,6 +24,9 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
       - run: ./inv build
       - name: Install Packer's plugins
         run: packer init packaging/images/packer
@@ -41,6 +44,9 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
       - run: ./inv build
       - name: Collect the packages
         run: |
@@ -72,6 +78,9 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
       - run: ./inv build
       - run: |
           curl -fsSL -o hashicorp.asc https://www.hashicorp.com/.well-known/pgp-key.txt
@@ -97,12 +106,19 @@ jobs:
           persist-credentials: false
           # Some tests read earlier releases from their commits.
           fetch-depth: 0
-      # The tests get Terraform and the AWS client with micromamba, which has to be on sudo's PATH.
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false
+      # The tests get Terraform and the AWS client with micromamba.
       - run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       - run: |
           shard=$(($(date +%s) / 86400 % 4 + 1))
-          sudo --preserve-env=XDG_CACHE_HOME,PYTEST_ADDOPTS ./inv test --strict --long --suite image --shard "$shard/4"
+          sudo --preserve-env=XDG_CACHE_HOME,PYTEST_ADDOPTS env "PATH=$PATH" ./inv test --strict --long --suite image --shard "$shard/4"
         env:
           PYTEST_ADDOPTS: --suite=bookworm

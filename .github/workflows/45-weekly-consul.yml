@@ -37,6 +37,13 @@ jobs:
           persist-credentials: false
           # The upgrade tests build earlier releases from their commits.
           fetch-depth: 0
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false
       # Base images, fpm and Consul are keyed by content in this directory; this key only decides when it is saved again.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
@@ -44,7 +51,7 @@ jobs:
           key: consul-${{ hashFiles('locks/test.txt', 'packaging/system-packages.toml', 'tests/support/**', 'packaging/consul_docker_host/testbed/**', 'packaging/testbed/**') }}
           restore-keys: consul-
       # Root: the tests install system packages and make namespaces and base images.
-      - run: sudo --preserve-env=XDG_CACHE_HOME ./inv test.consul --consul "$CONSUL"
+      - run: sudo --preserve-env=XDG_CACHE_HOME env "PATH=$PATH" ./inv test.consul --consul "$CONSUL"
         env:
           CONSUL: ${{ inputs.version || 'latest' }}
       - run: sudo mkdir -p /var/tmp/cache && sudo chown -R "$USER" /var/tmp/cache

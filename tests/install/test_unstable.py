@@ -12,11 +12,13 @@ from consul_docker_host.core.workspace import ROOT
 from tests.support.pipelines.runner import new_runner
 from tests.support.pipelines.services import running_services
 from tests.support.pipelines.systems import unstable_image
+from tests.support.pipelines.toolchains import GO, PYTHON_VERSION
+from tests.support.programs import pythons
 
 pytestmark = [
     pytest.mark.long,
     pytest.mark.on_request,
-    pytest.mark.needs("root", "git", "history", "gpg", "gpg-agent"),
+    pytest.mark.needs("root", "git", "micromamba", "gpg", "gpg-agent"),
     pytest.mark.timeout(3600),
 ]
 
@@ -25,6 +27,8 @@ COMMANDS = "\n".join(re.findall(r"(?m)^    (\./inv \w+) ", (ROOT / "README.md").
 SUDOERS = f'Defaults secure_path="{SYSTEM_PATH}"\nroot ALL=(ALL:ALL) ALL\n@includedir /etc/sudoers.d\n'
 # Docker cannot keep its layers on the overlay of the machine's root.
 AS_ROOT = "sudo env XDG_CACHE_HOME=/builds/cache ./inv"
+# Debian's own may be older than the checkout requires. sudo finds these too.
+LINK_TOOLCHAINS = f"ln -s {pythons.PREFIX}/bin/python{PYTHON_VERSION} {GO}/bin/go /usr/local/bin/"
 
 
 @pytest.fixture(scope="module")
@@ -34,7 +38,9 @@ def runner(engine, tmp_path_factory):
         new_runner(services, unstable_image(engine), "unstable") as machine,
     ):
         machine.host.put("/etc/sudoers", SUDOERS, mode=0o440)
-        machine.check_out(services.add_repository("origin", ROOT, has_history=True), "main", depth=0)
+        machine.check_out(services.add_repository("origin", ROOT), "main", depth=1)
+        pythons.lend(machine.host.container)
+        machine.host.run(LINK_TOOLCHAINS)
         yield machine
 
 

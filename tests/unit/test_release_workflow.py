@@ -44,7 +44,7 @@ def test_a_release_runs_every_long_test_so_none_of_upgrades_data_or_secrets_is_f
     commands = []
     for turn in filled(job["strategy"]["matrix"]["turn"], inputs):
         # Each job starts on another day.
-        programs = f'sudo() {{ shift; echo "$@"; }}; date() {{ echo {turn * 86400}; }}'
+        programs = f'sudo() {{ shift 3; echo "$@"; }}; date() {{ echo {turn * 86400}; }}'
         variables = filled(step["env"], inputs | {"matrix.turn": turn})
         commands.append(run(["bash", "-ec", f"{programs}\n{step['run']}"], env=variables).stdout.strip())
     assert commands == [f"./inv test --strict --long --shard {n + 1}/{LONG_SHARDS}" for n in range(LONG_SHARDS)]
