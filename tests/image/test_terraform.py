@@ -4,11 +4,11 @@ import base64
 import fnmatch
 import json
 import re
+import shutil
 
 import hcl2
 import pytest
 
-from consul_docker_host.core.workspace import ROOT
 from tests.image.local_aws import ACCOUNT, REGION, aws, call
 from tests.image.terraform_kit import (
     FOLDER,
@@ -23,11 +23,10 @@ from tests.image.terraform_kit import (
     user_data,
 )
 from tests.support.programs.cloud_init import unpacked
-from tests.support.releases import FIFTH, export_release
+from tests.support.releases import STORED
 
 __all__ = ["aws", "plugins", "requests"]  # pytest finds fixtures here
 
-FORMER = "5f246b5f"
 SCRIPTS, SETTINGS = "/usr/local/lib/consul-ec2", "etc/default/consul-docker-host"
 PARAMETERS = f"arn:aws:ssm:{REGION}:{ACCOUNT}:parameter/consul"
 TOKENS = {"token_path": "/consul/tokens"}
@@ -67,6 +66,11 @@ def first_boot(tmp_path_factory):
         return config, root
 
     return boot
+
+
+def released_module(version, directory):
+    shutil.unpack_archive(STORED / f"{version}-terraform.tar.gz", directory / version)
+    return directory / version
 
 
 def sizes(project, cluster):
@@ -151,9 +155,9 @@ def test_clusters_stay_apart_and_a_new_image_keeps_the_servers_and_the_capacity(
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-@pytest.mark.needs("history", "micromamba")
-def test_a_state_of_the_former_module_keeps_its_servers_and_new_hosts_find_them(project, tmp_path):
-    former = export_release(FORMER, tmp_path / "former") / FOLDER.relative_to(ROOT)
+@pytest.mark.needs("micromamba")
+def test_a_state_of_0_3_keeps_its_servers_and_new_hosts_find_them(project, tmp_path):
+    former = released_module("0.3.0", tmp_path)
     clusters = {"tokens": TOKENS | {"servers": 3, "size": 2}, "plain": {}}
     project.declare(former, **clusters)
     project.run("apply")
@@ -185,10 +189,10 @@ def test_a_state_of_the_former_module_keeps_its_servers_and_new_hosts_find_them(
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-@pytest.mark.needs("history", "micromamba")
+@pytest.mark.needs("micromamba")
 def test_a_state_of_0_4_keeps_its_instances_and_new_servers_accept_any_tag(project, requests, tmp_path):
     """With tags in the metadata, EC2 refuses a key such as "Cost Center", which default_tags would give a server."""
-    former = export_release(FIFTH, tmp_path / "former") / FOLDER.relative_to(ROOT)
+    former = released_module("0.4.0", tmp_path)
     shop = TOKENS | {"name": "shop", "servers": 3, "size": 1, "backup_bucket": "kept"}
     project.declare(former, shop=shop)
     project.run("apply")
@@ -216,9 +220,9 @@ def planned(project):
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-@pytest.mark.needs("history", "micromamba")
+@pytest.mark.needs("micromamba")
 def test_only_a_group_with_secrets_gets_other_user_data_and_may_read_them(project, tmp_path):
-    project.declare(export_release(FIFTH, tmp_path / "former") / FOLDER.relative_to(ROOT), plain=TOKENS)
+    project.declare(released_module("0.4.0", tmp_path), plain=TOKENS)
     hosts = 'aws_launch_template.host["client"]'
     former = planned(project)[f"plain.{hosts}"]["user_data"]
     secrets = {"application_secrets": {"shop": "/consul/shop:2"}, "cloud_config": f"a: {'x' * 5000}"}

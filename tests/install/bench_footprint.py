@@ -1,4 +1,4 @@
-"""The CPU time and memory that the package takes on a host, against the release b12270f and a host without it.
+"""The CPU time and memory that the package takes on a host, against the last release and a host without it.
 
 `inv bench.footprint` runs this file. The hosts boot from one image with Docker, Consul and dnsmasq, and are measured at
 the same time. CPU time is that of a host's whole cgroup, so it includes systemd's share.
@@ -27,7 +27,7 @@ from tests.install.release_kit import REGISTRAR, wait_for_upgrade
 from tests.support.containers.settled import READY, WITHOUT_LISTS, committed_image
 from tests.support.figures import tell
 from tests.support.packages import NAME, READY_SECONDS, Installer
-from tests.support.releases import SECOND, released_package
+from tests.support.releases import LAST_VERSION, released_package
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.timeout(3600)]
 PACKAGES = ("bind9-dnsutils", "curl", "docker.io")
@@ -96,9 +96,9 @@ def at_once[T](work: Callable[[Host], T], hosts: Iterable[Host]) -> list[T]:
         pool.shutdown(wait=False)
 
 
-def compare(what: str, former: float, today: float, goal: str) -> None:
+def compare(what: str, former: float, today: float) -> None:
     """Print today's figure as a part of the release's. The docs have only today's."""
-    say(f"{what}: {today:.3g} / {former:.3g} with {SECOND} = {today / former:.2f} {goal}")
+    say(f"{what}: {today:.3g} / {former:.3g} with {LAST_VERSION} = {today / former:.2f}")
 
 
 def wait_until_idle(host: Host) -> None:
@@ -129,7 +129,7 @@ def pair(start, installer) -> tuple[Host, Host]:
     """Give a server with the release, and one with today's package."""
     say("installing both packages")
     former, today = start("former"), start("today")
-    release = Installer(package=released_package(SECOND, installer.family), family=installer.family)
+    release = Installer(package=released_package(LAST_VERSION, installer.family), family=installer.family)
 
     def install(host: Host) -> None:
         (release if host is former else installer).install(host)
@@ -188,9 +188,11 @@ def test_a_container_starts_on_a_known_bridge(pair, idle, rounds):
     with contextlib.ExitStack() as stack:
         drivers = {host.name: stack.enter_context(network_of(host)) for host in pair}
         former, today = at_once(measure, pair)
-    compare("a container starts and stops on a known bridge, CPU seconds", former.cpu, today.cpu, "<= 0.10")
-    compare("the same, processes started", former.processes, today.processes, "<= 0.10")
-    say(f"the same, changes of the guard's table: {rewrites['today']:.2f}; {rewrites['former']:.2f} with {SECOND}")
+    compare("a container starts and stops on a known bridge, CPU seconds", former.cpu, today.cpu)
+    compare("the same, processes started", former.processes, today.processes)
+    say(
+        f"the same, changes of the guard's table: {rewrites['today']:.2f}; {rewrites['former']:.2f} with {LAST_VERSION}"
+    )
     tell("CPU time when a container starts and stops", f"{today.cpu * 1000:.0f} ms")
 
 
@@ -203,7 +205,7 @@ def test_apply_without_a_change(pair, idle, rounds):
         return beyond_idle(cost_of(host, lambda: host.run(line)), idle[host.name], APPLIES_A_ROUND).cpu
 
     former, today = zip(*([measure(host) for host in pair] for _ in range(rounds)), strict=True)
-    compare("apply without a change, CPU seconds", statistics.median(former), statistics.median(today), "<= 0.33")
+    compare("apply without a change, CPU seconds", statistics.median(former), statistics.median(today))
     tell("CPU time of `apply` without a change", f"{statistics.median(today):.2f} s")
 
 
@@ -226,7 +228,7 @@ def test_a_boot(start, pair, rounds):
     bare.container.kill()
     former, today, without = (statistics.median(each) for each in zip(*taken, strict=True))
     what = f"the first {BOOT_SECONDS} s of a boot, CPU seconds"
-    compare(what, former, today, "")
+    compare(what, former, today)
     tell(
         f"CPU time in the first {BOOT_SECONDS} s of a boot, with / without the package",
         f"{today:.1f} / {without:.1f} s",
@@ -247,6 +249,6 @@ def test_resident_processes(pair):
     former, today = found["former"], found["today"]
     assert former
     assert today
-    say(f"{SECOND} has {len(former)} resident processes with {sum(former):.1f} MiB")
+    say(f"{LAST_VERSION} has {len(former)} resident processes with {sum(former):.1f} MiB")
     tell("resident processes, without Consul and dnsmasq", str(len(today)), "<= 4")
     tell("their memory (PSS)", f"{sum(today):.1f} MiB", "<= 25 MiB")

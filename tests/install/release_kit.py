@@ -26,11 +26,11 @@ printf %s '{OWN_DAEMON}' >{DAEMON}
 """
 
 
-def install_release(host: Host, commit: str, family: Family) -> None:
-    """Install the package of a released commit."""
+def install_release(host: Host, version: str, family: Family) -> None:
+    """Install the package of a released version."""
     if family is Family.RPM:
         provide_tools(host)
-    Installer(package=released_package(commit, family), family=family).install(host)
+    Installer(package=released_package(version, family), family=family).install(host)
 
 
 def load_former_image(host: Host, registrator: Path) -> None:
@@ -41,14 +41,10 @@ def load_former_image(host: Host, registrator: Path) -> None:
 
 def wait_for_upgrade(host: Host) -> None:
     """Wait until the Consul of a cluster of one answers after an upgrade."""
-    wait_for_restart(host)
-    wait_for_consul(host)
-
-
-def wait_for_restart(host: Host) -> None:
-    """Wait for the restart of Consul that an upgrade leaves to a unit."""
+    # An upgrade leaves the restart of Consul to a unit.
     idle = f'[ -z "$(systemctl list-jobs --no-legend)" ] && ! systemctl --quiet is-active {NAME}-restart.service'
     host.wait_until(idle, 2 * READY_SECONDS, what="no restart is pending")
+    wait_for_consul(host)
 
 
 def state_of(host: Host) -> dict[str, object]:

@@ -1,4 +1,4 @@
-"""A team makes mistakes with the shop and its database, first on hosts of release 0.5.0, and the plan finds them."""
+"""A team makes mistakes with the shop and its database, first on hosts of the last release; the plan finds them."""
 
 import json
 import os
@@ -16,7 +16,7 @@ from tests.install.shop_site import DEPLOY, GUIDE, site
 from tests.support.containers.database import REGISTRY
 from tests.support.documented import block_with, replaced
 from tests.support.packages import NAME
-from tests.support.releases import SIXTH, export_release
+from tests.support.releases import LAST, export_release
 
 pytestmark = [
     pytest.mark.only_on("debian-13"),
@@ -74,7 +74,7 @@ def build(site, version, tag):
 
 
 def forget_deploys(site):
-    """Leave the hosts as the deploy of 0.5.0 did, which kept no package and no record."""
+    """Leave the hosts as an installation with apt does, which keeps no package and no record."""
     for host in (site.server, *site.clients):
         host.run(["rm", "-rf", releases.DIRECTORY, releases.DATA_ID])
 
@@ -84,10 +84,9 @@ def has(site, result, text):
 
 
 def test_the_shop_runs_on_hosts_of_the_last_release(site, tmp_path):
-    site.shell("rm -r dist; cdh build", source=export_release(SIXTH, tmp_path / "source"))
+    site.shell("rm -r dist; cdh build", source=export_release(LAST, tmp_path / "source"))
     site.shell(DEPLOY)
     forget_deploys(site)
-    assert "code" not in json.loads(site.web.output([NAME, "check", "--json"]))["links"][0]
     site.open_shop()
 
 

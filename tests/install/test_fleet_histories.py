@@ -11,7 +11,7 @@ import pytest
 from tests.deploy.kit import pids
 from tests.support.containers.fleet import container_fleet
 from tests.support.simulation.builds import Application, Build
-from tests.support.simulation.events import LAST_RELEASE, Team
+from tests.support.simulation.events import Team
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import SECRETS
 from tests.support.simulation.project import Project
@@ -21,7 +21,6 @@ pytestmark = [
     pytest.mark.sequence,
     pytest.mark.long,
     pytest.mark.timeout(1200),
-    pytest.mark.needs("history"),
 ]
 
 FIRST = "1.0.0"
@@ -152,7 +151,7 @@ def test_a_rollback_restores_the_applications_and_refuses_to_guess_a_secret(flee
     assert (fleet.rollback().code, fleet.state) == (0, AT_FIRST)
 
 
-def test_a_rollback_leaves_a_canary_and_a_cancelled_deploy_while_a_colleague_has_the_last_release(fleet):
+def test_a_rollback_leaves_a_canary_and_a_cancelled_deploy(fleet):
     fleet.release(fails_on="s2")
     canary = with_shop("1.4.0", "s1")
     assert (fleet.deploy(limit="s1").code, fleet.state) == (0, canary)
@@ -160,41 +159,29 @@ def test_a_rollback_leaves_a_canary_and_a_cancelled_deploy_while_a_colleague_has
     assert (fleet.rollback().code, fleet.state) == (0, AT_FIRST)
 
     fleet.release()
-    assert (fleet.deploy(old=True).code, fleet.state) == (0, with_shop("1.5.0", *AT_FIRST))
-    assert (fleet.rollback(old=True).code, fleet.state) == (0, AT_FIRST)
-
-    fleet.release()
     assert fleet.deploy(limit="s1", interrupt="s1 postinst").code == 130
-    assert fleet.real.package("s1") == ("half-configured", "1.6.0")
+    assert fleet.real.package("s1") == ("half-configured", "1.5.0")
     done = fleet.rollback()
     assert (done.code, fleet.state) == (0, AT_FIRST)
     assert fleet.real.package("s1") == ("installed", FIRST)
-    assert f"package: 1.6.0 (partly installed) -> {FIRST}" in done.stdout
+    assert f"package: 1.5.0 (partly installed) -> {FIRST}" in done.stdout
     assert "repository" not in done.text
 
 
 def test_a_hotfix_by_apt_is_a_version_to_return_to_only_after_its_deploy(fleet):
     fleet.release()
     fleet.install_by_hand("s1")
-    assert fleet.state == with_shop("1.7.0", "s1")
+    assert fleet.state == with_shop("1.6.0", "s1")
     fleet.release(fails_on="s2")
     assert fleet.deploy().code == 1
     assert (fleet.rollback().code, fleet.state) == (0, AT_FIRST)
 
-    # The last release records the hotfix as served, although no host has kept it.
-    fleet.release()
-    fleet.install_by_hand("s1")
-    fleet.release()
-    assert (fleet.deploy(old=LAST_RELEASE).code, fleet.state) == (0, with_shop("1.10.0", *AT_FIRST))
-    assert f"--inventory fleet.py --to {FIRST}\n" in refusal(fleet, fleet.rollback)
-    assert (fleet.rollback(to=FIRST).code, fleet.state) == (0, AT_FIRST)
-
     fleet.release()
     fleet.install_by_hand("s1")
     assert fleet.deploy().code == 0
     fleet.release()
     assert fleet.deploy().code == 0
-    assert (fleet.rollback().code, fleet.state) == (0, with_shop("1.11.0", *AT_FIRST))
+    assert (fleet.rollback().code, fleet.state) == (0, with_shop("1.8.0", *AT_FIRST))
     assert (fleet.rollback(to=FIRST).code, fleet.state) == (0, AT_FIRST)
 
 
@@ -202,7 +189,7 @@ def test_a_release_and_its_rollback_need_only_two_of_three_servers(fleet):
     fleet.host_down("s3")
     agents = [pids(host) for host in fleet.real.hosts.values()]
     fleet.release()
-    for command, version in ((fleet.deploy, "1.13.0"), (fleet.rollback, FIRST)):
+    for command, version in ((fleet.deploy, "1.10.0"), (fleet.rollback, FIRST)):
         refused = refusal(fleet, command)
         assert "to form a cluster" not in refused
         (offered,) = re.findall(r"--inventory fleet.py --limit (\S+)", refused)

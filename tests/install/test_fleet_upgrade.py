@@ -1,4 +1,4 @@
-"""A fleet that 0.7.0 has built and deployed is upgraded, rolled back and patched, while a customer places orders."""
+"""A fleet that the last release has deployed is upgraded, rolled back and patched, while a customer places orders."""
 
 import json
 
@@ -9,7 +9,7 @@ from consul_docker_host.testbed.shell import close_shells
 from tests.install.shop_site import DEPLOY, site
 from tests.support.documented import block_with
 from tests.support.packages import NAME
-from tests.support.releases import EIGHTH, export_release
+from tests.support.releases import LAST, export_release
 
 pytestmark = [
     pytest.mark.only_on("debian-13"),
@@ -61,8 +61,8 @@ def lasting(site):
 
 @pytest.fixture(scope="module")
 def before(site, tmp_path_factory):
-    """Let 0.7.0 deploy two versions, and give the state of its hosts."""
-    source = export_release(EIGHTH, tmp_path_factory.mktemp("release") / "source")
+    """Let the last release deploy two versions, and give the state of its hosts."""
+    source = export_release(LAST, tmp_path_factory.mktemp("release") / "source")
     site.shell("rm -r dist")
     for version in ("1.0.0", "1.0.1"):
         site.shell(f"cdh build --version {version} && {DEPLOY}", source=source)

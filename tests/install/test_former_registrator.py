@@ -7,14 +7,13 @@ from tests.install.deb_kit import Deb
 from tests.install.release_kit import FORMER_REGISTRAR, REGISTRAR, install_release, load_former_image, wait_for_upgrade
 from tests.support.containers.with_docker import load_images
 from tests.support.packages import NAME, READY_SECONDS
-from tests.support.releases import FIRST
+from tests.support.releases import OLDEST_VERSION
 
 pytestmark = [
     pytest.mark.long,
     pytest.mark.family("deb"),
     pytest.mark.runs_on("debian-13"),
     pytest.mark.timeout(900),
-    pytest.mark.needs("history"),
 ]
 REGISTERED = "consul catalog services | grep -qx nginx"
 
@@ -27,7 +26,7 @@ def host(bases, lab, distribution, upstream, installer, registrator):
         Deb(host).apt("install", "bind9-dnsutils", "curl", "docker.io", "dnsmasq", "nftables")
         load_images(host)
         load_former_image(host, registrator)
-        install_release(host, FIRST, distribution.family)
+        install_release(host, OLDEST_VERSION, distribution.family)
         installer.become_server(host)
         yield host
 

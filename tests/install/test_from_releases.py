@@ -22,9 +22,10 @@ from tests.install.release_kit import (
 )
 from tests.install.rpm_kit import Rpm
 from tests.support.packages import ADDRESS, DIG, NAME, NEXT
-from tests.support.releases import FIRST, RELEASES
+from tests.support.releases import LAST_VERSION, OLDEST_VERSION
 
-pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12"), pytest.mark.needs("history")]
+pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12")]
+VERSIONS = [OLDEST_VERSION, pytest.param(LAST_VERSION, marks=[pytest.mark.slow, pytest.mark.needs("history")])]
 
 
 @dataclass(frozen=True)
@@ -35,19 +36,19 @@ class Upgrade:
     before: dict[str, object]
 
 
-@pytest.fixture(scope="module", params=RELEASES)
+@pytest.fixture(scope="module", params=VERSIONS)
 def upgrade(request, lab, ready, upstream, distribution, installer):
     with lab.host(ready, name=f"{distribution.name}-{request.param}", resolv_conf=upstream.resolv_conf) as host:
         install_release(host, request.param, distribution.family)
         host.run(CONFIGURE)
-        host.run(["systemctl", "mask", "--now", FORMER_REGISTRAR if request.param == FIRST else REGISTRAR])
+        host.run(["systemctl", "mask", "--now", FORMER_REGISTRAR if request.param == OLDEST_VERSION else REGISTRAR])
         installer.become_server(host)
         host.run("consul kv put site/motto kept")
         host.wait_until(f"{DIG} web.service.eu-1.consul | grep -qFx {host.address()}", 30)
         before, version = state_of(host), host.output([NAME, "--version"])
         assert (before["NodeName"], before["encrypted"], before["own name"]) == ("kept", "true", "192.0.2.7")
         assert before["is given the key"]
-        if (request.param, distribution.family) == (FIRST, Family.DEB):
+        if (request.param, distribution.family) == (OLDEST_VERSION, Family.DEB):
             # The documented step: only the installed version's postrm can prevent dpkg's prompt for an edited file.
             installer.bring(host)
             Deb(host).apt("install", "-o", "Dpkg::Options::=--force-confold", installer.target)
@@ -83,7 +84,7 @@ def test_a_removal_undoes_what_the_release_has_changed(upgrade, installer, upstr
 def test_the_settings_are_kept_where_rpm_calls_posttrans_as_for_an_installation(lab, ready, upstream, installer):
     """Older versions of rpm do: https://github.com/rpm-software-management/rpm/pull/2176."""
     with lab.host(ready, name="older-rpm", resolv_conf=upstream.resolv_conf) as host:
-        install_release(host, FIRST, Family.RPM)
+        install_release(host, OLDEST_VERSION, Family.RPM)
         settings = host.file(SETTINGS).text + "DATACENTER=eu-1\n"
         host.put(SETTINGS, settings)
         installer.bring(host)

@@ -11,7 +11,7 @@ from pyinfra_deploy import script
 from pyinfra_deploy.facts import InstalledPackage
 from tests.support.overlay import write_overlay
 from tests.support.packages import NAME
-from tests.support.releases import THIRD, export_release, run_task
+from tests.support.releases import STORED
 from tests.support.variants import build_variant
 
 pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13", "rpm-12"), pytest.mark.timeout(900)]
@@ -162,16 +162,11 @@ def test_any_order_keeps_the_host_s_files(system, packages, seed):
     system.purge_all()
 
 
-@pytest.mark.needs("history")
-def test_a_file_is_safe_on_a_host_that_the_last_release_has_upgraded(system, packages, distribution, tmp_path):
-    source = export_release(THIRD, tmp_path / "source")
-    for version in (_Version("acme-host", "0.8"), _Version("acme-host", "0.9", (DAEMON, ODD, UNUSED))):
-        version.write(source)
-        (source / "own.toml").write_text(version.settings())
-        run_task(
-            source, f"build.{distribution.family}", "--backend=nfpm", "--settings=own.toml", f"--out={version.number}"
-        )
-        system.install(version, *(source / version.number).glob(f"*.{distribution.family}"))
+def test_a_file_is_safe_on_a_host_that_release_0_2_has_upgraded(system, packages, distribution):
+    system.install(VERSIONS[0], packages[VERSIONS[0]])
+    system.install(_Version("acme-host", "0.9", (DAEMON, ODD, UNUSED)), STORED / f"0.2.0-overlay.{distribution.family}")
+    # That release saves no copy of a file whose path an upgrade adds.
+    system.run("test", "!", "-e", f"/var/lib/{NAME}/before{DAEMON}")
     # It still has the first of the paths, and no longer the second.
     system.install(VERSIONS[1], packages[VERSIONS[1]])
     system.purge_all()

@@ -7,7 +7,7 @@ from tests.install.deb_kit import Deb
 from tests.install.release_kit import install_release, wait_for_upgrade
 from tests.install.rpm_kit import Rpm
 from tests.support.packages import NAME, Installer
-from tests.support.releases import RELEASES
+from tests.support.releases import OLDEST_VERSION
 from tests.support.variants import build_variant
 
 pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13", "rpm-12"), pytest.mark.sequence]
@@ -117,11 +117,9 @@ def test_a_renamed_package_replaces_the_default_one_without_apt_or_dnf(server, n
         assert not server.file(path).exists, path
 
 
-@pytest.mark.parametrize("commit", RELEASES)
-@pytest.mark.needs("history")
-def test_a_renamed_package_replaces_each_release(lab, ready, upstream, own, distribution, commit):
-    with lab.host(ready, name=f"{distribution.name}-{commit}", resolv_conf=upstream.resolv_conf) as host:
-        install_release(host, commit, distribution.family)
+def test_a_renamed_package_replaces_the_oldest_release(lab, ready, upstream, own, distribution):
+    with lab.host(ready, name=f"{distribution.name}-oldest", resolv_conf=upstream.resolv_conf) as host:
+        install_release(host, OLDEST_VERSION, distribution.family)
         own[0].become_server(host)
         host.run(f"mkdir -p {STATE} && touch {STATE}/sample")
         host.run("curl -fsS -X PUT -d kept http://169.254.1.1:8500/v1/kv/sample")

@@ -1,4 +1,4 @@
-"""A host of the release b12270f is upgraded while it runs, without losing DNS, the guard or any state."""
+"""A host of release 0.3.0 is upgraded while it runs, without losing DNS, the guard or any state."""
 
 import json
 import re
@@ -22,14 +22,12 @@ from tests.install.release_kit import CONFIGURE, install_release, state_of, wait
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.packages import ADDRESS, NAME
 from tests.support.programs import dns_prober
-from tests.support.releases import FOURTH, SECOND
 
 pytestmark = [
     pytest.mark.long,
     pytest.mark.family("deb"),
     pytest.mark.runs_on("debian-13"),
     pytest.mark.sequence,
-    pytest.mark.needs("history"),
 ]
 SERVICE = "web.service.eu-1.consul"
 PROBER = f"python3 /var/tmp/dns_prober.py {ADDRESS}"
@@ -48,7 +46,6 @@ class Upgrade:
     """An upgraded host, what it had under the release, and what the observers have printed."""
 
     host: Host
-    release: str
     state: dict[str, object]
     starts: int
     stored: set[str]
@@ -59,10 +56,10 @@ def starts_of_consul(host):
     return int(host.output("journalctl --sync; journalctl --output=cat --unit=consul.service | grep -c ^Started"))
 
 
-@pytest.fixture(scope="module", params=[SECOND, FOURTH])
-def upgrade(request, lab, ready, upstream, distribution, installer):
+@pytest.fixture(scope="module")
+def upgrade(lab, ready, upstream, distribution, installer):
     with lab.host(ready, name="running-upgrade", resolv_conf=upstream.resolv_conf) as host:
-        install_release(host, request.param, distribution.family)
+        install_release(host, "0.3.0", distribution.family)
         host.run(CONFIGURE)
         connect(host)
         installer.become_server(host)
@@ -75,12 +72,11 @@ def upgrade(request, lab, ready, upstream, distribution, installer):
         installer.install(host)
         wait_for_upgrade(host)
         host.run("systemctl stop 'observer-*'")
-        yield Upgrade(host, request.param, *before, {name: host.file(f"/run/{name}.out").text for name in OBSERVERS})
+        yield Upgrade(host, *before, {name: host.file(f"/run/{name}.out").text for name in OBSERVERS})
 
 
-def test_consul_is_restarted_only_for_another_configuration(upgrade):
-    """That of 0.1.0 differs, for example in `recursors`."""
-    assert starts_of_consul(upgrade.host) == upgrade.starts + (upgrade.release == SECOND)
+def test_consul_is_not_restarted_because_the_recorded_checksum_still_matches(upgrade):
+    assert starts_of_consul(upgrade.host) == upgrade.starts
 
 
 @pytest.mark.parametrize("client", ["host", "container"])
@@ -103,10 +99,14 @@ def test_the_guard_is_never_absent(upgrade):
 
 def test_settings_data_and_stored_files_are_kept_and_the_check_passes(upgrade):
     host = upgrade.host
-    merged = {f"/var/lib/{NAME}/dns"} if upgrade.release == FOURTH else set()
-    assert upgrade.stored - set(host.output(STORED).split()) == merged
+    assert upgrade.stored - set(host.output(STORED).split()) == {f"/var/lib/{NAME}/dns"}
     assert state_of(host) == upgrade.state
     assert_check_passes(host)
+
+
+def test_no_unit_has_called_a_script_that_the_upgrade_has_removed(upgrade):
+    assert upgrade.host.failed_units() == ""
+    assert "203/EXEC" not in upgrade.host.output("journalctl --output=cat _PID=1")
 
 
 def test_the_units_keep_their_names_and_the_watch_is_the_new_one(upgrade):

@@ -118,17 +118,17 @@ class Site:
             yield moments
             self.delays.setdefault(event, []).append(max(float(gone.result()) - moments[0], 0.0))
 
-    def requests_during(self, event, timeout=REQUEST_SECONDS):
+    def requests_during(self, event):
         """Return the reports of all requests from the beginning of an event until the site has settled again."""
         targets = (f"{way}={to}" for way, to in self.targets.items())
-        consumer = Consumer(self.consumer, str(RATE), "600", *targets, timeout=timeout)
+        consumer = Consumer(self.consumer, str(RATE), "600", *targets, timeout=REQUEST_SECONDS)
         time.sleep(2)
         begin = time.monotonic()
         event(self)
         self.settle()
         end = time.monotonic()
         # The slowest request has ended by then.
-        time.sleep(timeout + 1)
+        time.sleep(REQUEST_SECONDS + 1)
         reports = [each for each in consumer.since(begin) if each["at"] < end]
         self.consumer.run("systemctl stop consumer")
         return reports

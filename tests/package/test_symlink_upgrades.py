@@ -12,12 +12,10 @@ from pyinfra_deploy import script
 from tests.support.overlay import write_overlay
 from tests.support.packages import NAME
 from tests.support.private_root import PrivateRoot
-from tests.support.releases import export_release, run_task
+from tests.support.releases import STORED
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("root", "rpm", "history")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root", "rpm")]
 
-# 0.6.0, which makes a copy of each symlink.
-COPYING_RELEASE = "7ab1720e"
 PLAIN = {"etc/acme/target": "packaged\n", "opt/acme/1/run": "program\n"}
 SHARED = {
     **{f"etc/acme/{name}": PurePath("target") for name in ("a b", "early", "late")},
@@ -27,7 +25,11 @@ SHARED = {
 UNIT = "etc/systemd/system/acme.target"
 COPIES = PLAIN | dict.fromkeys(SHARED, "packaged\n") | {"usr/local/bin/acme": "program\n", UNIT: "[Unit]\n"}
 LINKS = PLAIN | SHARED | {UNIT: PurePath("/dev/null"), "etc/acme/new": PurePath("/etc/acme/target")}
-MOVED = LINKS | {"etc/acme/chain": PurePath("target")}
+MOVED = LINKS | {"etc/acme/chain": PurePath("target"), "etc/acme/added": "packaged\n"}
+# "released" is the package of COPIES | SHARED by release 0.5.0, which makes a copy of each symlink.
+FORMERS = pytest.mark.parametrize(
+    ("family", "former"), [("deb", "released"), ("deb", "copies"), ("rpm", "copies")], indirect=["family"]
+)
 
 
 def write_project(project, files, version):
@@ -43,10 +45,7 @@ def family(request):
 
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory, family):
-    source = export_release(COPYING_RELEASE, tmp_path_factory.mktemp("released") / "source")
-    write_project(source, COPIES | SHARED, "1.0")
-    run_task(source, f"build.{family}", "--backend=nfpm", "--settings=own.toml")
-    made = {"released": next(source.glob(f"dist/*.{family}"))}
+    made = {"released": STORED / "0.5.0-symlinks.deb"}
     for number, (name, files) in enumerate({"copies": COPIES, "links": LINKS, "moved": MOVED}.items(), 1):
         work = Workspace(own=tmp_path_factory.mktemp(name))
         plan = make_plan(project_settings(work, write_project(work.project, files, f"1.{number}")), work)
@@ -64,7 +63,7 @@ def in_use(root):
     return {name: each for name, each in root.read("acme").items() if not name.endswith((".dpkg-dist", ".rpmnew"))}
 
 
-@pytest.mark.parametrize("former", ["released", "copies"])
+@FORMERS
 def test_forwards_and_back_a_host_equals_a_new_one(root, packages, former):
     for name, files in ((former, COPIES), ("links", LINKS), ("moved", MOVED), (former, COPIES), ("links", LINKS)):
         assert "keeping" not in root.install(packages[name])
@@ -73,7 +72,7 @@ def test_forwards_and_back_a_host_equals_a_new_one(root, packages, former):
     assert root.read("acme") == {}
 
 
-@pytest.mark.parametrize("former", ["released", "copies"])
+@FORMERS
 def test_edits_stay_in_use_forwards_and_back(root, packages, former):
     root.install(packages[former])
     edits = {"etc/acme/early": "edited\n"}
@@ -110,11 +109,12 @@ def test_a_symlink_of_the_standalone_snippet_becomes_the_packages(root, packages
     assert root.read("acme") == {}
 
 
-def test_a_rollback_that_fails_leaves_the_symlinks(root, packages):
+@FORMERS
+def test_a_rollback_that_fails_leaves_the_symlinks(root, packages, former):
     root.install(packages["links"])
     edits = {"etc/acme/early": "edited\n"}
     root.write(edits)
     damaged = root.path / f"tmp/damaged.{root.family}"
-    damaged.write_bytes(packages["released"].read_bytes()[:-20_000])
+    damaged.write_bytes(packages[former].read_bytes()[:-20_000])
     root.install(damaged, fails=True)
     assert in_use(root) == LINKS | edits

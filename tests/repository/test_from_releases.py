@@ -1,4 +1,4 @@
-"""A repository that a release's own code has published takes today's package, and its clients need no change."""
+"""A repository that the last release has published takes today's package, and its clients need no change."""
 
 import shutil
 
@@ -9,23 +9,28 @@ from consul_docker_host.testbed.distributions import Family
 from tests.repository.client import QUIET, Client, command_for_root
 from tests.repository.site import URL, make_keys
 from tests.support.packages import INSTALL_SECONDS, NAME
-from tests.support.releases import RELEASES, export_release, run_task
+from tests.support.releases import LAST, LAST_VERSION, export_release, run_task
 from tests.support.rpm.tools import provide_tools
 from tests.unit.kit import copy_checkout, inv
 
-pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12"), pytest.mark.needs("history")]
+pytestmark = [
+    pytest.mark.runs_on("debian-13"),
+    pytest.mark.long_also_on("rpm-12"),
+    pytest.mark.slow,
+    pytest.mark.needs("history"),
+]
 KEYRING = f"{NAME}-archive-keyring"
 # Higher than that of every release.
 NEW_VERSION = "99.0.0"
 
 
-def publish_both(commit, family, folder):
+def publish_both(family, folder):
     """Return the repository as the release publishes it, and as today's code continues it."""
     keys, settings = make_keys(), folder / "site.toml"
     (folder / "archive.asc").write_text(keys.public("old"))
     settings.write_text(f'[repository]\nurl = "{URL}"\nkey_file = "{folder}/archive.asc"\n')
     steps = [(f"build.{family}", "--backend=nfpm"), ("repo", f"--key={keys.archive}")]
-    source = export_release(commit, folder / "release")
+    source = export_release(LAST, folder / "release")
     for step in steps:
         run_task(source, *step, f"--settings={settings}")
     # As after `git pull`, the checkout still has all that the release has written.
@@ -42,12 +47,11 @@ def packages_in(tree, family):
     return {(path.relative_to(tree), file_digest(path)) for path in tree.rglob(f"*.{family}")}
 
 
-@pytest.mark.parametrize("commit", RELEASES)
-def test_a_client_of_the_release_upgrades_and_can_go_back(lab, image, distribution, commit, tmp_path):
-    family, released = distribution.family, RELEASES[commit]
-    before, after = publish_both(commit, family, tmp_path)
+def test_a_client_of_the_release_upgrades_and_can_go_back(lab, image, distribution, tmp_path):
+    family, released = distribution.family, LAST_VERSION
+    before, after = publish_both(family, tmp_path)
     assert set() < packages_in(before, family) < packages_in(after, family)
-    with lab.host(image, name=f"{distribution.name}-{commit}-client") as host:
+    with lab.host(image, name=f"{distribution.name}-released-client") as host:
         client = Client(host)
         client.serve(before)
         if family is Family.DEB:

@@ -1,4 +1,4 @@
-"""Released versions: their source from git's history, and the packages that their own builder makes of it."""
+"""Released versions: the source of the last one from git's history, and stored packages of earlier ones."""
 
 import shutil
 import sys
@@ -9,6 +9,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, built_once, cache_folder
 from consul_docker_host.maintainers.release.version import current_version
 from consul_docker_host.testbed.distributions import Family
+from consul_docker_host.testbed.tools import LAST_RELEASE
 from tests.support.needs import need
 
 FIRST = "7ecead3"
@@ -19,7 +20,7 @@ FIFTH = "fff1f3a2"
 SIXTH = "fb653f85"
 SEVENTH = "7ab1720e"
 EIGHTH = "6ec8ff5d"
-LAST = "73a5c0e0"
+LAST = LAST_RELEASE
 # The version that each released commit gives its packages.
 RELEASES = {
     FIRST: "0.1.0",
@@ -34,6 +35,10 @@ RELEASES = {
 }
 # Single files of releases, as COMMIT/PATH, so that the tests that read them need no history.
 COPIES = ROOT / "tests/released/files"
+LAST_VERSION = "0.8.0"
+# Its README.md describes each file.
+STORED = ROOT / "tests/released/packages"
+OLDEST_VERSION = "0.1.0"
 TASK_SECONDS = 300.0
 
 
@@ -61,19 +66,20 @@ def run_task(source: Path, *arguments: str) -> None:
     run([sys.executable, "-m", "invoke", *arguments], cwd=source, env=environment, timeout=TASK_SECONDS)
 
 
-def released_package(commit: str, family: Family) -> Path:
-    """Return a release's package with its default settings, which is built on the first call.
+def released_package(version: str, family: Family) -> Path:
+    """Return a release's package with its default settings. That of the last release is built on the first call.
 
     Until the checkout has a higher version, it is labelled as a release candidate, so that it can be upgraded.
     """
-    label = "-rc1" if RELEASES[commit] == current_version(Workspace()) else ""
-    options = [f"--version={RELEASES[commit]}{label}"] if label else []
+    if version != LAST_VERSION:
+        return STORED / f"{version}.{family}"
+    label = f"{version}-rc1" if version == current_version(Workspace()) else version
 
     def build(target: Path) -> None:
         with tempfile.TemporaryDirectory() as scratch:
-            source = export_release(commit, Path(scratch, "source"))
-            run_task(source, f"build.{family}", "--backend=nfpm", *options)
+            source = export_release(LAST, Path(scratch, "source"))
+            run_task(source, f"build.{family}", "--backend=nfpm", f"--version={label}")
             (made,) = source.glob(f"dist/*.{family}")
             shutil.copyfile(made, target)
 
-    return built_once(cache_folder("releases", commit) / f"{commit}{label}.{family}", build)
+    return built_once(cache_folder("releases", LAST) / f"{label}.{family}", build)

@@ -29,8 +29,8 @@ REMEDIES = {
     "engine": "start Docker, set DOCKER_HOST, or run the same command with sudo",
     "history": "git fetch --unshallow, or use a full clone of the original project; in GitHub Actions: fetch-depth: 0",
 }
-# A clone that reaches back to this commit has every release.
-_FIRST_RELEASE = "7ecead3"
+# The commit of the last release. Tests of upgrades build it, and need no earlier commit.
+LAST_RELEASE = "73a5c0e0"
 
 
 @functools.cache
@@ -48,7 +48,7 @@ def is_present(need: str) -> bool:
         "consul": _has_consul,
         "actionlint": lambda: cache_path("go", actionlint_name()).exists(),
         "micromamba": lambda: find_program("micromamba"),
-        "history": lambda: has_commit(ROOT, _FIRST_RELEASE),
+        "history": lambda: has_commit(ROOT, LAST_RELEASE),
     }
     return bool(probes[need]()) if need in probes else packages()[need].is_present()
 

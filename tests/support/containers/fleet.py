@@ -21,11 +21,9 @@ from tests.deploy.kit import CDH, DEPLOY_SECONDS, fleet_of
 from tests.support.containers.application import load_application, ready_with_ssh
 from tests.support.inventory import write_ssh_config
 from tests.support.packages import NAME
-from tests.support.releases import export_release
 from tests.support.simulation.builds import EVERYWHERE, PACKAGE
 from tests.support.simulation.events import Result, Team
 from tests.support.simulation.project import INVENTORY, MISTYPED, write_changes
-from tests.support.simulation.seam import commit_of
 
 FIRST_PORT = 8000
 HEALTH_SECONDS = 20
@@ -76,7 +74,7 @@ class ContainerFleet(Team):
         self._write_project()
         self._build_package()
         self._load_images()
-        print(time.strftime("%T"), "cdh", *_words(command), f"({commit_of(command.old)})" if command.old else "")
+        print(time.strftime("%T"), "cdh", *_words(command))
         with self._started(command) as cdh:
             if command.interrupt:
                 self._interrupt(cdh, command.interrupt)
@@ -130,13 +128,6 @@ class ContainerFleet(Team):
         """Return what a refused command must leave as it is: packages, containers, settings, secrets and records."""
         return {name: host.output(FOOTPRINT) for name, host in self.hosts.items()}
 
-    def _source_of(self, command):
-        if not command.old:
-            return ROOT
-        commit = commit_of(command.old)
-        source = self.directory / commit
-        return source if source.exists() else export_release(commit, source)
-
     def _request(self, host, application):
         url = f"http://{self._addresses[host]}:{self._ports[application]}/"
         argv = ["curl", "--fail", "--max-time", f"{scaled(3):.0f}", url]
@@ -150,7 +141,7 @@ class ContainerFleet(Team):
     def _started(self, command):
         # A run of the tests in the background ignores SIGINT, and cdh would inherit that.
         argv = ["env", "--default-signal=INT", sys.executable, *CDH, *_words(command)]
-        environment = os.environ | _environment(self._source_of(command))
+        environment = os.environ | _environment()
         options = {"cwd": self.directory, "env": environment, "start_new_session": True}
         with (
             self._stdout.open("w") as stdout,
@@ -220,7 +211,7 @@ class ContainerFleet(Team):
         if self._built != self.project.build:
             shutil.rmtree(self.directory / "dist", ignore_errors=True)
             argv = [sys.executable, *CDH, "build.deb", "--backend=nfpm"]
-            run(argv, cwd=self.directory, env=_environment(ROOT), timeout=scaled(DEPLOY_SECONDS))
+            run(argv, cwd=self.directory, env=_environment(), timeout=scaled(DEPLOY_SECONDS))
             self._built = self.project.build
 
     def _load_images(self):
@@ -242,8 +233,8 @@ def _words(command):
     return [task, *(word for option, value in values if value for word in (option, value)), *flags]
 
 
-def _environment(source):
-    return {"PYTHONPATH": f"{source}/packaging:{source}", VARIABLE: VERSION, **Workspace().bytecode}
+def _environment():
+    return {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}", VARIABLE: VERSION, **Workspace().bytecode}
 
 
 @contextmanager
