@@ -81,8 +81,9 @@ class Site:
         return self.web, self.database
 
     def environment(self, source=ROOT):
-        """Return the variables with which `cdh` is that of this source."""
-        environment = {"PYTHON": sys.executable, "PYTHONPATH": f"{source}/packaging:{source}", **Workspace().bytecode}
+        """Return the variables with which `cdh` is that of this source, or of an installed release."""
+        python = sys.executable if source == ROOT else str(source / ".venv/bin/python")
+        environment = {"PYTHON": python, "PYTHONPATH": f"{source}/packaging:{source}", **Workspace().bytecode}
         path = f"{self.project.parent}/bin:{os.environ['PATH']}"
         return environment | {"ENGINE": self.engine.address(), VARIABLE: VERSION, "PATH": path}
 

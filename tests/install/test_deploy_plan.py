@@ -16,7 +16,7 @@ from tests.install.shop_site import DEPLOY, GUIDE, site
 from tests.support.containers.database import REGISTRY
 from tests.support.documented import block_with, replaced
 from tests.support.packages import NAME
-from tests.support.releases import LAST, export_release
+from tests.support.releases import install_last_release
 
 pytestmark = [
     pytest.mark.only_on("debian-13"),
@@ -84,7 +84,7 @@ def has(site, result, text):
 
 
 def test_the_shop_runs_on_hosts_of_the_last_release(site, tmp_path):
-    site.shell("rm -r dist; cdh build", source=export_release(LAST, tmp_path / "source"))
+    site.shell("rm -r dist; cdh build", source=install_last_release(tmp_path / "source"))
     site.shell(DEPLOY)
     forget_deploys(site)
     site.open_shop()

@@ -9,7 +9,7 @@ from consul_docker_host.testbed.shell import close_shells
 from tests.install.shop_site import DEPLOY, site
 from tests.support.documented import block_with
 from tests.support.packages import NAME
-from tests.support.releases import LAST, export_release
+from tests.support.releases import install_last_release
 
 pytestmark = [
     pytest.mark.only_on("debian-13"),
@@ -62,7 +62,7 @@ def lasting(site):
 @pytest.fixture(scope="module")
 def before(site, tmp_path_factory):
     """Let the last release deploy two versions, and give the state of its hosts."""
-    source = export_release(LAST, tmp_path_factory.mktemp("release") / "source")
+    source = install_last_release(tmp_path_factory.mktemp("release") / "source")
     site.shell("rm -r dist")
     for version in ("1.0.0", "1.0.1"):
         site.shell(f"cdh build --version {version} && {DEPLOY}", source=source)

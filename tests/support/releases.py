@@ -60,6 +60,15 @@ def export_release(commit: str, target: Path) -> Path:
     return target
 
 
+def install_last_release(target: Path) -> Path:
+    """Export the last release with a .venv from its own locks, because its deploy needs libraries that ours lacks."""
+    source = export_release(LAST, target)
+    locks = [f"--requirement=locks/{name}.txt" for name in ("build", "deploy")]
+    run([sys.executable, "-m", "venv", ".venv"], cwd=source, timeout=TASK_SECONDS)
+    run([str(source / ".venv/bin/pip"), "install", "--require-hashes", *locks], cwd=source, timeout=TASK_SECONDS)
+    return source
+
+
 def run_task(source: Path, *arguments: str) -> None:
     """Run a task of an exported release, with the Python packages of this environment and a cache of its own."""
     environment = {"XDG_CACHE_HOME": str(source.with_name("cache"))}
