@@ -1,5 +1,6 @@
 """The real dpkg and rpm go from copies to symlinks and back: the host equals a new one, and keeps its edits."""
 
+import functools
 from pathlib import PurePath
 
 import pytest
@@ -27,9 +28,7 @@ COPIES = PLAIN | dict.fromkeys(SHARED, "packaged\n") | {"usr/local/bin/acme": "p
 LINKS = PLAIN | SHARED | {UNIT: PurePath("/dev/null"), "etc/acme/new": PurePath("/etc/acme/target")}
 MOVED = LINKS | {"etc/acme/chain": PurePath("target"), "etc/acme/added": "packaged\n"}
 # "released" is the package of COPIES | SHARED by release 0.5.0, which makes a copy of each symlink.
-FORMERS = pytest.mark.parametrize(
-    ("family", "former"), [("deb", "released"), ("deb", "copies"), ("rpm", "copies")], indirect=["family"]
-)
+FORMERS = pytest.mark.parametrize(("family", "former"), [("deb", "released"), ("deb", "copies"), ("rpm", "copies")])
 
 
 def write_project(project, files, version):
@@ -38,13 +37,12 @@ def write_project(project, files, version):
     return project / "own.toml"
 
 
-@pytest.fixture(scope="module", params=["deb", "rpm"])
+@pytest.fixture(params=["deb", "rpm"])
 def family(request):
     return request.param
 
 
-@pytest.fixture(scope="module")
-def packages(tmp_path_factory, family):
+def build_packages(tmp_path_factory, family):
     made = {"released": STORED / "0.5.0-symlinks.deb"}
     for number, (name, files) in enumerate({"copies": COPIES, "links": LINKS, "moved": MOVED}.items(), 1):
         work = Workspace(own=tmp_path_factory.mktemp(name))
@@ -52,6 +50,16 @@ def packages(tmp_path_factory, family):
         made[name] = work.project / f"{name}.{family}"
         choose_backend("nfpm").backend.build(plan, family, made[name])
     return made
+
+
+@pytest.fixture(scope="module")
+def packages_of(tmp_path_factory):
+    return functools.cache(lambda family: build_packages(tmp_path_factory, family))
+
+
+@pytest.fixture
+def packages(packages_of, family):
+    return packages_of(family)
 
 
 @pytest.fixture
