@@ -190,6 +190,20 @@ def test_an_interruption_that_breaks_something_else_is_one_still() -> None:
     assert (caught.value.code, caught.value.message) == (130, "interrupted: dist/ contains only finished artefacts")
 
 
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("deploy --inventory fleet.py -d", "deploy: unknown option -d\n  write --dry\n"),
+        ("repo -c testing", "repo: unknown option -c\n  write --channel\n"),
+        ("image.ami -r eu-west-1", "image.ami: unknown option -r\n  write --region\n"),
+    ],
+)
+def test_a_letter_that_invoke_takes_for_its_own_option_does_not_run_the_task(work, line, message):
+    ended = run([sys.executable, "-m", "invoke", *line.split()], cwd=work.root, check=False)
+    assert ended.returncode == 1
+    assert ended.stderr.endswith(message)
+
+
 def test_plain_invoke_does_not_run_a_task_with_dry(work: Workspace) -> None:
     work.dist.mkdir()
     ended = run([sys.executable, "-m", "invoke", "--dry", "clean"], cwd=work.root, check=False)

@@ -11,7 +11,6 @@ from typing import Any
 from invoke.parser.argument import Argument
 from invoke.tasks import Task
 
-from consul_docker_host.commands.short_flags import DEPRECATED
 from consul_docker_host.settings.sources import Given, project_file
 
 HELP = {
@@ -198,15 +197,14 @@ def arguments_of(function: Callable[..., object], options: Mapping[str, Any]) ->
 class OptionTask(Task[Callable[..., None]]):
     """A task whose options have the same letter everywhere; Invoke's own choice differs from task to task."""
 
-    def __init__(self, body: Callable[..., None], *, help: Mapping[str, str], task: str = "") -> None:  # noqa: A002 - Invoke's name
+    def __init__(self, body: Callable[..., None], *, help: Mapping[str, str]) -> None:  # noqa: A002 - Invoke's name
         super().__init__(body, auto_shortflags=False, help=dict(help), iterable=REPEATED)
-        self.deprecated = DEPRECATED.get(task, {})
 
     def arg_opts(self, name: str, default: Any, taken_names: set[str]) -> dict[str, Any]:
         """Return Invoke's description of an option, with its letter."""
         described: dict[str, Any] = super().arg_opts(name, default, taken_names)
-        letters = [table[name] for table in (LETTERS, self.deprecated) if name in table]
-        described["names"] = (*described["names"], *letters)
+        if name in LETTERS:
+            described["names"] = (*described["names"], LETTERS[name])
         return described
 
     def get_arguments(self, ignore_unknown_help: bool | None = None) -> list[Argument]:

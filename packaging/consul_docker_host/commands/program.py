@@ -16,7 +16,6 @@ from invoke.parser.parser import ParseResult
 from invoke.program import Program
 
 from consul_docker_host.commands.options import SETTINGS, given_of
-from consul_docker_host.commands.short_flags import hide_deprecated
 from consul_docker_host.commands.table import IN_CHECKOUT, OF_USERS
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
@@ -82,9 +81,6 @@ class Inv(Program):
         """Parse the tasks and their options; report all mistakes at once."""
         mistakes: list[str] = []
         self.tasks = ParseResult()
-        # Only with a value is `consul -h` the deprecated flag for --hashicorp-key.
-        if self.core.unparsed[-1:] == ["-h"]:
-            self.core.unparsed[-1] = "--help"
         while True:
             try:
                 super().parse_tasks()
@@ -171,7 +167,7 @@ class Inv(Program):
 
     def print_task_help(self, name: str) -> None:
         """Print a task's help like other command lines, instead of Invoke's with the heading "Docstring:"."""
-        options = hide_deprecated(name.removesuffix(".all"), self.parser.contexts[name].help_tuples())
+        options = self.parser.contexts[name].help_tuples()
         print(f"Usage: {self.binary} {name.removesuffix('.all')}{' [OPTIONS]' if options else ''}\n")
         print(inspect.getdoc(self.collection[name]))
         if options:

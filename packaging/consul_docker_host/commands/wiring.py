@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import inspect
+import itertools
 import signal
 import sys
 import threading
@@ -14,12 +15,13 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from consul_docker_host.commands.options import OptionTask, arguments_of, help_of, options_of
-from consul_docker_host.commands.short_flags import accept_deprecated
 from consul_docker_host.commands.systems import refuse_other_system
 from consul_docker_host.core.errors import BuildError, ReportedError, ReportedInterrupt, describe, was_interrupted
 from consul_docker_host.core.invocation import Invocation, command, invocation, started_as
 
 Command = Callable[..., None]
+# Invoke takes these letters for options of its own, even behind a task's name, so `deploy -d` would deploy.
+MISTAKABLE = {"-c": "channel", "-d": "dry", "-r": "region"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,14 +44,15 @@ class Wiring:
             with _reported(), started_as(self.way()):
                 if context.config.run.dry:  # only plain `invoke` accepts it: see WITHOUT_EFFECT
                     raise BuildError("unknown option --dry", hint=f"{command()} --help shows all options")
+                _refuse_mistaken_letters(name, defaults)
                 refuse_other_system(name)
-                arguments = arguments_of(function, accept_deprecated(name, defaults | given, sys.argv))
+                arguments = arguments_of(function, defaults | given)
                 self.prepare(name, arguments)
                 function(**arguments)
 
         context = inspect.Parameter("context", inspect.Parameter.POSITIONAL_OR_KEYWORD)
         body.__signature__ = inspect.Signature([context, *options])  # type: ignore[attr-defined]
-        return OptionTask(body, help={option.name: help_of(name, option.name) for option in options}, task=name)
+        return OptionTask(body, help={option.name: help_of(name, option.name) for option in options})
 
     def collection(self, commands: Mapping[str, Command], *, known_as: Mapping[str, str] | None = None) -> Collection:
         """Return the commands as tasks; a name that others begin with is the default task of their group.
@@ -68,6 +71,12 @@ class Wiring:
         for each in groups.values():
             tasks.add_collection(each)
         return tasks
+
+
+def _refuse_mistaken_letters(task: str, options: Mapping[str, object]) -> None:
+    for word in itertools.dropwhile(lambda word: task not in word, sys.argv[1:]):
+        if (option := MISTAKABLE.get(word[:2])) in options:
+            raise BuildError(f"{task}: unknown option {word[:2]}", hint=f"write --{option}")
 
 
 @contextlib.contextmanager

@@ -100,7 +100,6 @@ def tasks_with_help() -> Iterator[TaskHelp]:
     """Yield every task, in the order of --list."""
     from consul_docker_host.commands.options import help_of
     from consul_docker_host.commands.program import sections
-    from consul_docker_host.commands.short_flags import hide_deprecated
     from consul_docker_host.maintainers.docs.commands_page import TaskHelp
 
     tasks = Wiring(prepare=lambda *_: None).collection({**OF_USERS, **checkout_commands()})
@@ -108,7 +107,7 @@ def tasks_with_help() -> Iterator[TaskHelp]:
     for name in (name for names in sections(contexts).values() for name in names):
         # Invoke gives an argument its help only once, so the texts are taken from our own table.
         options = []
-        for flags, _ in hide_deprecated(name, contexts[name].help_tuples()):
+        for flags, _ in contexts[name].help_tuples():
             option = LONG.findall(flags)[-1]
             options.append((flags, help_of(name, str(contexts[name].args[option].attr_name or option))))
         yield TaskHelp(name=name, text=inspect.getdoc(tasks[name]) or "", options=options)

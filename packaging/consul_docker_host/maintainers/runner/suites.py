@@ -155,7 +155,6 @@ def left_out(suite: str, what: str) -> tuple[Case, ...]:
 
 def scenario_options(work: Workspace, *, distro: str, word: str) -> str:
     """Return pytest's options for one distribution and one test; BuildError lists the known ones for a wrong name."""
-    word = "lab" if word == "bed" else word.replace("living", "existing")  # the names of release 0.2
     known = sorted(path.stem.removeprefix("test_") for path in (work.root / "tests" / "install").glob("test_*.py"))
     mistakes = Mistakes()
     with mistakes.collected():
