@@ -86,7 +86,6 @@ def test_what_the_settings_switch_off_is_left_out(work: Workspace) -> None:
         "usr/lib/systemd/system/consul-docker-host-shutdown.service",
         "usr/share/man/man7/consul-docker-host-labels.7.gz",
         "usr/lib/systemd/system/docker.service.d/50-consul-docker-host.conf",
-        "usr/lib/consul-docker-host/early",
         "usr/lib/consul-docker-host/preload-guard",
         "usr/lib/systemd/system/docker.service.d/52-consul-docker-host-guard.conf",
         "usr/lib/systemd/system/consul-docker-host-guard.service",
