@@ -33,8 +33,6 @@ TARGETS = ("deb", "rpm", "cloud-init")
 SUMS = "SHA256SUMS"
 MANAGERS = {"deb": "apt", "rpm": "dnf, zypper"}
 # These two name the packages' digests, so every build of a package writes them as well.
-# It is written for programs that use this name, and not shown to people.
-FORMER_INLINE = "cloud-init/inline-full.yaml"
 PACKAGE_SNIPPET = "cloud-init/package.yaml"
 INSTALLER = installer.NAME
 STANDALONE = frozenset(("cloud-init/standalone.yaml", "cloud-init/standalone-dnf.yaml"))
@@ -243,9 +241,6 @@ def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]
         yield Artefact(
             name=f"cloud-init/{name}", source=source, maker=f"PyYAML; {clouds.verdict(text)}", use=clouds.use(text)
         )
-        if name == "inline.yaml":
-            cloudinit.write_snippet(text, folder / FORMER_INLINE)
-            yield Artefact(name=FORMER_INLINE, source=source, maker="PyYAML; deprecated name of inline.yaml")
 
 
 def _standalone_if_wanted(
@@ -352,7 +347,6 @@ def summary(work: Workspace, artefacts: list[Artefact], answers: tuple[Answer, .
     rows = [
         (work.shown(work.dist / artefact.name), _size(work.dist / artefact.name), artefact.use)
         for artefact in artefacts
-        if artefact.name != FORMER_INLINE
     ]
     backend = f"backend: {choice.backend.name} ({choice.reason})"
     return (backend, *verdict_lines(answers), *table(("made", "size", "for"), rows))

@@ -33,10 +33,9 @@ ENDS = {"exit code": "echo 'no luck' >&2; exit 1", "killed": "kill -9 $$", "inte
 SLOW = HALF.replace("{end}", 'touch "$(dirname "$0")/started-$$"; sleep 60')
 DEB, RPM = "consul-docker-host_0.2.0_all.deb", "consul-docker-host-0.2.0-1.noarch.rpm"
 SNIPPET = "cloud-init/inline.yaml"
-ALIAS = "cloud-init/inline-full.yaml"
 PACKAGE_SNIPPET = "cloud-init/package.yaml"
 STANDALONE = ("cloud-init/standalone.yaml", "cloud-init/standalone-dnf.yaml")
-EVERYTHING = {DEB, RPM, SNIPPET, ALIAS, *STANDALONE, PACKAGE_SNIPPET, "install.sh", "SHA256SUMS"}
+EVERYTHING = {DEB, RPM, SNIPPET, *STANDALONE, PACKAGE_SNIPPET, "install.sh", "SHA256SUMS"}
 HELD = {DEB, RPM, "cloud-init", "install.sh", "SHA256SUMS"}
 
 
@@ -262,7 +261,6 @@ def test_the_artefacts_of_the_former_version_go_and_foreign_files_stay(built: Wo
         "consul-docker-host_0.2.0+site1_all.deb",
         "consul-docker-host-0.2.0+site1-1.noarch.rpm",
         SNIPPET,
-        ALIAS,
         *STANDALONE,
         PACKAGE_SNIPPET,
         "install.sh",
@@ -331,8 +329,7 @@ def test_without_a_package_of_this_version_there_is_no_package_snippet(
         key="other",
     )
     assert not (built.dist / PACKAGE_SNIPPET).exists()
-    assert set(sums(built)) == {DEB, RPM, SNIPPET, ALIAS, *STANDALONE}
-    assert sums(built)[ALIAS] == sums(built)[SNIPPET]
+    assert set(sums(built)) == {DEB, RPM, SNIPPET, *STANDALONE}
     output = capsys.readouterr().out.splitlines()[-1]
     assert output == f"dist/{PACKAGE_SNIPPET} was not built: dist/ has no package of these settings; run ./inv build"
 
@@ -361,8 +358,7 @@ def test_the_summary_names_artefacts_backend_and_validators(
     build_with(work)
     output = capsys.readouterr().out
     assert "backend: nfpm (requested)" in output
-    assert ALIAS not in output
-    for name in EVERYTHING - {"SHA256SUMS", ALIAS}:
+    for name in EVERYTHING - {"SHA256SUMS"}:
         (line,) = [line for line in output.splitlines() if line.startswith(f"dist/{name} ")]
         assert (" settings " in line) if "standalone" in name else ("files" in line or "deb and rpm" in line)
         assert "KiB" in line
@@ -409,7 +405,7 @@ def test_what_an_earlier_build_made_from_other_settings_is_named(built: Workspac
     done = inv(built, "build.deb", "--backend=nfpm", f"--settings={tmp_path / 'my.toml'}", "--json")
     assert done.returncode == 0, done.output
     left = {line.split()[0] for line in done.stderr.splitlines() if "is left from an earlier build" in line}
-    assert left == {f"dist/{name}" for name in (RPM, SNIPPET, ALIAS, *STANDALONE)}
+    assert left == {f"dist/{name}" for name in (RPM, SNIPPET, *STANDALONE)}
     assert "rpm hosts refuse it: dist/ has no rpm" in done.stderr, "the snippet must not name that one"
     assert "dist/ had artefacts of the defaults; --out DIR keeps those of both" in done.stderr
     report = json.loads(done.stdout)
