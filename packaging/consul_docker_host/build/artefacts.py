@@ -28,6 +28,7 @@ from consul_docker_host.settings.sources import NOTHING_GIVEN, Source
 from consul_docker_host.snippets import clouds, installer
 from consul_docker_host.verify import validate_tree, verdict_lines
 from consul_docker_host.verify.parsers import Answer
+lazy from consul_docker_host.snippets import cloudinit, standalone
 
 TARGETS = ("deb", "rpm", "cloud-init")
 SUMS = "SHA256SUMS"
@@ -233,8 +234,6 @@ def make_artefacts(
 
 
 def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]:
-    from consul_docker_host.snippets import cloudinit  # noqa: PLC0415 - only snippets need it
-
     for name, text in cloudinit.snippets(plan, work.packaging / "cloud-init").items():
         cloudinit.write_snippet(text, folder / "cloud-init" / name)
         source = f"{len(cloudinit.inline_files(plan))} files" if name == "inline.yaml" else "repository"
@@ -251,8 +250,6 @@ def _standalone_if_wanted(
 
 def make_standalone(work: Workspace, plan: Plan, folder: Path) -> tuple[list[Artefact], list[str]]:
     """Write the standalone snippets; return them, and a line for each one that the settings rule out."""
-    from consul_docker_host.snippets import cloudinit, standalone  # noqa: PLC0415 - only snippets need it
-
     made, notes = [], []
     for family, file in standalone.NAMES.items():
         name = f"cloud-init/{file}"
@@ -273,8 +270,6 @@ def make_package_snippet(work: Workspace, plan: Plan, folder: Path, left: Collec
 
     ``left`` are artefacts of an earlier build from the same tree: they serve for a format that this one does not write.
     """
-    from consul_docker_host.snippets import cloudinit  # noqa: PLC0415 - only snippets need it
-
     downloads = _downloads(work, plan, folder, left)
     if not downloads:
         return None

@@ -1,14 +1,13 @@
 """The task that tests the user's own package."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-
 import collections
 import contextlib
 import os
 import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+lazy import secrets
+lazy import tempfile
 
 from consul_docker_host.commands.build import ALL, build_into, read_settings
 from consul_docker_host.core.errors import BuildError
@@ -17,12 +16,19 @@ from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import fitted, say, warn
 from consul_docker_host.core.workspace import PROJECT, Workspace, only_one
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
-
-if TYPE_CHECKING:
-    from consul_docker_host.acceptance.consul import Consul
-    from consul_docker_host.acceptance.subject import Application, Subject
-    from consul_docker_host.settings.model import Settings
-    from consul_docker_host.testbed.distributions import Distribution
+lazy from consul_docker_host.acceptance import kind as cluster
+lazy from consul_docker_host.acceptance.consul import Consul, choose
+lazy from consul_docker_host.acceptance.report import report_file
+lazy from consul_docker_host.acceptance.runner import OwnTests, engine, run_checks
+lazy from consul_docker_host.acceptance.secret_files import why_undeployable
+lazy from consul_docker_host.acceptance.subject import Application, Subject
+lazy from consul_docker_host.package.applications import needs_of
+lazy from consul_docker_host.package.control import artefact_name
+lazy from consul_docker_host.package.description import Format, load_package
+lazy from consul_docker_host.package.plans import make_plan
+lazy from consul_docker_host.settings.model import Settings
+lazy from consul_docker_host.testbed.distributions import Distribution, select
+lazy from consul_docker_host.verify.rules import is_own_unit
 
 MAGIC = {".deb": b"!<arch>\n", ".rpm": b"\xed\xab\xee\xdb"}
 
@@ -44,12 +50,6 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
 
     A server and a client run the Consul of consul.version, and the summary names the one that they ran.
     """
-    import tempfile
-
-    from consul_docker_host.acceptance.consul import choose
-    from consul_docker_host.acceptance.report import report_file
-    from consul_docker_host.acceptance.runner import OwnTests, engine, run_checks
-
     work = Workspace()
     distributions = distributions_of(distro)
     arguments = own_arguments(work, tests, args)
@@ -97,8 +97,6 @@ def _on_path(directory: Path) -> Iterator[None]:
 
 def distributions_of(text: str) -> list[Distribution]:
     """Return the distributions that --distro names."""
-    from consul_docker_host.testbed.distributions import select
-
     names = dict.fromkeys(filter(None, map(str.strip, text.split(","))))
     return [distribution for name in names or [repr(text)] for distribution in select(name)]
 
@@ -140,8 +138,6 @@ def earlier_package(name: str, distributions: Sequence[Distribution], folder: Pa
 
 def settings_for(work: Workspace, settings: Given, distributions: Sequence[Distribution]) -> Settings:
     """Return the settings; raise BuildError if one of the distributions cannot test them."""
-    from consul_docker_host.acceptance.secret_files import why_undeployable
-
     chosen = read_settings(work, settings)
     for path, name in chosen.test.files.items():
         refuse_incomplete(work.project / name, f"test.files: {name}")
@@ -171,13 +167,6 @@ def build_subjects(
 
     ``consul`` validates the configuration of both roles.
     """
-    from consul_docker_host.acceptance import kind as cluster
-    from consul_docker_host.acceptance.subject import Subject
-    from consul_docker_host.package.control import artefact_name
-    from consul_docker_host.package.description import Format, load_package
-    from consul_docker_host.package.plans import make_plan
-    from consul_docker_host.verify.rules import is_own_unit
-
     chosen = chosen or settings_for(work, settings, distributions)
     build_into(work, *ALL, settings=settings, chosen=chosen)
     with only_one(work):
@@ -213,11 +202,6 @@ def build_subjects(
 
 
 def _applications(chosen: Settings, work: Workspace) -> tuple[Application, ...]:
-    import secrets
-
-    from consul_docker_host.acceptance.subject import Application
-    from consul_docker_host.package.applications import needs_of
-
     # Applications that share a password need the same value.
     throwaway: dict[str, str] = collections.defaultdict(lambda: secrets.token_hex(16))
     found = []

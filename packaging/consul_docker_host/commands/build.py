@@ -1,14 +1,15 @@
 """The build tasks, one function each: ``inv --list`` shows the first line of its docstring.
 
-Heavy modules are imported where they are needed, because ``inv --list`` and a build that is up to date need none.
+Heavy modules are imported lazily, because ``inv --list`` and a build that is up to date need none.
 """
 
-# ruff: noqa: PLC0415 - see above
-
 import contextlib
+import os
+import re
+import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from consul_docker_host.build import last
 from consul_docker_host.commands.options import repeated
@@ -18,9 +19,13 @@ from consul_docker_host.core.programs import install_fpm
 from consul_docker_host.core.report import fitted, reporting, say, warn, warn_fitted
 from consul_docker_host.core.workspace import Workspace, only_one
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
-
-if TYPE_CHECKING:
-    from consul_docker_host.settings.model import Settings
+lazy from consul_docker_host.backends import choose_backend
+lazy from consul_docker_host.build.artefacts import build
+lazy from consul_docker_host.build.user_data import read_order, write_user_data
+lazy from consul_docker_host.package.plans import check_descriptions, make_plan
+lazy from consul_docker_host.settings.load import project_settings
+lazy from consul_docker_host.settings.model import Settings
+lazy from consul_docker_host.verify import validate_tree, verdict_lines
 
 ALL = ("deb", "rpm", "cloud-init")
 
@@ -53,7 +58,6 @@ def build_cloud_init(
     if not (host or user_data or from_):
         _build("cloud-init", backend="nfpm", settings=settings, out=out, as_json=json)
         return
-    from consul_docker_host.build.user_data import read_order, write_user_data
 
     def finish() -> Mapping[str, Any]:
         work = Workspace().into(out)
@@ -106,9 +110,6 @@ def build_into(
                 say(fitted(line))
             return former.report
     readable = NOTHING_GIVEN if mistakes.errors else settings
-    from consul_docker_host.backends import choose_backend
-    from consul_docker_host.build.artefacts import build
-
     inputs = last.input_digests(work, readable.sources, builder=builder)
     with mistakes.collected():
         choice = choose_backend(backend)
@@ -125,9 +126,6 @@ def read_settings(work: Workspace, settings: Given = NOTHING_GIVEN) -> Settings:
 
     One BuildError lists the mistakes in them and in the descriptions of the packages.
     """
-    from consul_docker_host.package.plans import check_descriptions
-    from consul_docker_host.settings.load import project_settings
-
     mistakes = Mistakes()
     with mistakes.collected():
         chosen = project_settings(work, *settings.sources)
@@ -146,9 +144,6 @@ def say_difference(work: Workspace, settings: Given) -> None:
 
 def render(*, settings: Given = NOTHING_GIVEN) -> None:
     """Render the package tree into a directory below build/, for inspection."""
-    from consul_docker_host.package.plans import make_plan
-    from consul_docker_host.verify import validate_tree, verdict_lines
-
     work = Workspace()
     chosen = read_settings(work, settings)
     with only_one(work):
@@ -170,9 +165,6 @@ def setup_fpm() -> None:
 
 def setup_completion(*, shell: str = "") -> None:
     """Print the script by which your shell completes tasks and options; give it to eval."""
-    import os
-    import re
-
     scripts = {path.name: path for path in (Workspace().packaging / "completion").iterdir() if not path.suffix}
     name = shell or Path(os.environ.get("SHELL", "")).name
     if name not in scripts:
@@ -202,8 +194,6 @@ def clean() -> None:
 
 def _remove(work: Workspace, path: Path) -> None:
     """Remove a file or a directory. A mount point is emptied; a symlink may lead to files that are not ours."""
-    import shutil
-
     if not path.is_dir():
         path.unlink(missing_ok=True)
     elif path.is_symlink():

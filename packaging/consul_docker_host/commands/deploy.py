@@ -1,14 +1,19 @@
 """The tasks that deploy to hosts."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-
 from collections.abc import Sequence
+from pathlib import Path
 
 from consul_docker_host.build import last
 from consul_docker_host.commands.options import repeated
 from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import Given, project_file
+lazy from consul_docker_host import fleet
+lazy from consul_docker_host.commands.inventory_keys import lines
+lazy from consul_docker_host.fleet.new_inventory import make_inventory
+lazy from consul_docker_host.package.applications import needs_of
+lazy from consul_docker_host.project.secret_files import ignore_secrets
+lazy from consul_docker_host.settings.load import load_settings
 
 
 def deploy(
@@ -24,8 +29,6 @@ def deploy(
 
     It prints its plan first. Servers go one by one, the leader last; a wave that is not healthy stops the deploy.
     """
-    from consul_docker_host import fleet
-
     work = _project(uses_packages=True)
     allowed = _names(allow)
     fleet.start(work, "deploy", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, allow=allowed)
@@ -45,8 +48,6 @@ def deploy_rollback(
 
     Each host installs the copy that it has kept. Data, migrations, secrets and host settings stay.
     """
-    from consul_docker_host import fleet
-
     more = {"to": to, "allow": _names(allow)}
     fleet.start(_project(), "rollback", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, **more)
 
@@ -55,8 +56,6 @@ def deploy_remove(
     *, inventory: str = "", limit: str = "", waves: str = "1,10%", dry: bool = False, json: bool = False
 ) -> None:
     """Remove the package from the hosts of an inventory; keep Consul, Docker and their data."""
-    from consul_docker_host import fleet
-
     fleet.start(_project(), "remove", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json)
 
 
@@ -65,8 +64,6 @@ def deploy_rotate(*, inventory: str = "", expel: str = "", force: bool = False) 
 
     It works on clusters of init and join, ends with a backup, and resumes when it is run again.
     """
-    from consul_docker_host import fleet
-
     fleet.start(
         _project(),
         "rotate",
@@ -82,8 +79,6 @@ def deploy_rotate(*, inventory: str = "", expel: str = "", force: bool = False) 
 
 def deploy_status(*, inventory: str = "", limit: str = "", json: bool = False) -> None:
     """Show each host's health and drift, its applications, and who deployed."""
-    from consul_docker_host import fleet
-
     fleet.start(
         _project(uses_packages=True), "status", inventory=inventory, limit=limit, waves="1", dry=True, as_json=json
     )
@@ -91,13 +86,6 @@ def deploy_status(*, inventory: str = "", limit: str = "", json: bool = False) -
 
 def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str = "", user: str = "") -> None:
     """Write an inventory from the addresses of servers and clients."""
-    from pathlib import Path
-
-    from consul_docker_host.fleet.new_inventory import make_inventory
-    from consul_docker_host.package.applications import needs_of
-    from consul_docker_host.project.secret_files import ignore_secrets
-    from consul_docker_host.settings.load import load_settings
-
     work = Workspace()
     settings = load_settings(work.packaging / "settings.toml", *Given(found=project_file()).sources)
     chosen = [each for each in settings.applications if {each.name, "all"} & set(settings.docker.applications)]
@@ -110,8 +98,6 @@ def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str 
 
 def deploy_keys() -> None:
     """List the keys of an inventory, with their defaults."""
-    from consul_docker_host.commands.inventory_keys import lines
-
     for line in lines():
         say(line)
 
@@ -124,8 +110,6 @@ def _project(*, uses_packages: bool = False) -> Workspace:
     """Return the workspace; raise BuildError for mistakes in its cdh.toml, which the deploy follows."""
     work = Workspace()
     if found := project_file():
-        from consul_docker_host.settings.load import load_settings
-
         load_settings(work.packaging / "settings.toml", *Given(found=found).sources)
     if uses_packages and (reason := last.outdated(work)):
         warn(reason)

@@ -1,24 +1,43 @@
 """The tasks that build disk images and other files for a machine's first boot."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-
 import json as _json
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from consul_docker_host.commands.build import build_into, read_settings, say_difference
 from consul_docker_host.commands.options import repeated
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import reporting, say, warn, warn_fitted
-from consul_docker_host.core.workspace import Workspace, only_one, write_text
+from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one, write_text
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, Source
-
-if TYPE_CHECKING:
-    from consul_docker_host.image.request import Request
-    from consul_docker_host.package.plan import Plan
-    from consul_docker_host.settings.model import Image, Settings
+lazy from consul_docker_host import image
+lazy from consul_docker_host.consul_release.download import download_release, version_of
+lazy from consul_docker_host.consul_release.index import release_of
+lazy from consul_docker_host.consul_release.release import package_of, package_of_archive
+lazy from consul_docker_host.core.moving import move_file
+lazy from consul_docker_host.image import ami, ami_options, containers, provision
+lazy from consul_docker_host.image.declared import naming_settings, overridden
+lazy from consul_docker_host.image.manifest import differences, read_manifest
+lazy from consul_docker_host.image.request import (
+    Request,
+    read_request,
+    refuse_other_consul,
+    with_compose,
+    with_packages,
+)
+lazy from consul_docker_host.image.sudo import for_project_owner
+lazy from consul_docker_host.image.trial import plan_trial
+lazy from consul_docker_host.package.applications import render_applications
+lazy from consul_docker_host.package.own_name import further_dependencies
+lazy from consul_docker_host.package.plan import Plan
+lazy from consul_docker_host.package.plans import make_plan
+lazy from consul_docker_host.package.secret_names import name_warnings
+lazy from consul_docker_host.settings.model import Image, Settings
+lazy from consul_docker_host.snippets import clouds
+lazy from consul_docker_host.snippets.confext import write_confext
+lazy from consul_docker_host.snippets.ignition import ignition, requirements
 
 Repeated = Sequence[str] | str | Path | None
 # The value of --with that stands for HashiCorp's release.
@@ -51,9 +70,6 @@ def make_image(  # noqa: PLR0913 - one for each option
 
     It has the package, Docker and Consul. Flags override the settings' table [image].
     """
-    from consul_docker_host.image.declared import naming_settings, overridden
-    from consul_docker_host.settings.model import Image
-
     work, of_settings, mistakes = Workspace(), Mistakes(), Mistakes()
     flags: dict[str, object] = {"suite": suite, "base": base, "format": format, "architecture": architecture}
     flags |= {"size": size, "bios": bios, "mirrors": _listed(mirror), "consul": with_, "preload": _listed(preload)}
@@ -97,7 +113,7 @@ def make_image(  # noqa: PLR0913 - one for each option
 class _Order(NamedTuple):
     """The validated options; ``consul`` is the value of --with."""
 
-    request: Request
+    request: "Request"  # noqa: UP037 - a NamedTuple evaluates its annotations, which would import the module
     directories: tuple[Path, ...]
     consul: str
     fresh: bool
@@ -126,9 +142,6 @@ def _packages_date(files: Sequence[Path]) -> str | None:
 
 def _read_options(work: Workspace, options: Image) -> tuple[Request, tuple[Path, ...]]:
     """Return the request, and the directories of the user's files."""
-    from consul_docker_host.image import provision
-    from consul_docker_host.image.request import read_request
-
     mistakes = Mistakes()
     with mistakes.collected():
         request = read_request(
@@ -153,15 +166,6 @@ def _read_options(work: Workspace, options: Image) -> tuple[Request, tuple[Path,
 
 def _make(work: Workspace, out: str, order: _Order, settings: Given, chosen: Settings) -> tuple[Path, ...]:
     """Build the package and its image, and return the image's files."""
-    from consul_docker_host import image
-    from consul_docker_host.consul_release.release import package_of
-    from consul_docker_host.image import containers, provision
-    from consul_docker_host.image.request import refuse_other_consul, with_compose, with_packages
-    from consul_docker_host.image.sudo import for_project_owner
-    from consul_docker_host.image.trial import plan_trial
-    from consul_docker_host.package.applications import render_applications
-    from consul_docker_host.package.own_name import further_dependencies
-
     request = with_compose(work, order.request) if chosen.applications else order.request
     # What the applications need is known only if their files are valid.
     render_applications(chosen, work)
@@ -202,10 +206,6 @@ def _make(work: Workspace, out: str, order: _Order, settings: Given, chosen: Set
 
 def _consul_release(work: Workspace, chosen: Settings, architecture: str, folder: Path) -> Path:
     """Return a deb of HashiCorp's verified release, in the version of the settings."""
-    from consul_docker_host.consul_release.download import download_release, version_of
-    from consul_docker_host.consul_release.index import release_of
-    from consul_docker_host.consul_release.release import package_of_archive
-
     version = release_of(chosen.consul.version) if chosen.consul.version else version_of(chosen.consul.image)
     archive = download_release(version, architecture)
     say(f"Consul {archive.version} for {architecture}: signature and checksum verified")
@@ -226,8 +226,6 @@ def _given_file(option: str, path: str, hint: str) -> Path:
 
 def compare_images(*, old: str = "", new: str = "") -> None:
     """Show the differences between two images by their manifests."""
-    from consul_docker_host.image.manifest import differences, read_manifest
-
     mistakes = Mistakes()
     with mistakes.collected():
         before = read_manifest(_given_file("--old", old, "give the .manifest.json of an image"))
@@ -249,8 +247,6 @@ def make_ami(
     share_with: Repeated = None,
 ) -> None:
     """Upload a raw image through EBS's direct API and register it as an AMI."""
-    from consul_docker_host.image import ami, ami_options
-
     mistakes = Mistakes()
     with mistakes.collected():
         wanted = ami.read_ami(Path(image) if image else ami_options.only_raw_image(Workspace()), name)
@@ -275,9 +271,6 @@ def make_ami(
 
 def make_ignition(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
     """Experimental: write an Ignition file for your own build of Fedora CoreOS or Flatcar into dist/ignition/."""
-    from consul_docker_host.snippets import clouds
-    from consul_docker_host.snippets.ignition import ignition, requirements
-
     work, plan = _planned(settings, out)
     target = work.dist / "ignition" / f"{plan.name}.ign"
     text = ignition(plan)
@@ -290,24 +283,17 @@ def make_ignition(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
 
 def make_confext(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
     """Write the configuration as a confext, for hosts with a read-only /etc, into dist/confext/."""
-    from consul_docker_host.core.moving import move_file
-    from consul_docker_host.core.workspace import fresh_folder
-    from consul_docker_host.snippets.confext import write_confext
-
     work, plan = _planned(settings, out)
     with only_one(work), fresh_folder(work) as folder:
-        image = write_confext(plan, Path(folder))
-        target = work.dist / "confext" / image.name
+        made = write_confext(plan, Path(folder))
+        target = work.dist / "confext" / made.name
         target.parent.mkdir(parents=True, exist_ok=True)
-        image.chmod(0o644)
-        move_file(image, target)
+        made.chmod(0o644)
+        move_file(made, target)
     say(f"{work.shown(target)}: {target.stat().st_size / 1024:.1f} KiB")
 
 
 def _planned(settings: Given, out: str) -> tuple[Workspace, Plan]:
-    from consul_docker_host.package.plans import make_plan
-    from consul_docker_host.package.secret_names import name_warnings
-
     work = Workspace().into(out)
     chosen = read_settings(work, settings)
     with only_one(work):

@@ -6,6 +6,7 @@ import os
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+lazy import tomllib
 
 from invoke.collection import Collection
 from invoke.completion.complete import complete
@@ -15,6 +16,7 @@ from invoke.parser.context import ParserContext
 from invoke.parser.parser import ParseResult
 from invoke.program import Program
 
+from consul_docker_host.commands.build import read_settings
 from consul_docker_host.commands.options import SETTINGS, given_of
 from consul_docker_host.commands.table import IN_CHECKOUT, OF_USERS
 from consul_docker_host.core.errors import BuildError
@@ -144,8 +146,6 @@ class Inv(Program):
 
     def print_version(self) -> None:
         """Print the version of the packages that are built by default."""
-        import tomllib  # noqa: PLC0415 - no other option needs it
-
         settings = tomllib.loads((ROOT / "packaging" / "settings.toml").read_text(encoding="utf-8"))
         print(f"consul-docker-host {settings['package']['version']}")
 
@@ -200,8 +200,6 @@ def first_line(task: object) -> str:
 
 def _mistakes_in_settings(tasks: Sequence[ParserContext]) -> Iterator[str]:
     """Yield what is wrong with the settings that the tasks would use."""
-    from consul_docker_host.commands.build import read_settings  # noqa: PLC0415 - only a mistake needs it
-
     options = [{name: task.args[name].value for name in SETTINGS} for task in tasks if "settings" in task.args]
     for given in dict.fromkeys(map(given_of, options)):
         try:

@@ -1,13 +1,13 @@
 """The tasks that start a user's project and explain its settings."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-
 import os
 import sys
 
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
+lazy from consul_docker_host.project.start import schema_text, start_project
+lazy from consul_docker_host.settings.effective import effective_lines
 
 
 def init(*, pipeline: str = "") -> None:
@@ -15,8 +15,6 @@ def init(*, pipeline: str = "") -> None:
 
     A file that exists is kept as it is, but .gitignore gets the patterns for secrets that it lacks.
     """
-    from consul_docker_host.project.start import start_project
-
     start_project(Workspace(), pipeline=pipeline)
 
 
@@ -24,8 +22,6 @@ def print_settings(*, effective: bool = False, settings: Given = NOTHING_GIVEN) 
     """Print every key of cdh.toml with its default and its meaning; with --effective, your project's values."""
     work = Workspace()
     if effective or settings.files or settings.pairs or settings.version:
-        from consul_docker_host.settings.effective import effective_lines
-
         text = "\n".join(effective_lines(work, settings.sources))
     else:
         text = (work.packaging / "settings.toml").read_text(encoding="utf-8").rstrip()
@@ -38,6 +34,4 @@ def print_settings(*, effective: bool = False, settings: Given = NOTHING_GIVEN) 
 
 def print_schema() -> None:
     """Print the JSON Schema of cdh.toml, by which editors complete and check it."""
-    from consul_docker_host.project.start import schema_text
-
     say(schema_text(Workspace()).rstrip())

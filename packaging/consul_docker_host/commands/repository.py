@@ -1,7 +1,5 @@
 """The tasks that publish packages, and that package Consul."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-
 from typing import Any
 
 from consul_docker_host.build import last
@@ -10,6 +8,8 @@ from consul_docker_host.core.errors import Mistakes
 from consul_docker_host.core.report import reporting, say, warn
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, project_file
+lazy from consul_docker_host.consul_release.release import build_packages
+lazy from consul_docker_host.repository.publish import check_options, make_archive_key, publish_dist, unsigned
 
 
 def publish_repository(
@@ -23,8 +23,6 @@ def publish_repository(
     json: bool = False,
 ) -> None:
     """Add the packages in dist/ to the signed repository there."""
-    from consul_docker_host.repository.publish import check_options, publish_dist, unsigned
-
     work, mistakes = Workspace().into(out), Mistakes()
     with mistakes.collected():
         chosen = read_settings(work, settings)
@@ -48,8 +46,6 @@ def publish_repository(
 
 def make_repository_key(*, folder: str = "", add: bool = False) -> None:
     """Create the key that signs the repository, in a directory outside the project."""
-    from consul_docker_host.repository.publish import make_archive_key
-
     make_archive_key(Workspace(), folder=folder, add=add)
 
 
@@ -57,8 +53,6 @@ def build_consul(
     *, version: str = "", architecture: str = "", archive: str = "", hashicorp_key: str = "", backend: str = "auto"
 ) -> None:
     """Package Consul's official release, for closed networks."""
-    from consul_docker_host.consul_release.release import build_packages
-
     work = Workspace()
     build_packages(
         work,

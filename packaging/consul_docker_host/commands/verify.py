@@ -1,10 +1,12 @@
 """The task that validates a project's packages."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-
 from consul_docker_host.commands.build import read_settings
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
+lazy from consul_docker_host.backends import choose_backend
+lazy from consul_docker_host.core.programs import find_fpm
+lazy from consul_docker_host.testbed import tools
+lazy from consul_docker_host.verify.packages import verify as run_validators
 
 
 def verify(*, settings: Given = NOTHING_GIVEN, strict: bool = False) -> None:
@@ -12,11 +14,6 @@ def verify(*, settings: Given = NOTHING_GIVEN, strict: bool = False) -> None:
 
     Missing validators are listed; with --strict they are installed, and the task fails if one is still missing.
     """
-    from consul_docker_host.backends import choose_backend
-    from consul_docker_host.core.programs import find_fpm
-    from consul_docker_host.testbed import tools
-    from consul_docker_host.verify.packages import verify as run_validators
-
     work = Workspace()
     chosen = read_settings(work, settings)
     if strict:

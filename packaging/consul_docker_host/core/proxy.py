@@ -3,13 +3,11 @@
 import re
 import urllib.parse
 from collections.abc import Mapping
+lazy from urllib.request import getproxies, proxy_bypass
 
 
 def by_scheme() -> dict[str, str]:
     """Return the environment's proxies. As for curl, all_proxy is the default, but urllib does not speak SOCKS."""
-    # Every command loads this module, and few download anything.
-    from urllib.request import getproxies  # noqa: PLC0415
-
     proxies = getproxies()
     general = proxies.get("all", "")
     return ({} if not general or general.startswith("socks") else dict.fromkeys(("http", "https"), general)) | proxies
@@ -17,8 +15,6 @@ def by_scheme() -> dict[str, str]:
 
 def proxy_for(url: str) -> str:
     """Return the proxy through which ``download.fetch`` gets an address, or nothing."""
-    from urllib.request import proxy_bypass  # noqa: PLC0415
-
     parts = urllib.parse.urlsplit(url)
     return "" if proxy_bypass(parts.netloc) else by_scheme().get(parts.scheme, "")
 

@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, TextIO
 
+lazy from rich.console import Console
+
 SLOW_SECONDS = 1.0
 BEAT_SECONDS = 60.0
 COLUMNS = 100
@@ -63,8 +65,6 @@ def stage(name: str) -> Iterator[None]:
     """
     begin = time.monotonic()
     if is_terminal():
-        from rich.console import Console  # noqa: PLC0415 - 70 ms that a pipe does not need
-
         with Console().status(name):
             yield
     else:

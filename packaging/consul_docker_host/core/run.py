@@ -12,13 +12,11 @@ import threading
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+lazy from concurrent.futures import Future, wait
 
 from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError
-
-if TYPE_CHECKING:
-    from concurrent.futures import Future
 
 TAIL_LINES = 20
 DEFAULT_TIMEOUT = 600.0
@@ -321,8 +319,6 @@ def _follow_into(log: Path, argv: list[str], cwd: Path, environment: dict[str, s
 
 def interrupt(futures: Collection[Future[Any]]) -> None:
     """End the programs that these threads wait for, and wait for the threads."""
-    from concurrent.futures import wait  # noqa: PLC0415 - a build does not need it
-
     # A thread may be about to start a program: repeat until all have ended.
     while wait(futures, timeout=0.05).not_done:
         end_running(signal.SIGINT)

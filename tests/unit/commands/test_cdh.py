@@ -154,6 +154,14 @@ def test_what_a_task_imports_is_compiled_only_once(tmp_path):
     assert {"pydantic/main", "settings/model"} <= run_cached(tmp_path)
 
 
+def test_the_help_loads_no_library_that_only_a_task_needs(tmp_path):
+    program = "from consul_docker_host.commands.cdh import main; main()"
+    environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}"}
+    imports = run([sys.executable, "-X", "importtime", "-c", program, "--help"], cwd=tmp_path, env=environment).stderr
+    libraries = {line.rpartition("|")[2].strip().partition(".")[0] for line in imports.splitlines()}
+    assert libraries & {"invoke", "docker", "jinja2", "pydantic", "pyinfra", "rich"} == {"invoke"}
+
+
 def test_no_bytecode_is_written_where_the_user_forbids_it(tmp_path):
     assert run_cached(tmp_path, forbidden="1") == set()
 

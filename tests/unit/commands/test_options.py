@@ -1,6 +1,7 @@
 """Each task has the packages that its code needs, and no group that it does not: the table against the code."""
 
 import ast
+import copy
 import functools
 import importlib.metadata
 import inspect
@@ -65,19 +66,20 @@ def needs_of(tree: ast.AST) -> Iterator[str]:
         yield from (module, f"{module}.__main__")
 
 
-def without_type_checking(tree: ast.Module) -> ast.Module:
-    """Return a module without what it imports for type checkers alone."""
-    body = [node for node in tree.body if not (isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING")]
-    return ast.Module(body=body, type_ignores=[])
-
-
 @functools.cache
 def parsed(path: Path) -> ast.Module:
-    return without_type_checking(ast.parse(path.read_text(encoding="utf-8")))
+    return ast.parse(path.read_text(encoding="utf-8"))
+
+
+def used_part(node: ast.Import | ast.ImportFrom, names: set[str]) -> Iterator[ast.stmt]:
+    """Yield what an import loads for code that uses these names."""
+    used = [alias for alias in node.names if not node.is_lazy or (alias.asname or alias.name) in names]
+    if used:
+        yield copy.replace(node, names=used)
 
 
 def code_of(function: str, module: str) -> list[ast.AST]:
-    """Return a command's code with that of the commands it calls, and what their modules import in any case."""
+    """Return a command's code with that of the commands it calls, and the imports that it loads."""
     seen: dict[tuple[str, str], ast.AST] = {}
     waiting = [(module, function)]
     while waiting:
@@ -89,9 +91,9 @@ def code_of(function: str, module: str) -> list[ast.AST]:
         if function not in functions or (module, function) in seen:
             continue
         seen[module, function] = functions[function]
-        kept = [node for node in imports if node.module not in COMMANDS]
-        seen[module, ""] = ast.Module(body=list(kept), type_ignores=[])
-        names = {node.id for node in ast.walk(functions[function]) if isinstance(node, ast.Name)}
+        names = {node.id for part in functions[function].body for node in ast.walk(part) if isinstance(node, ast.Name)}
+        kept = [part for node in imports if node.module not in COMMANDS for part in used_part(node, names)]
+        seen[module, f"{function}.imports"] = ast.Module(body=kept, type_ignores=[])
         waiting += [(others.get(name, module), name) for name in sorted(names)]
     return list(seen.values())
 

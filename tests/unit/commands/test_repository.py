@@ -23,7 +23,7 @@ def test_a_publication_gets_the_settings_that_the_file_overrides(
         calls.append((settings, options))
         return {}
 
-    monkeypatch.setattr("consul_docker_host.repository.publish.publish_dist", publish)
+    monkeypatch.setattr(repository, "publish_dist", publish)
     repository.publish_repository(
         channel="testing", key=str(tmp_path), settings=Given(files=(str(tmp_path / "my.toml"),)), with_consul=True
     )
@@ -34,7 +34,7 @@ def test_a_publication_gets_the_settings_that_the_file_overrides(
 
 def test_a_mistake_in_the_settings_publishes_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "my.toml").write_text("[dns]\nttl = 9\n")
-    monkeypatch.setattr("consul_docker_host.repository.publish.publish_dist", lambda *_, **__: pytest.fail("published"))
+    monkeypatch.setattr(repository, "publish_dist", lambda *_, **__: pytest.fail("published"))
     with pytest.raises(BuildError, match=r"my\.toml:2: dns\.ttl"):
         repository.publish_repository(settings=Given(files=(str(tmp_path / "my.toml"),)))
 
@@ -73,6 +73,6 @@ def test_packages_that_are_older_than_the_project_are_published_with_a_warning(t
     (tmp_path / "archive.asc").write_text(ARCHIVE_KEY)
     pairs = ("repository.url=https://a.example", f"repository.key_file={tmp_path / 'archive.asc'}")
     monkeypatch.setattr(repository.last, "outdated", lambda _: "dist/ was built before a change of cdh.toml")
-    monkeypatch.setattr("consul_docker_host.repository.publish.publish_dist", lambda *_, **__: {})
+    monkeypatch.setattr(repository, "publish_dist", lambda *_, **__: {})
     repository.publish_repository(key=str(tmp_path), settings=Given(pairs=pairs))
     assert capsys.readouterr() == ("", "warning: dist/ was built before a change of cdh.toml\n")

@@ -1,44 +1,37 @@
 """The benchmark tasks."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-
 import os
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from consul_docker_host.commands.build import ALL, build_into
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace
-
-if TYPE_CHECKING:
-    from consul_docker_host.maintainers.docs.figures import Measured
+lazy from consul_docker_host.maintainers.bench import bench_build as build_benchmark
+lazy from consul_docker_host.maintainers.bench import bench_image as image_benchmark
+lazy from consul_docker_host.maintainers.bench.bench_repository import repository
+lazy from consul_docker_host.maintainers.bench.figures import PREFIX, measuring, record, report
+lazy from consul_docker_host.maintainers.docs.figures import Measured, figures_file
+lazy from consul_docker_host.maintainers.runner import budget, suites
 
 
 def bench_build(*, rounds: str = "7") -> None:
     """Benchmark a build against two bare fpm calls."""
-    from consul_docker_host.maintainers.bench import bench_build
-
-    _in_process("build", Workspace(), bench_build.build, rounds=rounds)
+    _in_process("build", Workspace(), build_benchmark.build, rounds=rounds)
 
 
 def bench_repository(*, rounds: str = "7") -> None:
     """Benchmark adding a package to a repository of 2,000, compared with apt-ftparchive."""
-    from consul_docker_host.maintainers.bench.bench_repository import repository
-
     _in_process("repo", Workspace(), repository, rounds=rounds)
 
 
 def bench_image(*, suite: str = "bookworm", with_: str = "", rounds: str = "3") -> None:
     """Benchmark making an image, with and without a cached base, against bare mmdebstrap."""
-    from consul_docker_host.maintainers.bench import bench_image as benchmark
-    from consul_docker_host.maintainers.runner import suites
-
     work = suites.tested(Workspace())
     build_into(work, *ALL)
-    _in_process("image", work, partial(benchmark.image, suite=suite, given=with_), rounds=rounds)
+    _in_process("image", work, partial(image_benchmark.image, suite=suite, given=with_), rounds=rounds)
 
 
 def bench_host(*, rounds: str = "1") -> None:
@@ -146,23 +139,16 @@ def bench_dns(*, rounds: str = "5") -> None:
 
 def bench_test() -> None:
     """Compare the last runs of ./inv test with its time budget, for a warm and a cold cache."""
-    from consul_docker_host.maintainers.runner import budget
-
     budget.compare(Workspace())
 
 
 def record_figures() -> None:
     """Write the figures of the last benchmarks to docs/figures.toml, for docs/concepts/performance.md."""
-    from consul_docker_host.maintainers.bench.figures import record
-    from consul_docker_host.maintainers.docs.figures import figures_file
-
     work = Workspace()
     say(f"{work.shown(figures_file(work))}: {', '.join(record(work))}")
 
 
 def _in_process(name: str, work: Workspace, benchmark: Callable[..., Sequence[Measured]], *, rounds: str) -> None:
-    from consul_docker_host.maintainers.bench.figures import PREFIX, measuring, report
-
     count = rounds_of(rounds)
     with measuring(work, f"{PREFIX}{name}", rounds=count) as notes:
         report(notes, *benchmark(work, rounds=count))
@@ -171,9 +157,6 @@ def _in_process(name: str, work: Workspace, benchmark: Callable[..., Sequence[Me
 def _figures(
     name: str, suite: str, file: str, *, rounds: str, options: Sequence[str] = (), needs: Sequence[str] = ()
 ) -> None:
-    from consul_docker_host.maintainers.bench.figures import PREFIX, measuring
-    from consul_docker_host.maintainers.runner import suites
-
     work, count = Workspace(), rounds_of(rounds)
     suites.prepare(work, (suite, *needs))
     build_into(suites.tested(work), *ALL)

@@ -1,7 +1,5 @@
 """The task of the documentation."""
 
-# ruff: noqa: PLC0415 - imported where it is needed, as in build.py
-
 import inspect
 import json
 import re
@@ -9,21 +7,30 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from consul_docker_host.commands.options import help_of
+from consul_docker_host.commands.program import sections
 from consul_docker_host.commands.table import IN_CHECKOUT, OF_USERS
 from consul_docker_host.commands.wiring import Command, Wiring
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace, write_text
 from consul_docker_host.maintainers.commands.table import OF_CHECKOUT
+lazy from consul_docker_host.maintainers.docs.commands_page import TaskHelp, check_page, host_commands_page, tasks_page
+lazy from consul_docker_host.maintainers.docs.figures import read_benchmarks
+lazy from consul_docker_host.maintainers.docs.markdown import table
+lazy from consul_docker_host.maintainers.docs.performance_page import with_results
+lazy from consul_docker_host.maintainers.docs.pictures import draw_pictures
+lazy from consul_docker_host.maintainers.docs.settings_page import host_keys_page, settings_page
+lazy from consul_docker_host.maintainers.docs.site import build_site
+lazy from consul_docker_host.settings.load import project_settings
+lazy from consul_docker_host.testbed.distributions import platform_rows, read_distributions
+lazy from pyinfra_deploy import host_code
+lazy from pyinfra_deploy.data import KEYS, name_in_inventory
 
 # The long form of an option, which may be --[no-]NAME.
 LONG = re.compile(r"--(?:\[no-\])?([a-z-]+)")
 PLATFORM_HEADS = ("system", "tests")
 PLATFORMS = re.compile(rf"^\| {' [|] '.join(PLATFORM_HEADS)} \|\n(?:\|.*\n)+", re.MULTILINE)
-
-if TYPE_CHECKING:
-    from consul_docker_host.maintainers.docs.commands_page import TaskHelp
 
 
 def build_docs() -> None:
@@ -31,8 +38,6 @@ def build_docs() -> None:
 
     Pictures and reference pages are written into docs/ first, from the code and data that they show.
     """
-    from consul_docker_host.maintainers.docs.site import build_site
-
     work = Workspace()
     for path, text in generated_pages(work).items():
         if not path.is_file() or path.read_text(encoding="utf-8") != text:
@@ -44,15 +49,6 @@ def build_docs() -> None:
 
 def generated_pages(work: Workspace) -> Mapping[Path, str]:
     """Return the files that follow from code and data, or have a table that does, with their texts."""
-    from consul_docker_host.maintainers.docs.commands_page import check_page, host_commands_page, tasks_page
-    from consul_docker_host.maintainers.docs.figures import read_benchmarks
-    from consul_docker_host.maintainers.docs.performance_page import with_results
-    from consul_docker_host.maintainers.docs.pictures import draw_pictures
-    from consul_docker_host.maintainers.docs.settings_page import host_keys_page, settings_page
-    from consul_docker_host.settings.load import project_settings
-    from pyinfra_deploy import host_code
-    from pyinfra_deploy.data import KEYS, name_in_inventory
-
     settings, folder = project_settings(work), work.root / "docs" / "reference"
     names = {str(key["name"]): name_in_inventory(str(key["name"])) for key in KEYS}
     schemas = sorted((work.root / "tests" / "host").glob("*.schema.json"))
@@ -74,9 +70,6 @@ def generated_pages(work: Workspace) -> Mapping[Path, str]:
 
 def with_platforms(text: str) -> str:
     """Return a page whose table of platforms is that of packaging/testbed/distributions.toml."""
-    from consul_docker_host.maintainers.docs.markdown import table
-    from consul_docker_host.testbed.distributions import platform_rows, read_distributions
-
     return PLATFORMS.sub(lambda _: table(PLATFORM_HEADS, platform_rows(read_distributions())) + "\n", text, count=1)
 
 
@@ -98,10 +91,6 @@ def tasks_of_cdh() -> list[TaskHelp]:
 
 def tasks_with_help() -> Iterator[TaskHelp]:
     """Yield every task, in the order of --list."""
-    from consul_docker_host.commands.options import help_of
-    from consul_docker_host.commands.program import sections
-    from consul_docker_host.maintainers.docs.commands_page import TaskHelp
-
     tasks = Wiring(prepare=lambda *_: None).collection({**OF_USERS, **checkout_commands()})
     contexts = {str(context.name).removesuffix(".all"): context for context in tasks.to_contexts()}
     for name in (name for names in sections(contexts).values() for name in names):

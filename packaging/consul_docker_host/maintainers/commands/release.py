@@ -1,22 +1,24 @@
 """The tasks that release a version."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
+from datetime import UTC, datetime
 
 from consul_docker_host.commands.build import read_settings
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
+lazy from consul_docker_host.maintainers.release import addresses
+lazy from consul_docker_host.maintainers.release.image_digests import pin_images
+lazy from consul_docker_host.maintainers.release.lock_files import write_locks
+lazy from consul_docker_host.maintainers.release.notes import notes_of
+lazy from consul_docker_host.maintainers.release.sbom import write_documents
+lazy from consul_docker_host.maintainers.release.status import Candidate, as_table, examine
+lazy from consul_docker_host.maintainers.release.tag import publish
+lazy from consul_docker_host.maintainers.release.version import current_version
 
 
 def release(*, version: str = "", dry: bool = False) -> None:
     """Show whether a version is ready, then date its notes, tag it and push, which starts the release workflow."""
-    from datetime import UTC, datetime
-
-    from consul_docker_host.maintainers.release.status import Candidate, as_table, examine
-    from consul_docker_host.maintainers.release.tag import publish
-    from consul_docker_host.maintainers.release.version import current_version
-
     work = Workspace()
     current = current_version(work)
     candidate = Candidate(version=version or current, current=current)
@@ -32,16 +34,11 @@ def release(*, version: str = "", dry: bool = False) -> None:
 
 def check_addresses() -> None:
     """Fail while the maintainer, the homepage or the repository's address is a placeholder."""
-    from consul_docker_host.maintainers.release import addresses
-
     say(addresses.check_addresses(Workspace()))
 
 
 def print_notes(*, version: str = "") -> None:
     """Print a version's notes from CHANGELOG.md in Markdown, for its page on GitHub."""
-    from consul_docker_host.maintainers.release.notes import notes_of
-    from consul_docker_host.maintainers.release.version import current_version
-
     work = Workspace()
     current = current_version(work)
     # The tag of a release is pushed by hand as well, and the packages have the version of the settings.
@@ -53,8 +50,6 @@ def print_notes(*, version: str = "") -> None:
 
 def write_sbom(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
     """Write an SPDX document beside each package in dist/, with its files and dependencies."""
-    from consul_docker_host.maintainers.release.sbom import write_documents
-
     work = Workspace().into(out)
     for path in write_documents(work, read_settings(work, settings)):
         say(work.shown(path))
@@ -62,8 +57,5 @@ def write_sbom(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:
 
 def lock(*, upgrade: bool = False) -> None:
     """Write locks/ from pyproject.toml: every package that a task needs, with its hashes; and the digests of images."""
-    from consul_docker_host.maintainers.release.image_digests import pin_images
-    from consul_docker_host.maintainers.release.lock_files import write_locks
-
     write_locks(Workspace(), upgrade=upgrade)
     pin_images(Workspace())

@@ -1,13 +1,11 @@
 """The tasks that test and lint."""
 
-# ruff: noqa: PLC0415 - heavy modules are imported where they are needed
-
 import contextlib
 import os
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from consul_docker_host.commands.build import ALL, build_into, read_settings
 from consul_docker_host.commands.verify import verify
@@ -15,10 +13,13 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
-
-if TYPE_CHECKING:
-    from consul_docker_host.maintainers.runner.choices import Choice
-    from consul_docker_host.maintainers.runner.results import SuiteResult
+lazy from consul_docker_host.maintainers import lint as linters
+lazy from consul_docker_host.maintainers.runner import budget, cache, choices, goals, repeat, suites, times
+lazy from consul_docker_host.maintainers.runner import consul as runner
+lazy from consul_docker_host.maintainers.runner.choices import OF_SOURCES, Choice
+lazy from consul_docker_host.maintainers.runner.results import SuiteResult
+lazy from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_binary, consul_folder
+lazy from consul_docker_host.testbed.smoke import make_tars
 
 
 def lint() -> None:
@@ -45,9 +46,6 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
     As root, missing tools are installed first. With settings, the package that they make is validated, installed,
     deployed and booted; --quick, --suite and --shard select from these tests.
     """
-    from consul_docker_host.maintainers.runner import budget, suites
-    from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_folder
-
     names, choice = _choose_tests(
         settings=settings,
         suite=suite,
@@ -75,8 +73,6 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
 
 def _choose_tests(*, settings: Given = NOTHING_GIVEN, **options: Any) -> tuple[tuple[str, ...], Choice]:
     """Return the suites that the options name, and how they are run; raise BuildError if one is wrong."""
-    from consul_docker_host.maintainers.runner import choices, suites
-
     is_flavour = settings != NOTHING_GIVEN
     mistakes = Mistakes()
     with mistakes.collected():
@@ -118,8 +114,6 @@ def run_install_tests(
     *, distro: str = "", story: str = "", keep: bool = False, long: bool = False, strict: bool = False, args: str = ""
 ) -> None:
     """Test install, upgrade and removal in systemd containers."""
-    from consul_docker_host.maintainers.runner import suites
-
     chosen = suites.scenario_options(Workspace(), distro=distro, word=story)
     _test_suite("install", keep=keep, long=long, strict=strict, args=f"{chosen} {args}")
 
@@ -159,9 +153,6 @@ def run_consul_tests(*, consul: str = "") -> None:
 
     docs/concepts/consul-internals.md names those tests. A version that cannot be downloaded is refused.
     """
-    from consul_docker_host.maintainers.runner import consul as runner
-    from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
-
     work = Workspace()
     tests, release = runner.named_tests(work), runner.get_release(consul or VERSION)
     if release != VERSION:
@@ -174,8 +165,6 @@ def run_consul_tests(*, consul: str = "") -> None:
 
 
 def _test_suite(name: str, *, long: bool, strict: bool, args: str, keep: bool = False) -> None:
-    from consul_docker_host.maintainers.runner.choices import Choice
-
     _test(name, choice=Choice(is_long=long, is_kept=keep, is_strict=strict), args={name: args})
 
 
@@ -185,10 +174,6 @@ def _test(
     args: Mapping[str, str] | None = None,
     settings: Given = NOTHING_GIVEN,
 ) -> list[SuiteResult]:
-    from consul_docker_host.maintainers import lint as linters
-    from consul_docker_host.maintainers.runner import goals, suites
-    from consul_docker_host.maintainers.runner.choices import OF_SOURCES, Choice
-
     work, chosen = Workspace(), choice or Choice()
     parts = suites.shard_parts(work, names, chosen)
     needed = [name for name in names if parts is None or name in parts]
@@ -207,8 +192,6 @@ def _test(
 
 def _prepare_tests(work: Workspace, names: Collection[str], *, with_slow: bool, settings: Given) -> None:
     """Install the tools of these suites as far as possible, and build the packages if one of them takes any."""
-    from consul_docker_host.maintainers.runner import suites
-
     for error in suites.install_tools(names, with_slow=with_slow, meanwhile=partial(_make_base_images, names)).errors:
         say(f"warning: {error}")
     if any(suites.SUITES[name].takes_packages for name in names if name in suites.SUITES):
@@ -219,8 +202,6 @@ def _prepare_tests(work: Workspace, names: Collection[str], *, with_slow: bool, 
 @contextlib.contextmanager
 def _pinned_validator() -> Iterator[None]:
     """Let a build validate with the Consul of the tests, also where the machine has one of its own."""
-    from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION
-
     is_named = bool(os.environ.get(VARIABLE))
     os.environ[VARIABLE] = VERSION
     try:
@@ -232,18 +213,11 @@ def _pinned_validator() -> Iterator[None]:
 
 def _make_base_images(names: Collection[str]) -> None:
     """Make the images of the smoke tests if they are to run, and the cache is empty."""
-    from consul_docker_host.maintainers.runner import suites
-    from consul_docker_host.testbed.consul_binary import consul_folder
-
     if "smoke" in names and not (consul_folder() / "consul").exists() and set(suites.lacking("smoke")) <= {"consul"}:
-        from consul_docker_host.testbed.smoke import make_tars
-
         make_tars()
 
 
 def _verify_step(settings: Given) -> dict[str, str]:
-    from consul_docker_host.maintainers.runner import suites
-
     try:
         with _pinned_validator():
             verify(settings=settings, strict=not suites.lacking("verify"))
@@ -255,8 +229,6 @@ def _verify_step(settings: Given) -> dict[str, str]:
 
 def repeat_test(name: str, *, times: str = "20", load: str = "0", long: bool = False) -> None:
     """Run one test many times under CPU load, and report how often it passed."""
-    from consul_docker_host.maintainers.runner import repeat, suites
-
     work = Workspace()
     wanted = repeat.wanted(work, name, times=times, load=load, is_long=long)
     suites.prepare(work, (wanted.suite,))
@@ -268,8 +240,6 @@ def repeat_test(name: str, *, times: str = "20", load: str = "0", long: bool = F
 
 def write_times() -> None:
     """Record the times of the last runs, by which shards are balanced, and the commits at which long tests passed."""
-    from consul_docker_host.maintainers.runner import suites, times
-
     work = Workspace()
     written = times.rewrite_times(work, suites.EVERYTHING)
     say(f"{times.times_file(work).relative_to(work.root)}: {', '.join(written)}")
@@ -277,13 +247,9 @@ def write_times() -> None:
 
 def show_cache(*, prune: bool = False) -> None:
     """Show what the cache contains, how large and how old it is; with --prune, remove what is outdated."""
-    from consul_docker_host.maintainers.runner import cache
-
     cache.show(Workspace(), prune=prune)
 
 
 def setup_system() -> None:
     """Install the tools that the tests need: system packages, fpm, Consul."""
-    from consul_docker_host.maintainers.runner import suites
-
     suites.prepare(Workspace(), ("verify", *suites.ALL))

@@ -5,7 +5,7 @@ import pytest
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.maintainers.commands import release
-from consul_docker_host.maintainers.release import status, tag, version
+from consul_docker_host.maintainers.release import version
 from consul_docker_host.maintainers.release.status import Candidate, Row
 
 READY = (Row(name="version", text="fine"),)
@@ -21,14 +21,14 @@ def pushed(monkeypatch: pytest.MonkeyPatch) -> list[Candidate]:
         versions.append(candidate)
         return f"v{candidate.version}"
 
-    monkeypatch.setattr(tag, "publish", publish)
+    monkeypatch.setattr(release, "publish", publish)
     return versions
 
 
 def test_a_version_that_is_ready_is_pushed(
     pushed: list[Candidate], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(status, "examine", lambda *_: READY)
+    monkeypatch.setattr(release, "examine", lambda *_: READY)
     release.release(version="99.0.0", dry=True)
     assert (capsys.readouterr().out, pushed) == ("version  ok  fine\n", [])
     release.release(version="99.0.0")
@@ -40,7 +40,7 @@ def test_a_version_that_is_ready_is_pushed(
 def test_a_version_that_is_not_ready_is_not_pushed(
     pushed: list[Candidate], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], *, dry: bool
 ) -> None:
-    monkeypatch.setattr(status, "examine", lambda *_: MISSING)
+    monkeypatch.setattr(release, "examine", lambda *_: MISSING)
     with pytest.raises(BuildError, match=r"99\.0\.0 is not ready: tests"):
         release.release(version="99.0.0", dry=dry)
     assert "-> ./inv test" in capsys.readouterr().out
