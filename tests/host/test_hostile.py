@@ -150,7 +150,7 @@ def test_the_name_of_a_program_is_part_of_no_remedy(
     healthy.host.write("proc/77/cgroup", f"0::/user.slice/{unit}\n")
     monkeypatch.setattr(sockets, "run", lambda *_, **__: Done(0, "\n".join(lines), ""))
 
-    holders = ports.look(load_host(str(healthy.host.root)))
+    holders, _ = ports.survey(load_host(str(healthy.host.root)))
 
     texts = [str(reasons.held(holders[8500], 8500, "consul")), str(reasons.held_dns(holders[53], "192.0.2.1"))]
     assert len(holders) == 2

@@ -62,7 +62,7 @@ def restart(name):
 systemd.show = lambda name: {{name: systemd.Unit(name, "loaded", "active", "running", since)}}
 systemd.request_restart, systemd.has_job = restart, lambda name: False
 restart_checks.require_safe = lambda *_: None
-cache._reload = lambda host: agent.send_signal(signal.SIGHUP)
+cache.reload = lambda host: agent.send_signal(signal.SIGHUP)
 start()
 open(state.CONSUL_OUTAGE, "w").close()
 reconnect.run(load_host(""))

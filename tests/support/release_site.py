@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-from consul_docker_host.consul_release.download import FINGERPRINT_VARIABLE, MIRROR_VARIABLE
+from consul_docker_host.consul_release.download import FINGERPRINT_VARIABLE
+from consul_docker_host.consul_release.index import MIRROR_VARIABLE
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository.signing import read_keys, signer
 

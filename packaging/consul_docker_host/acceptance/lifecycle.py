@@ -3,7 +3,6 @@
 # ruff: noqa: S101
 
 import time
-from collections.abc import Iterator
 
 import pytest
 
@@ -12,16 +11,6 @@ from consul_docker_host.acceptance.checks import Record, assert_green
 from consul_docker_host.acceptance.host import InstalledHost, on_each
 from consul_docker_host.acceptance.plugin import connected
 from consul_docker_host.core.workspace import PROJECT
-
-# For the summary. The signature of test_upgrade is released, so it cannot take record_property itself.
-_notes: list[str] = []
-
-
-@pytest.fixture(autouse=True)
-def _record_notes(record_property: Record) -> Iterator[None]:
-    yield
-    while _notes:
-        record_property("note", _notes.pop(0))
 
 
 def test_removal(host: InstalledHost) -> None:
@@ -64,7 +53,7 @@ def installed_package(host: InstalledHost) -> str:
     return host.output(["dpkg-query", "--show", name]).replace("\t", " ")
 
 
-def test_upgrade(host: InstalledHost) -> None:
+def test_upgrade(host: InstalledHost, record_property: Record) -> None:
     """A running host with the earlier package is green after the upgrade, and Consul still has its data."""
     subject = host.subject
     if subject.earlier is None:
@@ -95,5 +84,6 @@ def test_upgrade(host: InstalledHost) -> None:
         for name, start in applications.await_serving(spare, running, time.monotonic()).items():
             if start.fault:
                 pytest.fail(f"{name} does not serve after the upgrade: {start.fault}", pytrace=False)
-        _notes.extend(applications.notes(spare))
+        for note in applications.notes(spare):
+            record_property("note", note)
         assert spare.api("/v1/kv/cdh-test?raw") == "before"

@@ -22,12 +22,10 @@ from consul_docker_host.repository.signing import GPG, short_home
 # The key of the release archives. HashiCorp's apt and rpm repositories have another one.
 FINGERPRINT = "C874011F0AB405110D02105534365D9472D7468F"
 KEY = "https://www.hashicorp.com/.well-known/pgp-key.txt"
-MIRROR_VARIABLE = index.MIRROR_VARIABLE
 FINGERPRINT_VARIABLE = "CONSUL_DOCKER_HOST_RELEASES_FINGERPRINT"
 DEFAULT_VERSION = "1.22.7"
 TAG = re.compile(r":v?([0-9]+\.[0-9]+\.[0-9]+)(@|$)")
 CACHE = "consul-releases"
-FIRST_ANSWER_SECONDS = index.FIRST_ANSWER_SECONDS
 WITHOUT = "add --with consul=FILE (the task consul builds one), or --no-proof for machines that get Consul later"
 
 
@@ -51,7 +49,7 @@ def download_release(version: str, architecture: str) -> Archive:
         release = f"{mirror or index.RELEASES}/{version}"
         with tempfile.TemporaryDirectory(prefix="consul-") as scratch, stage(f"downloading Consul {version}"):
             folder = Path(scratch)
-            sums = _get(f"{release}/consul_{version}_SHA256SUMS", folder, FIRST_ANSWER_SECONDS)
+            sums = _get(f"{release}/consul_{version}_SHA256SUMS", folder, index.FIRST_ANSWER_SECONDS)
             signature = _get(f"{release}/{sums.name}.sig", folder)
             key = _get(f"{mirror}/pgp-key.txt" if mirror else KEY, folder)
             if _signer(sums, signature, key) != fingerprint:

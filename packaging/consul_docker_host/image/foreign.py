@@ -21,7 +21,6 @@ from consul_docker_host.image.request import Request
 LINUX_TYPES = {*ROOT_TYPES.values(), "0FC63DAF-8483-4772-8E79-3D69D8477DE4", "83"}
 LOOP_CONTROL = Path("/dev/loop-control")
 LOOP_HINT = "modprobe loop; a container needs the loop devices: --device /dev/loop-control and --device /dev/loop0 ..."
-ENTER = ENTER_FOREIGN
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -127,7 +126,7 @@ def open_root(request: Request, disk: Disk, scratch: Path) -> Iterator[Root]:
         return BuildError(f"--base {request.base}: {reason}", hint=LOOP_HINT)
 
     with hold_root(
-        SCRIPTS / "loop.sh", str(disk.root), folder=scratch / "opened", refused=refused, enter=ENTER
+        SCRIPTS / "loop.sh", str(disk.root), folder=scratch / "opened", refused=refused, enter=ENTER_FOREIGN
     ) as root:
         check_system(request, root.tree)
         yield root

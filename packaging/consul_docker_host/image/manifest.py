@@ -33,7 +33,7 @@ class Manifest:
     packages: Mapping[str, str]
     files: Mapping[str, str]
     # What only the SPDX document needs. A manifest has it if it was read from a root.
-    _inventory: Inventory | None = field(default=None, compare=False, repr=False)
+    inventory: Inventory | None = field(default=None, compare=False, repr=False)
 
     @property
     def digest(self) -> str:
@@ -51,7 +51,7 @@ class Manifest:
 def read_tree(tree: Path, inputs: Mapping[str, str]) -> Manifest:
     """Return the manifest of a root."""
     packages, files = read_packages(tree), dict(sorted(lines_of(tree)))
-    return Manifest(inputs=inputs, packages=packages, files=files, _inventory=read_inventory(tree, inputs))
+    return Manifest(inputs=inputs, packages=packages, files=files, inventory=read_inventory(tree, inputs))
 
 
 def read_packages(tree: Path) -> dict[str, str]:
@@ -148,7 +148,7 @@ def spdx(manifest: Manifest, name: str, *, epoch: int) -> str:
 
     Scanners need the manifest of `read_tree`: any other one knows only the names and versions of the packages.
     """
-    elements = describe(manifest._inventory or _listed_in(manifest))
+    elements = describe(manifest.inventory or _listed_in(manifest))
     made = document(
         name,
         namespace=f"https://consul-docker-host.example/images/{name}-{manifest.digest}",

@@ -245,6 +245,3 @@ def test_network(client: docker.DockerClient) -> Iterator[Network]:
     finally:
         with contextlib.suppress(NotFound):
             network.remove()
-
-
-Bed = Lab  # its name in release 0.2

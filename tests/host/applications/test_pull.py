@@ -43,7 +43,7 @@ def docker(monkeypatch):
 def test_a_failed_pull_has_its_cause_and_a_remedy_for_it(host, docker, error, remedy):
     docker.error = WRAPPED + error
     with pytest.raises(compose.StartError) as caught:
-        compose.get_images(ship(host, {"compose.yaml": ""}), "/p", {"services": {"web": {"image": "web:1"}}})
+        compose.pull_images(ship(host, {"compose.yaml": ""}), "/p", {"services": {"web": {"image": "web:1"}}})
     assert (error in caught.value.reason, remedy in caught.value.remedy) == (True, True)
 
 
@@ -51,7 +51,7 @@ def test_a_failed_pull_names_docker_s_proxy_without_its_login(host, docker, monk
     docker.error, info = "Proxy Authentication Required", Done(0, "http://xxxxx:xxxxx@proxy.example:3128\n", "")
     monkeypatch.setattr(compose, "run", lambda *argv, **_: info if "info" in argv else docker.run(*argv))
     with pytest.raises(compose.StartError) as caught:
-        compose.get_images(ship(host, {"compose.yaml": ""}), "/p", {"services": {"web": {"image": "web:1"}}})
+        compose.pull_images(ship(host, {"compose.yaml": ""}), "/p", {"services": {"web": {"image": "web:1"}}})
     assert "(Docker's proxy: proxy.example:3128; " in caught.value.remedy
 
 
@@ -61,7 +61,7 @@ def test_the_images_of_hooks_and_mounts_are_pulled(host, docker):
         "pre_start": [{"image": "hook"}, {}],
         "volumes": [{"type": "image", "source": "files"}],
     }
-    compose.get_images(ship(host, {"compose.yaml": ""}), "/p", {"services": {"web": service}})
+    compose.pull_images(ship(host, {"compose.yaml": ""}), "/p", {"services": {"web": service}})
     assert docker.images == {"web:1", "hook", "files"}
 
 

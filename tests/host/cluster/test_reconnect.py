@@ -37,7 +37,7 @@ class World:
         patch.setattr(systemd, "has_job", lambda _: False)
         patch.setattr(lookout, "leader", lambda _: self.leader)
         patch.setattr(lookout, "run", lambda *_: self.actions.append("upkeep"))
-        patch.setattr(cache, "_reload", lambda _: self.actions.append("reload"))
+        patch.setattr(cache, "reload", lambda _: self.actions.append("reload"))
         patch.setattr(rejoin, "join", self._join)
         patch.setattr(servers, "probe", self._probe)
         patch.setattr(servers, "accepts_gossip", lambda *_: self.is_gossip_open)

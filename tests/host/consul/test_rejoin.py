@@ -45,11 +45,11 @@ def lone_client(rendered, tmp_path, monkeypatch):
         argv = [consul_program(), "agent", f"-config-file={host.path(SITE)}", f"-config-dir={above}"]
 
         def reload(_):
-            assert state._RECOVERY_TOKEN not in storage.read(host, state.RUN).contents, "it would be saved to the disk"
-            reloads.append(Path(host.path(state._RECOVERY_TOKEN)).stat().st_mode & 0o777)
+            assert state.RECOVERY_TOKEN not in storage.read(host, state.RUN).contents, "it would be saved to the disk"
+            reloads.append(Path(host.path(state.RECOVERY_TOKEN)).stat().st_mode & 0o777)
             process.send_signal(signal.SIGHUP)
 
-        monkeypatch.setattr(cache, "_reload", reload)
+        monkeypatch.setattr(cache, "reload", reload)
         monkeypatch.setitem(api._found, host.root, (ADDRESS, ports["http"]))
         with subprocess.Popen(argv, stdout=subprocess.DEVNULL) as process:
             try:
@@ -75,7 +75,7 @@ def test_a_client_without_a_server_joins_one(server, lone_client, settings, relo
         assert rejoin.join(client.host, client.config, server.gossip)
         wait_for(lambda: api.ask(client.host, "status/leader").value, "no leader")
         assert client.reloads == reloads
-        assert not state._RECOVERY_TOKEN.exists(client.host)
+        assert not state.RECOVERY_TOKEN.exists(client.host)
 
 
 def test_a_client_that_blocks_the_endpoint_is_not_reloaded(server, lone_client):
@@ -88,4 +88,4 @@ def test_a_join_that_fails_leaves_no_token(lone_client):
     with lone_client(acl=DENY) as client:
         assert not rejoin.join(client.host, client.config, f"{ADDRESS}:{free_port(ADDRESS)}")
         assert client.reloads == [0o640]
-        assert not state._RECOVERY_TOKEN.exists(client.host)
+        assert not state.RECOVERY_TOKEN.exists(client.host)

@@ -59,7 +59,7 @@ def test_a_plan_changes_nothing_and_is_empty_once_it_is_executed(site, capsys, m
     assert "DNS_TOKEN_FILE: /etc/missing does not exist" in first.problems[0]
     assert execute(first.changes)
     assert render.plan(host, mode=mode) == first._replace(changes=(), dns_servers=None)
-    assert state.CONSUL_SAVED.exists(host) is (mode != "render")
+    assert state.SAVED.exists(host) is (mode != "render")
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,8 @@ from host_program.consul import api
 from host_program.consul.config import agent_config, effective, endpoints
 from host_program.consul.restarting import outdated, restart_checks
 from host_program.consul.restarting.restart_checks import Verdict
-from host_program.settings import FILE, WAITING_RESTART, Host, load_host
+from host_program.settings import FILE, Host, load_host
+from host_program.state import CONSUL_RESTART
 from host_program.system import sockets
 from host_program.system.output import Failure
 from tests.host.conftest import FakeHost
@@ -320,7 +321,7 @@ def test_a_server_that_seems_to_have_been_away_is_not_restarted(
 
 def test_the_warning_about_a_restart_ends_with_any_start_of_consul(healthy, monkeypatch, capsys):
     command = in_process(healthy, monkeypatch, capsys)
-    note = (WAITING_RESTART[1:], "consul is not restarted: its API does not answer; apply restarts it at once\n")
+    note = (CONSUL_RESTART[1:], "consul is not restarted: its API does not answer; apply restarts it at once\n")
     healthy.host.write(*note)
     assert "consul is not restarted" in command("check", code=1)
     host = load_host(str(healthy.host.root))

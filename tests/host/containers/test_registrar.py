@@ -14,7 +14,8 @@ from host_program.consul.api import Answer
 from host_program.containers.registrar import UnansweredError, catalogue, engine, forget, main, metrics, stopping
 from host_program.containers.registrar.contract import Publisher, describe, split_tags
 from host_program.containers.registrar.engine import Event, Listed, is_stop
-from host_program.containers.registrar.main import Hints, Registrar, left_out, parse_options, read_options
+from host_program.containers.registrar.main import Hints, Registrar, left_out, read_options
+from host_program.containers.registrar.options import parse_options
 from host_program.settings import load_host
 from tests.host.conftest import FakeHost
 

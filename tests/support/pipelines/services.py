@@ -6,7 +6,8 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
-from consul_docker_host.consul_release.download import FINGERPRINT_VARIABLE, MIRROR_VARIABLE
+from consul_docker_host.consul_release.download import FINGERPRINT_VARIABLE
+from consul_docker_host.consul_release.index import MIRROR_VARIABLE
 from consul_docker_host.core.run import run
 from consul_docker_host.testbed.consul_binary import VERSIONS, architecture, consul_binary
 from consul_docker_host.testbed.engine import LABEL

@@ -65,9 +65,9 @@ def test_a_changed_archive_or_list_of_checksums_is_refused_and_not_cached(releas
 def test_a_site_that_does_not_answer_is_reported_with_the_other_ways(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-    monkeypatch.setattr(download, "FIRST_ANSWER_SECONDS", 0.05)
+    monkeypatch.setattr(download.index, "FIRST_ANSWER_SECONDS", 0.05)
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        monkeypatch.setenv(download.MIRROR_VARIABLE, f"http://127.0.0.1:{silent.getsockname()[1]}")
+        monkeypatch.setenv(download.index.MIRROR_VARIABLE, f"http://127.0.0.1:{silent.getsockname()[1]}")
         with pytest.raises(
             BuildError,
             match=r"no Consul: .*SHA256SUMS: timed out \(proxy: none\)\n  add --with consul=FILE.*--no-proof",

@@ -107,7 +107,7 @@ def bench_traffic(*, rounds: str = "1", registrator: str = "") -> None:
     _figures("traffic", "install", "install/bench_traffic.py", rounds=rounds, options=options, needs=("clients",))
 
 
-def _bench_outage(*, rounds: str = "5") -> None:
+def bench_outage(*, rounds: str = "5") -> None:
     """Benchmark how soon a client's DNS is right after a network outage, against the article's set-up."""
     _figures("outage", "install", "install/bench_outage.py", rounds=rounds, options=("--distro=debian-13",))
 

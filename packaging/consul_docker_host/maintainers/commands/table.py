@@ -27,7 +27,7 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "bench.registrar": bench.bench_registrar,
     "bench.services": bench.bench_services,
     "bench.traffic": bench.bench_traffic,
-    "bench.outage": bench._bench_outage,
+    "bench.outage": bench.bench_outage,
     "bench.repo": bench.bench_repository,
     "bench.scale": bench.bench_scale,
     "bench.test": bench.bench_test,

@@ -29,7 +29,6 @@ from host_program.system.output import PROGRAM, say
 from host_program.system.process import have, run
 
 TARGET = f"{PROGRAM}.target"
-SHUTDOWN = f"{PROGRAM}-shutdown.service"
 RELOAD = changes.command("systemd", "reload systemd's units", "systemctl", "daemon-reload", seconds=120)
 
 

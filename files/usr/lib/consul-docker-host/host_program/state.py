@@ -100,7 +100,6 @@ REGISTRAR_STARTED = _runtime("registrator.started", "restarts")
 
 # A start without Python.
 SAVED = _stored("rendered", "boot")  # directory: a copy of Consul's and dnsmasq's files below /run
-CONSUL_SAVED = DNS_SAVED = SAVED
 FORMER_DNS_SAVED = _stored("dns", "package")  # directory of 0.2 and 0.3, which an upgrade moves into SAVED
 FORMER_NEXT_BOOT = _stored("boot", "package")  # directory of 0.3, which an upgrade removes
 NEXT_BOOT = _stored("quick-boot", "boot")  # what that copy depends on, with checksums, for shell/saved.sh
@@ -122,7 +121,7 @@ CONSUL_OUTAGE = _runtime(
     "consul-outage", "consul"
 )  # the client has lost its servers; whether it was restarted for that
 CACHE_BYPASS = _runtime("consul.d/transient-cache.json", "consul")  # no part of a rendering: turns the DNS cache off
-_RECOVERY_TOKEN = _runtime("consul.d/transient-token.json", "consul")  # no part of one either: lets the client rejoin
+RECOVERY_TOKEN = _runtime("consul.d/transient-token.json", "consul")  # no part of one either: lets the client rejoin
 LAST_ACCESS = _runtime("access", "consul")  # the last valid CONSUL_ACCESS
 API_MOVED = _runtime("api-moved", "consul")  # why the API has no plain HTTP at the usual port
 CLOUD_SERVERS = _runtime("cloud-servers", "consul")  # the servers that the cloud has named
@@ -150,7 +149,7 @@ DNSMASQ_COMPLETE = _runtime("dnsmasq.whole", "dns")  # the file of upstream serv
 DNSMASQ_BLOCKERS = _runtime("dnsmasq.limits", "dns")  # lines KIND TEXT: why the host cannot use dnsmasq
 DNSMASQ_FAILURES = _runtime("dnsmasq.failures", "dns")  # uptime and number of recent failures
 DNSMASQ_STOPPED = _runtime("dnsmasq.away", "dns")  # marker: resolv.conf has its own servers back
-_DNSMASQ_FAILOVER = _runtime("dnsmasq.failover", "dns")  # marker: the rules of shell/failover.sh are loaded
+DNSMASQ_FAILOVER = _runtime("dnsmasq.failover", "dns")  # marker: the rules of shell/failover.sh are loaded
 DNSMASQ_HANDOVER = _runtime("dnsmasq.handover", "dns")  # uptime since when queries are queued at port 53
 DNSMASQ_HANDOVER_LOCK = _runtime("dnsmasq.handover.lock", "dns")  # held by the process that queues them
 DNSMASQ_LOCK = _runtime("dnsmasq.lock", "dns")
@@ -175,7 +174,7 @@ DAEMON_JSON_BEFORE = _stored("daemon.json.before", "containers")  # Docker's fil
 DAEMON_JSON_WRITTEN = _stored("daemon.json.written", "containers")  # what we wrote
 DAEMON_JSON_NEW = _stored("daemon.json.new", "containers")  # the same while dockerd validates it
 # Empty while a firewall keeps a new Docker from our DNS; then the ID of the run of Docker that has not read its file.
-_DOCKER_DNS_POSTPONED = _stored("docker-dns-postponed", "containers")
+DOCKER_DNS_POSTPONED = _stored("docker-dns-postponed", "containers")
 DOCKER_DIRECTORY_MADE = _stored("docker-made", "containers")  # marker: we created /etc/docker
 REGISTRATOR_TOKEN = _runtime("registrator.env", "consul")  # the token for Registrator's container
 REGISTRATOR_MISSED = _runtime("registrator-missed", "containers")  # what Registrator has not registered
@@ -205,6 +204,6 @@ APPLICATION_REQUESTED = _named(APPLICATIONS_RUN, ".requested")  # the fingerprin
 APPLICATION_STEP = _named(APPLICATIONS_RUN, ".step")  # how far the unit has come, and what it waits for
 APPLICATION_ERROR = _named(APPLICATIONS_RUN, ".error")  # why its containers were not started, and the remedy
 APPLICATION_HELD = _named(APPLICATIONS_RUN, ".held")  # the services that the registrar keeps out of DNS
-_APPLICATION_DIGESTS = _named(APPLICATIONS_RUN, ".digests")  # spares `check` from reading unchanged files again
+APPLICATION_DIGESTS = _named(APPLICATIONS_RUN, ".digests")  # spares `check` from reading unchanged files again
 # Beside the copy and beside the preview: the directory with the package's variables and the secrets as one file.
 APPLICATION_PRIVATE = ".private"

@@ -141,14 +141,8 @@ def _how_to_install(application: Application) -> str:
     return "install docker-compose-plugin from Docker's repository: https://docs.docker.com/compose/install/linux/"
 
 
-def get_images(application: Application, directory: str, config: Config) -> dict[str, str]:
-    """Pull what is missing or has pull_policy "always", and return the ID of each service's image."""
-    idents, _ = pull_images(application, directory, config)
-    return {name: idents[service["image"]] for name, service in config["services"].items()}
-
-
 def pull_images(application: Application, directory: str, config: Config) -> tuple[dict[str, str], list[Difference]]:
-    """Pull as get_images does; return the ID of every image by its name, and the pulls that left an older image.
+    """Pull what is missing or has pull_policy "always"; return each image's ID, and the pulls that left an older one.
 
     Compose's own "missing" asks the registry for the tag "latest", which a preloaded host may not reach.
     """

@@ -100,7 +100,7 @@ def current(application: Application, *, is_serving: bool = True) -> list[Differ
     if variables.is_public(application):
         found.append(Difference(f"every user can read {application.secrets}", f"chmod 0600 {application.secrets}"))
     containers = serving.containers(application)
-    found += _of_files(application, containers)
+    found += of_files(application, containers)
     present = {serving.label(each, held.SERVICE) for each in containers}
     for name, service in record.services.items() if record and is_serving else ():
         if service.is_job and service.replicas and name not in {*present, *stored.finished_jobs}:
@@ -109,7 +109,7 @@ def current(application: Application, *, is_serving: bool = True) -> list[Differ
     return found
 
 
-def _of_files(application: Application, containers: list[serving.Container]) -> Iterator[Difference]:
+def of_files(application: Application, containers: list[serving.Container]) -> Iterator[Difference]:
     """Yield the edits of the package's files, and the other mounted files that a container has not got."""
     replaced = {serving.name_of(each): _replaced_sources(application, each) for each in containers}
     comparison = edits.Comparison(application, containers, {path for paths in replaced.values() for path in paths})

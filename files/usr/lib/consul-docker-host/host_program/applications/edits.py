@@ -46,7 +46,7 @@ class Digests:
 
     def __init__(self, application: Application) -> None:
         self._application = application
-        self._file = state._APPLICATION_DIGESTS(application.name)
+        self._file = state.APPLICATION_DIGESTS(application.name)
         self._found: dict[str, list[str]] = {}
         try:
             self._stored = dict(json.loads(self._file.read(application.host)))

@@ -12,7 +12,6 @@ from host_program.applications import env_file, hiding
 from host_program.applications.project import Application, read_list
 from host_program.system.files import read_text, replace_file
 
-SHORTEST_HIDDEN = hiding.SHORTEST
 SEARCHED_BYTES = 1 << 20
 
 
@@ -66,7 +65,7 @@ def line_with(application: Application, names: list[str]) -> int:
 
 def without_values(application: Application, text: str, *, only_secrets: bool = False) -> str:
     """Return a text with the name in place of each secret value; with ``only_secrets``, a short and plain one stays."""
-    return hiding.hide(application, text, shortest=hiding.SHORTEST_OF_ANY_NAME if only_secrets else SHORTEST_HIDDEN)
+    return hiding.hide(application, text, shortest=hiding.SHORTEST_OF_ANY_NAME if only_secrets else hiding.SHORTEST)
 
 
 def is_public(application: Application) -> bool:

@@ -70,7 +70,7 @@ def render(host: Host, arguments: list[str]) -> int:
 def _refusal(host: Host, config: effective.Effective) -> str:
     """Return why Consul must not start, with the remedy; systemd tries again every 2 s."""
     if advertise.is_awaited(host, config.config.text("bind_addr")):
-        return "; ".join(advertise._describe_absence(host))
+        return "; ".join(advertise.describe_absence(host))
     copied = identity.settle(host, config)
     return copied and f"{copied}; {identity.remedy()}"
 

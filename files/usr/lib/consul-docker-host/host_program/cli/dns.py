@@ -93,7 +93,7 @@ def _wait_for_address(host: Host) -> None:
 
 def _watched(host: Host) -> list[str]:
     """Return what the path unit watches, without our own line."""
-    lists = (resolv_conf.FILE, resolv_conf.OF_RESOLVED, resolv_conf._OF_DNSMASQ)
+    lists = (resolv_conf.FILE, resolv_conf.OF_RESOLVED, resolv_conf.OF_DNSMASQ)
     paths = (*lists, state.DNSMASQ_BLOCKERS, state.CONSUL_SERVERS)
     texts = [resolv_conf.unmarked(read_text(host.path(path))) for path in paths]
     return [*texts, os.path.realpath(host.path(resolv_conf.FILE))]

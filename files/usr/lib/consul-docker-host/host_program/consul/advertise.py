@@ -127,16 +127,16 @@ def required(host: Host) -> str:
         return host.fixed_address
     if address := selected(host):
         return address
-    raise Failure("; ".join(_describe_absence(host)))
+    raise Failure("; ".join(describe_absence(host)))
 
 
-def _describe_absence(host: Host) -> tuple[str, str]:
+def describe_absence(host: Host) -> tuple[str, str]:
     """Return which settings select no address, and which addresses the host has; and the remedy."""
     reason, remedy = private_network.absence(host)
     if private_network.is_mistaken(host):
         return reason, remedy
     settings = " ".join(f"{key}={host.values[key]}" for key in private_network.KEYS if host.values[key])
-    return f"{reason} ({settings}); it has {private_network._describe(host, listed('-4'))}", remedy
+    return f"{reason} ({settings}); it has {private_network.describe(host, listed('-4'))}", remedy
 
 
 def of_container(host: Host) -> str:

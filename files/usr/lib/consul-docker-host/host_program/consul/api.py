@@ -70,7 +70,7 @@ class _Error(Answer):
     reason = ""
 
 
-def _with_reason(text: str, answer: Answer) -> str:
+def with_reason(text: str, answer: Answer) -> str:
     """Return a text with the words of the agent's error, if the answer has any."""
     return f"{text}: {answer.reason}" if isinstance(answer, _Error) else text
 

@@ -11,7 +11,7 @@ from host_program.system.files import read_text
 def find_fault(host: Host, bound: str) -> tuple[str, str] | None:
     """Return the reason and the remedy if an agent whose files have this bind_addr could not start for its address."""
     if advertise.is_awaited(host, bound):
-        return advertise._describe_absence(host)
+        return advertise.describe_absence(host)
     address = host.fixed_address
     is_used = "HOST_IP" in host.lines or address == bound or host.built_in.consul_unit != PACKAGED_UNIT
     if not address or not is_used or can_listen(address):
@@ -36,4 +36,4 @@ def can_listen(address: str) -> bool:
 
 def describe_addresses(host: Host, wanted: str) -> str:
     """Return this host's addresses of the same family as the wanted one."""
-    return private_network._describe(host, advertise.listed("-6" if ":" in wanted else "-4"))
+    return private_network.describe(host, advertise.listed("-6" if ":" in wanted else "-4"))

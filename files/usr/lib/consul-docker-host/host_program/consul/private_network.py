@@ -46,7 +46,7 @@ def absence(host: Host) -> tuple[str, str]:
     return f"this host has no IPv4 address {place} yet", f"bring that interface up; or: {SET} {other}"
 
 
-def _describe(host: Host, addresses: Iterable[tuple[str, str]]) -> str:
+def describe(host: Host, addresses: Iterable[tuple[str, str]]) -> str:
     """Return those of the addresses at which other hosts may reach this one, with their interfaces."""
     shown = [
         f"{address} on {name}"

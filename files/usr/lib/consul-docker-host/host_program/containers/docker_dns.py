@@ -30,7 +30,7 @@ FILE = "/etc/docker/daemon.json"
 SNAP_FILE = "/var/snap/docker/current/config/daemon.json"
 RESTARTS = {FILE: "systemctl restart docker", SNAP_FILE: "snap restart docker"}
 BEFORE, WRITTEN, DIRECTORY_MADE = state.DAEMON_JSON_BEFORE, state.DAEMON_JSON_WRITTEN, state.DOCKER_DIRECTORY_MADE
-_POSTPONED = state._DOCKER_DNS_POSTPONED
+POSTPONED = state.DOCKER_DNS_POSTPONED
 OPTION = re.compile(r"--dns([ =]|$)", re.MULTILINE)
 # The file with which our installers limit the logs of a new Docker, and the options that conflict with it.
 _LOG_LIMIT = b'{"log-opts": {"max-size": "10m", "max-file": "3"}}\n'
@@ -56,7 +56,7 @@ def main(host: Host, arguments: list[str]) -> int:
     elif action == "status":
         say(f"docker-dns: {'on' if status(host) else 'off'}")
     else:
-        _POSTPONED.remove(host)
+        POSTPONED.remove(host)
         file = turn_off(host)
         address = host.built_in.address
         if action == "remove" and file:
@@ -99,7 +99,7 @@ def _serve_new_docker(host: Host) -> bool:
     # While an image is made, the rules are those of another machine.
     elif systemd.is_booted(host) and (stopped := _blocked(host)).is_blocked:
         os.makedirs(host.path(state.STATE), exist_ok=True)
-        replace_file(host.path(_POSTPONED), b"", name=_POSTPONED)
+        replace_file(host.path(POSTPONED), b"", name=POSTPONED)
         _say_postponed(stopped)
     else:
         turn_on(host)
@@ -121,14 +121,14 @@ def _say_postponed(stopped: Blocked) -> None:
 
 def _resume(host: Host) -> Iterator[Change]:
     """Yield the step that was postponed for a new Docker, if the firewall lets its containers' queries pass."""
-    if not _POSTPONED.exists(host) or not systemd.is_booted(host):
+    if not POSTPONED.exists(host) or not systemd.is_booted(host):
         return
     file = find_file(host)
-    if _POSTPONED.read(host) or status(host) or not host.built_in.docker_dns_if_new:
-        if not (status(host) and _POSTPONED.read(host) == _invocation()):
-            yield from remove(host, "docker", _POSTPONED)
+    if POSTPONED.read(host) or status(host) or not host.built_in.docker_dns_if_new:
+        if not (status(host) and POSTPONED.read(host) == _invocation()):
+            yield from remove(host, "docker", POSTPONED)
     elif notice := _describe_foreign_file(host):
-        yield from (change._replace(done=notice) for change in remove(host, "docker", _POSTPONED))
+        yield from (change._replace(done=notice) for change in remove(host, "docker", POSTPONED))
     elif (stopped := _blocked(host)).is_blocked:
         _say_postponed(stopped)
     else:
@@ -138,10 +138,10 @@ def _resume(host: Host) -> Iterator[Change]:
 def _turn_on_late(host: Host) -> None:
     """Turn the key on, and note the run of Docker that has not read it."""
     # If Docker's own options forbid the key, that is reported once.
-    _POSTPONED.remove(host)
+    POSTPONED.remove(host)
     say(f"docker-dns: {turn_on(host)}")
     if invocation := _invocation():
-        replace_file(host.path(_POSTPONED), invocation.encode(), name=_POSTPONED)
+        replace_file(host.path(POSTPONED), invocation.encode(), name=POSTPONED)
 
 
 def _invocation() -> str:

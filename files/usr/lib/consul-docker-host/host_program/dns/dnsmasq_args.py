@@ -21,7 +21,6 @@ from host_program.system.chroot import is_chroot
 from host_program.system.files import read_text
 from host_program.system.process import run
 
-DEBIAN_FILE = resolv_conf._OF_DNSMASQ
 # Stands for the upstream servers in the saved command line; shell/dns.sh puts those of the day in its place.
 PLACEHOLDER = "@SERVERS@"
 # dnsmasq repeats a query that a restarting Consul has missed, sooner than the client would after 5 s. A repetition
@@ -69,7 +68,9 @@ class Arguments(NamedTuple):
 
 def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Facts:
     """Read what else the arguments depend on."""
-    own_files = [file for file in config.values("resolv-file") if file not in {DEBIAN_FILE, resolv_conf.FILE}]
+    own_files = [
+        file for file in config.values("resolv-file") if file not in {resolv_conf.OF_DNSMASQ, resolv_conf.FILE}
+    ]
     # Tools such as Puppet remove what they do not know from /etc/dnsmasq.d, and no package manager restores a conffile.
     is_purged = not os.path.exists(host.path(OUR_FILE)) and not _consul_servers(config)
     ours = f"{LIBRARY}/templates/dnsmasq.conf" if is_purged else OUR_FILE
@@ -215,7 +216,7 @@ def _upstreams(host: Host, facts: Facts, found: Upstreams) -> tuple[list[str], l
     if not found.path:
         return vendor, ordering, ordering
     # Debian's helper mistakes resolved's "resolvconf" for the real one, which would write this file.
-    vendor = f" {' '.join(vendor)} ".replace(f" -r {DEBIAN_FILE} ", " ", 1).split()
+    vendor = f" {' '.join(vendor)} ".replace(f" -r {resolv_conf.OF_DNSMASQ} ", " ", 1).split()
     # Of several files dnsmasq reads only the newest, which may lead back to us. Without polling it accepts only one.
     leads_back = resolv_conf.FILE in config.values("resolv-file") or [STUBS[0]] in facts.own_files
     if leads_back or facts.is_confined or (config.has("no-poll") and config.has("resolv-file")):

@@ -124,7 +124,7 @@ def observe(host: Host, port: Port53, *, is_masked: bool) -> Evidence:
     # An interface with exclusive servers, such as that of wg-quick, hides all others (resolvconf -x).
     is_replaced = not target and not {LOOPBACK, address}.intersection(original)
     # Debian 13's openresolv does not run the hook that gives dnsmasq the other servers.
-    is_unfed = not target and LOOPBACK not in original and not os.path.exists(host.path(resolv_conf._OF_DNSMASQ))
+    is_unfed = not target and LOOPBACK not in original and not os.path.exists(host.path(resolv_conf.OF_DNSMASQ))
     # dnsmasq asks an unbound at 127.0.0.1, so resolvconf must not give it our address.
     hook = host.path("/etc/resolvconf/update.d/unbound")
     return Evidence(

@@ -25,7 +25,7 @@ def list_servers(host: Host, found: Upstreams, arguments: Sequence[str]) -> list
     servers = host.values["UPSTREAMS"].split() or resolv_conf.servers(found.text)
     if not servers and not found.path:
         # dnsmasq reads its default file, in which resolvconf may have registered dnsmasq itself.
-        path = resolv_conf._OF_DNSMASQ if resolv_conf._OF_DNSMASQ in arguments else resolv_conf.FILE
+        path = resolv_conf.OF_DNSMASQ if resolv_conf.OF_DNSMASQ in arguments else resolv_conf.FILE
         text = read_text(host.path(path))
         servers = [server for server in resolv_conf.servers(text) if server != LOOPBACK]
     return [server for server in dict.fromkeys(servers) if server != host.built_in.address]

@@ -8,7 +8,7 @@ FILE = "/etc/resolv.conf"
 # The servers that systemd-resolved asks; the file changes with the lease.
 OF_RESOLVED = "/run/systemd/resolve/resolv.conf"
 # Debian's resolvconf writes the servers of the network into this file.
-_OF_DNSMASQ = "/run/dnsmasq/resolv.conf"
+OF_DNSMASQ = "/run/dnsmasq/resolv.conf"
 MARK = "# consul-docker-host"
 # After the mark in a file that we have created.
 NEW = " (new)"

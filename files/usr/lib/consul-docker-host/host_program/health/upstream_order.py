@@ -10,7 +10,7 @@ from host_program.dns.port53 import is_loopback
 from host_program.health.finding import Finding, warn
 from host_program.health.probes import Facts, names, upstreams
 from host_program.settings import APPLY, SET
-from host_program.system.dns_client import _ERROR_NAMES
+from host_program.system.dns_client import ERROR_NAMES
 from host_program.system.files import read_text
 
 GIVE_UP_ORDER = f"if the servers know the same names: echo all-servers >/etc/dnsmasq.d/all-servers.conf && {APPLY}"
@@ -65,8 +65,8 @@ def _check_silence(codes: upstreams.Codes) -> Iterator[Finding]:
 
 
 def _check_errors(subject: str, codes: upstreams.Codes) -> Iterator[Finding]:
-    errors = [f"{server}: {_ERROR_NAMES[code]}" for server, code in codes.items() if code in _ERROR_NAMES]
-    if errors and all(code is None or code in _ERROR_NAMES for code in codes.values()):
+    errors = [f"{server}: {ERROR_NAMES[code]}" for server, code in codes.items() if code in ERROR_NAMES]
+    if errors and all(code is None or code in ERROR_NAMES for code in codes.values()):
         yield warn(
             f"the servers give errors for {subject} ({', '.join(errors)}), which dnsmasq cannot pass on while it keeps "
             "their order, so these look-ups time out",

@@ -28,16 +28,16 @@ def read_pem(text: str) -> list[Validity]:
 def read_der(certificate: bytes) -> Validity:
     """Return the validity of a certificate; raise ValueError if it is damaged."""
     try:
-        (_, whole), *_ = _elements(certificate)
-        fields = _elements(_elements(whole)[0][1])
+        (_, whole), *_ = read_elements(certificate)
+        fields = read_elements(read_elements(whole)[0][1])
         # After the version come the serial number, the algorithm and the issuer.
-        begin, end = _elements(fields[4 if fields[0][0] == VERSION else 3][1])
+        begin, end = read_elements(fields[4 if fields[0][0] == VERSION else 3][1])
         return Validity(_time(*begin), _time(*end))
     except (IndexError, ValueError):
         raise ValueError("is not a certificate") from None
 
 
-def _elements(content: bytes) -> list[tuple[int, bytes]]:
+def read_elements(content: bytes) -> list[tuple[int, bytes]]:
     """Return the tag and the content of each element of a sequence."""
     found, at = [], 0
     while at < len(content):

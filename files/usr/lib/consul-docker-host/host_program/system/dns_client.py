@@ -18,7 +18,7 @@ RECURSION_DESIRED = 0x0100
 # A length byte from here on is half of a pointer to a name.
 POINTER = 0xC0
 SERVER_FAILURE, REFUSED = 2, 5
-_ERROR_NAMES = {SERVER_FAILURE: "SERVFAIL", REFUSED: "REFUSED"}
+ERROR_NAMES = {SERVER_FAILURE: "SERVFAIL", REFUSED: "REFUSED"}
 
 
 class Reply(NamedTuple):

@@ -152,6 +152,3 @@ def widen_path() -> None:
     wanted = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/sbin", "/snap/bin")
     missing = [folder for folder in wanted if folder not in folders]
     os.environ["PATH"] = os.pathsep.join(folders + missing)
-
-
-patience = timeout_factor  # its name in release 0.2

@@ -43,7 +43,7 @@ def bypass(host: Host, group: int) -> None:
     except OSError as error:
         raise Failure(f"{state.CACHE_BYPASS} cannot be written: {error.strerror}") from None
     if is_new:
-        _reload(host)
+        reload(host)
         say(f"consul has a leader again; its DNS bypasses the cache for {BYPASS_SECONDS // 60} minutes")
 
 
@@ -51,10 +51,10 @@ def resume(host: Host) -> None:
     """Answer from the cache again."""
     if is_bypassed(host):
         state.CACHE_BYPASS.remove(host)
-        _reload(host)
+        reload(host)
         say("consul's DNS uses the cache again")
 
 
-def _reload(host: Host) -> None:
+def reload(host: Host) -> None:
     """Consul goes on as it is if one of its files has a mistake."""
     command("consul", "reload consul", "systemctl", "--no-block", "reload", host.built_in.consul_unit).execute()

@@ -38,19 +38,19 @@ def join(host: Host, config: Effective, address: str) -> bool:
     try:
         return _join_with_new_token(host, config, address)
     except OSError as error:
-        warn(f"{state._RECOVERY_TOKEN} cannot be written: {error.strerror}")
+        warn(f"{state.RECOVERY_TOKEN} cannot be written: {error.strerror}")
         return False
     finally:
         # The agent keeps the token until its next reload, but no other program has it.
-        state._RECOVERY_TOKEN.remove(host)
+        state.RECOVERY_TOKEN.remove(host)
 
 
 def _join_with_new_token(host: Host, config: Effective, address: str) -> bool:
     token = secrets.token_hex()
     content = json.dumps({"acl": {"tokens": {"agent_recovery": token}}}).encode()
     group = account.reading_group(config.theirs.unit.file)
-    write_private(host.path(state._RECOVERY_TOKEN), content, group=group, folder=host.path(state.RUN))
-    cache._reload(host)
+    write_private(host.path(state.RECOVERY_TOKEN), content, group=group, folder=host.path(state.RUN))
+    cache.reload(host)
     for _ in range(RELOAD_POLLS):
         time.sleep(POLL_SECONDS)
         answer = _request(host, address, token)

@@ -17,7 +17,7 @@ from host_program.system.output import Failure, warn
 
 SUBJECT = "consul"
 DIRECTORIES = (state.CONSUL_BELOW, state.CONSUL_ABOVE, state.CONSUL_TLS)
-_OF_OUTAGES = (state.CACHE_BYPASS, state._RECOVERY_TOKEN)
+_OF_OUTAGES = (state.CACHE_BYPASS, state.RECOVERY_TOKEN)
 MODE = 0o640
 # The marker file of a complete copy.
 SAVED_COMPLETE = f"{state.SAVED}/whole"

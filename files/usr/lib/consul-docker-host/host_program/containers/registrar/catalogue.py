@@ -291,10 +291,10 @@ class Catalogue:
     def _ask(self, path: str) -> dict[str, Any]:
         answer = ask(self.host, path, token=self._token, seconds=SECONDS, at=self._place)
         if answer.is_refused:
-            refusal = api._with_reason("Consul refuses the registrar's token", answer)
+            refusal = api.with_reason("Consul refuses the registrar's token", answer)
             raise RefusedError(refusal if self._token else "Consul requires a token")
         if answer.status >= api.FAILING:
-            raise UnansweredError(api._with_reason(f"Consul answers with HTTP {answer.status}", answer))
+            raise UnansweredError(api.with_reason(f"Consul answers with HTTP {answer.status}", answer))
         if not answer.is_ok or not isinstance(answer.value, dict):
             raise UnansweredError(SILENT)
         # Whoever holds the port may answer anything.

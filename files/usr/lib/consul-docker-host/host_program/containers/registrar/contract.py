@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple, cast
 
 from host_program.containers.registrar.checks import OFF, STATUSES, read_checks
-from host_program.containers.registrar.keys import IMAGE_ID as IMAGE_ID  # noqa: PLC0414 - a released name
 from host_program.containers.registrar.keys import (
     for_port,
     full_name,
@@ -27,7 +26,6 @@ from host_program.containers.registrar.keys import (
 from host_program.containers.registrar.labels import Tags, of_ignored, of_published
 from host_program.containers.registrar.options import Publisher
 from host_program.containers.registrar.ports import Port, explain, find_ports, own_address
-from host_program.containers.registrar.ports import split_ports as split_ports  # noqa: PLC0414 - a released name
 from host_program.containers.registrar.template import UNFILLED, Templates
 from host_program.containers.registrar.traefik.origin import normalize
 from host_program.settings import is_address

@@ -10,9 +10,13 @@ from host_program.containers.registrar.keys import is_secret, read_labels
 from host_program.containers.registrar.options import OFF, ON, Publisher
 from host_program.containers.registrar.ports import Port
 from host_program.containers.registrar.traefik import guards, objects
-from host_program.containers.registrar.traefik.objects import DISABLED, DOCKER_PROVIDER, ENABLED, PROVIDER, REFERENCES
-from host_program.containers.registrar.traefik.objects import OBJECT as OBJECT  # noqa: PLC0414 - a released name
-from host_program.containers.registrar.traefik.objects import PORT_OPTION as PORT_OPTION  # noqa: PLC0414 - likewise
+from host_program.containers.registrar.traefik.objects import (
+    DISABLED,
+    DOCKER_PROVIDER,
+    ENABLED,
+    PROVIDER,
+    REFERENCES,
+)
 from host_program.containers.registrar.traefik.origin import Origin, is_traefik, of_server, of_traefik
 from host_program.containers.registrar.traefik.servers import Servers
 from host_program.settings import SET

@@ -15,7 +15,6 @@ from host_program.containers.registrar.contract import Published, Service, descr
 from host_program.containers.registrar.keys import read_labels
 from host_program.containers.registrar.labels import is_for_traefik
 from host_program.containers.registrar.metrics import Metrics
-from host_program.containers.registrar.options import parse_options as parse_options  # noqa: PLC0414 - a released name
 from host_program.containers.registrar.options import read_options
 from host_program.containers.registrar.peers import Peers
 from host_program.containers.registrar.ports import network_owner

@@ -30,7 +30,7 @@ def find_translation(rules: Rules, connection: Connection, incoming: str) -> End
             # ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT
             address, _, port = target.rpartition(":") if "]" in target or target.count(":") == 1 else (target, "", "")
             return End(address.strip("[]"), int(port) if port.isdigit() else connection.port)
-    found = nft_rules._find_translation(rules.nft, packet, drops._chains_of_iptables(rules))
+    found = nft_rules.find_translation(rules.nft, packet, drops.chains_of_iptables(rules))
     if isinstance(found, dict) and isinstance(found.get("addr"), str):
         return End(found["addr"], found["port"] if isinstance(found.get("port"), int) else connection.port)
     return None
@@ -54,15 +54,15 @@ def _follow_nat(table: iptables_rules.Table, chain: str, packet: Tracked, depth:
 def find_drops_to_host(rules: Rules, connection: Connection, incoming: str) -> Iterator[Drop]:
     """Yield what drops a connection to a program in the host's own network, or its reply."""
     for hook in (PREROUTING, INPUT):
-        yield from drops._drops(rules, _arriving(hook, connection, incoming))
+        yield from drops.find_drops(rules, _arriving(hook, connection, incoming))
     reply = Packet(OUTPUT, incoming, connection.address, connection.source, connection.protocol, CALLERS_PORT)
     tracking = Tracking(connection, outgoing=incoming, source_port=connection.port, is_reply=True)
-    yield from drops._drops(rules, track(reply, tracking))
+    yield from drops.find_drops(rules, track(reply, tracking))
 
 
 def find_drops_to_container(rules: Rules, connection: Connection, incoming: str, container: End) -> Iterator[Drop]:
     """Yield what drops a connection to a published port, or its reply."""
-    yield from drops._drops(rules, _arriving(PREROUTING, connection, incoming))
+    yield from drops.find_drops(rules, _arriving(PREROUTING, connection, incoming))
     yield from find_forwarded_drops(rules, connection, incoming, container)
 
 
@@ -71,10 +71,10 @@ def find_forwarded_drops(rules: Rules, connection: Connection, incoming: str, en
     is_translated = end.address != connection.address
     request = Packet(FORWARD, incoming, connection.source, end.address, connection.protocol, end.port)
     tracking = Tracking(connection, incoming, end.interface, is_translated=is_translated)
-    yield from drops._drops(rules, track(request, tracking))
+    yield from drops.find_drops(rules, track(request, tracking))
     reply = Packet(FORWARD, end.interface, end.address, connection.source, connection.protocol, CALLERS_PORT)
     tracking = Tracking(connection, end.interface, incoming, end.port, is_reply=True, is_translated=is_translated)
-    yield from drops._drops(rules, track(reply, tracking))
+    yield from drops.find_drops(rules, track(reply, tracking))
 
 
 def _arriving(hook: str, connection: Connection, incoming: str) -> Tracked:

@@ -44,7 +44,7 @@ class Rules(NamedTuple):
 
 def look(host: Host, *, is_host_answered: bool, are_containers_answered: bool, container: str) -> Firewall:
     """Look for the rules that drop what gets no answer; ``container`` is the address of such a container."""
-    rules = _read(host)
+    rules = read_rules(host)
     ports = (("udp", 53), ("tcp", host.built_in.http_port))
     itself = containers = Blocked()
     if not is_host_answered:
@@ -62,7 +62,7 @@ def look_for_silence(host: Host, *, has_containers: bool, is_any_asked: bool) ->
     groups = [_of_host(host, ("udp", 53))]
     if has_containers:
         groups.append(_of_container(host, "", ("udp", 53)))
-    rules = _read(host)
+    rules = read_rules(host)
     for packets in groups:
         blocked = _blocked(host, rules, packets, left_out=NEVER if is_any_asked else REPLYING)
         if blocked.is_blocked:
@@ -73,10 +73,10 @@ def look_for_silence(host: Host, *, has_containers: bool, is_any_asked: bool) ->
 def look_at_service(host: Host, container: str, address: str, port: int) -> Blocked:
     """Return what drops a container's connection to a port of this host, which Docker leaves to its userland proxy."""
     packets = [each._replace(destination=address) for each in _of_container(host, container, ("tcp", port))]
-    return _blocked(host, _read(host), packets)
+    return _blocked(host, read_rules(host), packets)
 
 
-def _read(host: Host, family: str = "ip") -> Rules:
+def read_rules(host: Host, family: str = "ip") -> Rules:
     """Return the rules of a family, ip or ip6."""
     tools = [f"{family}tables"]
     if read_text(host.path(LEGACY_TABLES.replace("/ip_", f"/{family}_"))).strip():
@@ -86,7 +86,7 @@ def _read(host: Host, family: str = "ip") -> Rules:
         nft = json.loads(run("nft", "--json", "list", "ruleset").out)
     except (ValueError, RecursionError):
         nft = {}
-    return Rules(iptables, nft_rules._parse(nft, {family, "inet"}))
+    return Rules(iptables, nft_rules.parse(nft, {family, "inet"}))
 
 
 def _of_host(host: Host, *ports: tuple[str, int]) -> list[Packet]:
@@ -109,7 +109,7 @@ def _blocked(host: Host, rules: Rules, packets: list[Packet], *, left_out: re.Pa
     """
     drops: dict[tuple[str, tuple[str, ...]], Drop] = {}
     for packet in packets:
-        for drop in _drops(rules, packet):
+        for drop in find_drops(rules, packet):
             drops.setdefault((drop.tool, drop.place), drop)
     certain = [drop for drop in drops.values() if drop.is_certain]
     if left_out:
@@ -119,7 +119,7 @@ def _blocked(host: Host, rules: Rules, packets: list[Packet], *, left_out: re.Pa
     interface = packets[0].interface
     if not certain:
         return Blocked(interface)
-    reasons = dict.fromkeys(_reason(drop) for drop in certain)
+    reasons = dict.fromkeys(describe_drop(drop) for drop in certain)
     remedies = [_remedy(host, rules, drop, packets[0]) for drop in certain]
     commands = " && ".join(dict.fromkeys(command for command, _ in remedies))
     saved = " and ".join(dict.fromkeys(place for _, place in remedies if place))
@@ -127,13 +127,14 @@ def _blocked(host: Host, rules: Rules, packets: list[Packet], *, left_out: re.Pa
     return Blocked(interface, " and ".join(reasons), commands + also)
 
 
-def _drops(rules: Rules, packet: Packet) -> list[Drop]:
+def find_drops(rules: Rules, packet: Packet) -> list[Drop]:
+    """Return the rules of each tool that drop a packet."""
     verdicts = [iptables_rules.find_drop(tables, packet, tool) for tool, tables in rules.iptables.items()]
     drops = [drop for drop in verdicts if drop]
-    return [*drops, *nft_rules.find_drops(rules.nft, packet, skipped=_chains_of_iptables(rules))]
+    return [*drops, *nft_rules.find_drops(rules.nft, packet, skipped=chains_of_iptables(rules))]
 
 
-def _chains_of_iptables(rules: Rules) -> frozenset[nft_rules.Key]:
+def chains_of_iptables(rules: Rules) -> frozenset[nft_rules.Key]:
     """Return the chains of iptables, which nft shows as well, but without what their extensions match."""
     families = [family for family in ("ip", "ip6") if rules.iptables.get(f"{family}tables")]
     return frozenset(
@@ -141,7 +142,8 @@ def _chains_of_iptables(rules: Rules) -> frozenset[nft_rules.Key]:
     )
 
 
-def _reason(drop: Drop) -> str:
+def describe_drop(drop: Drop) -> str:
+    """Return the sentence that names a rule and its chain."""
     chain = f"chain {drop.chain} of {drop.tool}"
     if drop.tool == nft_rules.TOOL:
         chain = f"chain {' '.join((*drop.place[:2], drop.chain))} of nftables"
@@ -155,7 +157,7 @@ def _remedy(host: Host, rules: Rules, drop: Drop, packet: Packet) -> tuple[str, 
     # The guard keeps other machines from our address. Any other is opened to Docker's bridges alone.
     bridge = "" if address == host.built_in.address else NUMBERED_BRIDGE.sub("br-+", interface)
     is_from_network = drop.hook != OUTPUT and interface != "lo"
-    saved = next((place for place in SAVED.get(drop.tool, ()) if _has_table(host, place, drop)), ELSEWHERE)
+    saved = next((place for place in SAVED.get(drop.tool, ()) if has_table(host, place, drop)), ELSEWHERE)
     if drop.tool == nft_rules.TOOL:
         if drop.place[1] == "firewalld" and is_from_network:
             return _firewalld_remedy(address, interface), ""
@@ -172,7 +174,7 @@ def _remedy(host: Host, rules: Rules, drop: Drop, packet: Packet) -> tuple[str, 
     return " ".join((drop.tool, *table, "-I", chain, *only, "-d", address, "-j", "ACCEPT")), saved
 
 
-def _has_table(host: Host, place: str, drop: Drop) -> bool:
+def has_table(host: Host, place: str, drop: Drop) -> bool:
     """Return whether a file of saved rules is the place for one more; nft refuses a file with a table unknown to it."""
     text = read_text(host.path(place))
     if drop.tool != nft_rules.TOOL:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import Any, NamedTuple
 
 from host_program.firewall.trace.packet import (
@@ -46,12 +46,8 @@ class Ruleset(NamedTuple):
     elements: dict[Key, list[Any]]
 
 
-def parse(value: Any) -> Ruleset:
-    """Return the rule set of IPv4; what is not understood is left out."""
-    return _parse(value, FAMILIES)
-
-
-def _parse(value: Any, families: set[str]) -> Ruleset:
+def parse(value: Any, families: Container[str] = FAMILIES) -> Ruleset:
+    """Return the rule set of these families, by default those of IPv4; what is not understood is left out."""
     ruleset = Ruleset({}, {})
     items = value.get("nftables") if isinstance(value, dict) else None
     for item in items if isinstance(items, list) else ():
@@ -94,7 +90,7 @@ def find_drops(ruleset: Ruleset, packet: Packet, *, skipped: frozenset[Key] = fr
             yield drop
 
 
-def _find_translation(ruleset: Ruleset, packet: Packet, skipped: frozenset[Key]) -> Any:
+def find_translation(ruleset: Ruleset, packet: Packet, skipped: frozenset[Key]) -> Any:
     """Return the operand of the statement dnat that applies to the packet; None if none does."""
     for key, chain in ruleset.chains.items():
         if chain.hook == packet.hook and key not in skipped:

@@ -76,7 +76,7 @@ class Openings:
 
     def _saved(self, drop: Drop) -> str:
         places = SAVED_IPV6 if drop.tool == "ip6tables" else drops.SAVED.get(drop.tool, ())
-        return next((place for place in places if drops._has_table(self._host, place, drop)), drops.ELSEWHERE)
+        return next((place for place in places if drops.has_table(self._host, place, drop)), drops.ELSEWHERE)
 
     def _with_firewalld(self, connection: Connection, incoming: str) -> Opening:
         if incoming not in self._zones:

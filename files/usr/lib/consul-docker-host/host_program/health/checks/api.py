@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator
 
 from host_program.consul import access, discovery, private_api
-from host_program.consul.api import FAILING, Answer, _with_reason, ask
+from host_program.consul.api import FAILING, Answer, ask, with_reason
 from host_program.consul.config import endpoints
 from host_program.health.checks import consul
 from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
@@ -42,7 +42,7 @@ def check(facts: Facts) -> Iterator[Finding]:
 def _failing(facts: Facts, at: str, answer: Answer) -> Finding:
     """Return the error with which the agent answers."""
     unit = facts.host.built_in.consul_unit
-    text = _with_reason(f"answers at {at} with HTTP {answer.status}", answer)
+    text = with_reason(f"answers at {at} with HTTP {answer.status}", answer)
     if "concurrent connections" not in text:
         return broken(text, f"see journalctl -u {unit}")
     return broken(
@@ -185,6 +185,6 @@ def _refused(facts: Facts, at: str) -> Finding:
     if not facts.consul.agent.leader:
         return warn(f"answers at {at}, but cannot verify tokens without a leader", 'fix "joined" first')
     return broken(
-        _with_reason(f"the cluster refuses the token in {place} (ACL)", facts.consul.agent.itself),
+        with_reason(f"the cluster refuses the token in {place} (ACL)", facts.consul.agent.itself),
         "grant it the agent's policy (man consul-docker-host) or set another token, then: consul-docker-host apply",
     )

@@ -9,7 +9,7 @@ from host_program.applications.project import Difference
 from host_program.health import codes
 from host_program.health.finding import OK, Finding, broken, coded, ok, starting, warn, with_code
 from host_program.health.probes import Facts
-from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, Seen, _Stopped
+from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, Seen, Stopped
 from host_program.settings import APPLY, SET
 
 CODES = {NOT_STARTED: codes.APPLICATION_NOT_STARTED, UNANSWERED: codes.APPLICATION_UNANSWERED}
@@ -51,7 +51,7 @@ def _evaluate(facts: Facts, seen: Seen) -> Finding:
         return warn("only root can check this", "sudo consul-docker-host check")
     if unit.is_masked:
         return broken(f"{unit.name} is masked", f"systemctl unmask {unit.name} && {APPLY}")
-    if isinstance(seen, _Stopped):
+    if isinstance(seen, Stopped):
         return _of_stopped(seen)
     if seen.error:
         is_former = not (seen.fault or seen.is_current)

@@ -38,7 +38,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     name = facts.host.built_in.consul_unit
     # After each try to start without its address, the unit is stopping for a moment.
     if _is_address_missing(facts):
-        reason, remedy = advertise._describe_absence(facts.host)
+        reason, remedy = advertise.describe_absence(facts.host)
         yield broken(
             f"reaches no other host: {reason}" if facts.consul.agent.advertised else f"waits: {reason}", remedy
         )

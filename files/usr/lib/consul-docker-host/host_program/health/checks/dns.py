@@ -11,7 +11,7 @@ from host_program.consul import releases
 from host_program.consul.config import endpoints
 from host_program.consul.config.effective import BUILT_IN
 from host_program.consul.rendering import recursors
-from host_program.health.checks.reasons import _dns_error, restart_unless_watched
+from host_program.health.checks.reasons import dns_error, restart_unless_watched
 from host_program.health.finding import Finding, broken, ok, starting, stopping, timed_out, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.consul import dns_port
@@ -49,7 +49,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif facts.cache.stale:
         yield _stale(facts)
     elif not reply.is_known:
-        text = f"Consul's DNS answers at port {port}, but does not know {facts.consul_name}{_dns_error(reply)}"
+        text = f"Consul's DNS answers at port {port}, but does not know {facts.consul_name}{dns_error(reply)}"
         yield warn(text, nameless(facts))
     else:
         warnings = [*_unknown_error(facts), *_truncation(facts), *_recursors(facts)]

@@ -103,8 +103,8 @@ def _answering(facts: Facts) -> Finding:
         return ok(f"answers for {name}")
     if _is_nameless(facts):
         remedy = 'fix "consul" first' if facts.consul.is_left_alone else "systemctl restart dnsmasq"
-        return broken(f"answers, but does not know {name}, which Consul knows{reasons._dns_error(reply)}", remedy)
-    return warn(f"answers, but does not know {name}{reasons._dns_error(reply)}", nameless(facts))
+        return broken(f"answers, but does not know {name}, which Consul knows{reasons.dns_error(reply)}", remedy)
+    return warn(f"answers, but does not know {name}{reasons.dns_error(reply)}", nameless(facts))
 
 
 def _is_nameless(facts: Facts) -> bool:

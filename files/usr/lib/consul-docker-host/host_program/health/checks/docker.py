@@ -94,7 +94,7 @@ def _answering(facts: Facts) -> Finding:
 
 def _without_dns(facts: Facts) -> Finding | None:
     """Return the finding that a new Docker is still to get our address as its name server."""
-    marker, blocked = state._DOCKER_DNS_POSTPONED, facts.firewall.containers
+    marker, blocked = state.DOCKER_DNS_POSTPONED, facts.firewall.containers
     if not marker.exists(facts.host):
         return None
     text, invocation = "Docker's DNS is postponed, so containers may lack Consul's names", marker.read(facts.host)

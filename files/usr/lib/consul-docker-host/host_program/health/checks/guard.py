@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from host_program.health.checks.reasons import _with_complaint
+from host_program.health.checks.reasons import with_complaint
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.network import Guard
@@ -36,7 +36,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     address = facts.host.built_in.address
     guard = facts.guard
     is_failed = facts.unit(systemd.GUARD).active == "failed"
-    failure = _with_complaint("consul-docker-host-guard failed", facts, systemd.GUARD) if is_failed else ""
+    failure = with_complaint("consul-docker-host-guard failed", facts, systemd.GUARD) if is_failed else ""
     if not facts.host.built_in.guard:
         yield warn("disabled: anyone who can reach this host can use Consul and DNS", "build with guard.enabled = true")
     elif guard is None:

@@ -21,7 +21,6 @@ FORMING_SECONDS = 300
 # A client without a leader publishes and resolves nothing new.
 CLIENT_SECONDS = 60
 NOT_JOINED = "not joined with the configured join token"
-TAKE = reasons.TAKE
 # A host that is cut off sees the same as one whose servers are down.
 RECOVER = (
     "first run consul-docker-host check on the other servers: if one has a leader, repair this host's network to it;"

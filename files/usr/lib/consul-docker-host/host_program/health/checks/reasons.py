@@ -7,7 +7,7 @@ from host_program.health.probes import Facts
 from host_program.health.probes.outage import Outage
 from host_program.health.probes.ports import Holder
 from host_program.settings import APPLY, Host
-from host_program.system.dns_client import _ERROR_NAMES, Reply
+from host_program.system.dns_client import ERROR_NAMES, Reply
 from host_program.system.systemd import Unit
 
 TAKE = "consul-docker-host join -"
@@ -75,7 +75,7 @@ def stopped(facts: Facts, name: str) -> Finding:
         return broken(f"there is no {name}", f"install the package that provides {name}")
     if unit.is_unusable:
         remedy = f"correct the files of systemctl cat {name}, then: systemctl daemon-reload && systemctl start {name}"
-        return broken(_with_complaint(f"{name} cannot be loaded", facts, name), remedy)
+        return broken(with_complaint(f"{name} cannot be loaded", facts, name), remedy)
     if unit.is_stopped:
         return broken(f"{name} is stopped", f"systemctl start {name}")
     if unit.is_failing:
@@ -83,21 +83,21 @@ def stopped(facts: Facts, name: str) -> Finding:
             f"once fixed: {after_failure(name)}" if unit.active == "failed" else "it restarts automatically once fixed"
         )
         return broken(
-            _with_complaint(f"{name} keeps crashing", facts, name),
+            with_complaint(f"{name} keeps crashing", facts, name),
             f"see journalctl -u {name}; {again}",
         )
     return _changing(unit) or broken("no answer", f"systemctl restart {name}")
 
 
-def _with_complaint(text: str, facts: Facts, name: str) -> str:
+def with_complaint(text: str, facts: Facts, name: str) -> str:
     """Return a text with the last complaint of a unit, if it has one."""
     complaint = facts.complaints.get(name)
     return f"{text}: {complaint}" if complaint else text
 
 
-def _dns_error(reply: Reply) -> str:
+def dns_error(reply: Reply) -> str:
     """Return a reply's error in parentheses; empty if it only says that the name does not exist."""
-    name = _ERROR_NAMES.get(reply.code)
+    name = ERROR_NAMES.get(reply.code)
     return f" ({name})" if name else ""
 
 

@@ -9,10 +9,8 @@ from host_program.health import upstream_order
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.settings import SET
-from host_program.system.dns_client import _ERROR_NAMES, REFUSED
+from host_program.system.dns_client import ERROR_NAMES, REFUSED
 
-# What a server answers that does not know the root.
-NO_ROOT = _ERROR_NAMES
 NAME_OTHERS = f"{SET} UPSTREAMS=ADDRESSES (the servers of your network)"
 
 
@@ -43,8 +41,8 @@ def check(facts: Facts) -> Iterator[Finding]:
             f"outside names are not answered: dnsmasq asks systemd-resolved at {servers}, which asks dnsmasq",
             f"remove the line server={facts.upstreams.servers[0]} from dnsmasq's files, or {name_others}",
         )
-    elif code in NO_ROOT:
+    elif code in ERROR_NAMES:
         # A site's server may know only the site's own names.
-        yield ok(f"{servers or 'a server'} answers, but with {NO_ROOT[code]} for the root of all names")
+        yield ok(f"{servers or 'a server'} answers, but with {ERROR_NAMES[code]} for the root of all names")
     else:
         yield ok(f"{answered} by {servers}" if servers else answered)

@@ -36,7 +36,7 @@ class Seen(NamedTuple):
     differences: tuple[Difference, ...] = ()
 
 
-class _Stopped(Seen):
+class Stopped(Seen):
     """An application that somebody has stopped; ``error`` says what, and ``remedy`` starts it again."""
 
     __slots__ = ()
@@ -80,12 +80,12 @@ def _inside(application: Application, seen: Seen) -> Seen:
         if is_current and not seen.awaited:
             seen = seen._replace(differences=tuple(differences.current(application, is_serving=not faults)))
         elif not seen.awaited:
-            seen = seen._replace(differences=tuple(differences._of_files(application, serving.containers(application))))
+            seen = seen._replace(differences=tuple(differences.of_files(application, serving.containers(application))))
         stop = None if seen.is_queued else stopped.find(application, record.services, seen.unit)
     except UnansweredError as unanswered:
         return seen._replace(fault=str(unanswered))
     if stop:
-        return _Stopped(*seen._replace(error=stop.text, remedy=stop.remedy, fault=faults[0].text if faults else ""))
+        return Stopped(*seen._replace(error=stop.text, remedy=stop.remedy, fault=faults[0].text if faults else ""))
     # Compose would wait for ever for a job that Docker keeps restarting.
     if seen.awaited != progress.PREPARING and any(each.rank == serving.OF_RESTARTING_JOB for each in faults):
         seen = seen._replace(awaited="")

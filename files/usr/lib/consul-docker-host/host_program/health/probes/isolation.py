@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from host_program.consul import api
 from host_program.health.probes.consul import Consul
-from host_program.health.probes.join import _NO_SUCH_TOKEN
+from host_program.health.probes.join import NO_SUCH_TOKEN
 from host_program.health.probes.servers import Servers
 from host_program.settings import Host, membership
 from host_program.system.process import run
@@ -52,13 +52,13 @@ def _is_token_retired(host: Host, consul: Consul, servers: Servers) -> bool:
     if not host.member or host.member.is_forming or host.values["AGENT_TOKEN_FILE"] != membership.path("agent.token"):
         return False
     if consul.unsigned:
-        return _NO_SUCH_TOKEN in consul.unsigned.reason
+        return NO_SUCH_TOKEN in consul.unsigned.reason
     # A restarted server applies its log only under a leader, and until then does not know the latest tokens.
     if not consul.agent.leader:
         return False
     # The only server has nobody who could give it other secrets.
     is_only_server = host.member.is_server and servers.peers <= 1
-    return not is_only_server and _NO_SUCH_TOKEN in api._with_reason("", consul.agent.itself)
+    return not is_only_server and NO_SUCH_TOKEN in api.with_reason("", consul.agent.itself)
 
 
 def _find_undecrypted(unit: Unit) -> set[str]:

@@ -59,7 +59,7 @@ SIGNED = re.compile("automatically upgraded to TLS|Started (?:DNS|HTTP)")
 NOT_SIGNED = re.compile(r"(?:\S+ ){0,2}\[ERROR\]\s+agent\.auto_config: (.*)")
 # This stands for the server if a failure is logged in an unknown form.
 LOG = "Consul's log"
-_NO_SUCH_TOKEN = "ACL not found"  # noqa: S105 - Consul's words for a token that does not exist
+NO_SUCH_TOKEN = "ACL not found"  # noqa: S105 - Consul's words for a token that does not exist
 
 
 class JoinError(NamedTuple):
@@ -113,7 +113,7 @@ def parse_unsigned(text: str) -> JoinError | None:
         elif match := NOT_SIGNED.match(line[:LENGTH_LIMIT]):
             unknown = JoinError(OTHER, LOG, shorten(match[1]))
     # A server that is cut off itself answers with another error than the cluster does.
-    return min(last.values(), key=lambda each: (each.cause == DOWN, _NO_SUCH_TOKEN not in each.reason), default=unknown)
+    return min(last.values(), key=lambda each: (each.cause == DOWN, NO_SUCH_TOKEN not in each.reason), default=unknown)
 
 
 def _is_cloud_locked() -> bool:

@@ -99,7 +99,9 @@ class _Network:
         connection = Connection(str(inner.ip + 1), other, "tcp", ANY_PORT)
         for drop in crossing.find_forwarded_drops(rules, connection, bridge, end):
             if drop.is_certain and drop.rule.startswith("policy"):
-                yield Obstacle(Effect.OUTGOING, bridge, drops._reason(drop), *openings.for_containers(drop, bridge))
+                yield Obstacle(
+                    Effect.OUTGOING, bridge, drops.describe_drop(drop), *openings.for_containers(drop, bridge)
+                )
 
     def _callers(self, own: Interface) -> list[str]:
         """Return the other members of the cluster or, without any, a neighbour of the address."""
@@ -140,11 +142,11 @@ class _Network:
         admitted = connection._replace(source=str(own.network)) if is_neighbour else connection
         _, openings = self._firewall(is_ipv6=connection.is_ipv6)
         opening = openings.for_callers(drop, admitted, self._route(caller, own))
-        return Obstacle(effect if drop.is_certain else Effect.UNKNOWN, subject, drops._reason(drop), *opening)
+        return Obstacle(effect if drop.is_certain else Effect.UNKNOWN, subject, drops.describe_drop(drop), *opening)
 
     def _firewall(self, *, is_ipv6: bool) -> tuple[drops.Rules, Openings]:
         if is_ipv6 not in self._openings:
-            rules = drops._read(self._host, "ip6" if is_ipv6 else "ip")
+            rules = drops.read_rules(self._host, "ip6" if is_ipv6 else "ip")
             self._openings[is_ipv6] = rules, Openings(self._host, rules)
         return self._openings[is_ipv6]
 

@@ -23,16 +23,6 @@ class Holder(NamedTuple):
     process: int
     unit: str
 
-    @property
-    def at(self) -> str:
-        """The address, by its name in release 0.1."""
-        return self.address
-
-
-def look(host: Host) -> dict[int, Holder]:
-    """Return the programs that hold a port of Consul or dnsmasq instead of them."""
-    return survey(host)[0]
-
 
 def survey(host: Host) -> tuple[dict[int, Holder], frozenset[int]]:
     """Return the same, and the ports at which any program listens at our address."""

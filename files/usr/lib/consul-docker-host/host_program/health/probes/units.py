@@ -14,11 +14,8 @@ from host_program.system.output import PROGRAM, shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
 
-OVERLAY = overlay.LIST
 # A unit's file, or a file in the directory of its drop-ins.
 UNIT_FILE = re.compile(r"^\S+ \S+ (\S*/systemd/system/([^/\n]+\.[a-z]+?)(?:\.d/[^/\n]+\.conf)?)$", re.MULTILINE)
-STARTED = overlay.STARTED
-LEFT_OUT = overlay.LEFT_OUT
 # After systemd has restarted a unit by itself, it must run this long.
 RECOVERY_SECONDS = 15
 LOG_LINES = 3
@@ -33,7 +30,7 @@ class Failed(NamedTuple):
 
 def look(host: Host) -> tuple[Failed, ...]:
     """Return the overlay's units that do not work, and the one that has failed to load a disk image's containers."""
-    names = sorted({name.replace("@.", "@*.") for name in _names(host) if not LEFT_OUT.fullmatch(name)})
+    names = sorted({name.replace("@.", "@*.") for name in _names(host) if not overlay.LEFT_OUT.fullmatch(name)})
     if matching(host, f"{state.PRELOAD}/*"):
         names.append(f"{PROGRAM}-preload.service")
     units = systemd.show(*names).values() if names else ()
@@ -46,11 +43,11 @@ def look(host: Host) -> tuple[Failed, ...]:
 
 
 def _files(host: Host) -> list[tuple[str, str]]:
-    return UNIT_FILE.findall(read_text(host.path(OVERLAY)))
+    return UNIT_FILE.findall(read_text(host.path(overlay.LIST)))
 
 
 def _started_by(host: Host, path: str) -> list[str]:
-    return " ".join(STARTED.findall(read_text(host.path(path)))).replace("\\", " ").split()
+    return " ".join(overlay.STARTED.findall(read_text(host.path(path)))).replace("\\", " ").split()
 
 
 def _names(host: Host) -> Iterator[str]:
