@@ -1,4 +1,4 @@
-"""Scenario: one of three servers is dead, first on hosts of release 0.6.0, in this order.
+"""Scenario: one of three servers is dead. The tests run in this order.
 
 The newer package of Consul has the tests' one program, and restarts the agent as HashiCorp's package does.
 """
@@ -9,7 +9,6 @@ import shlex
 import pytest
 
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.consul import package_tree
 from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.distributions import Family
@@ -21,29 +20,21 @@ from tests.install import compose_kit
 from tests.support.containers.application import load_application, ready_with_ssh
 from tests.support.inventory import write_group_data
 from tests.support.packages import NAME, Installer, built_package
-from tests.support.releases import export_release
 
-pytestmark = [pytest.mark.long, pytest.mark.sequence, pytest.mark.timeout(1200), pytest.mark.needs("history")]
+pytestmark = [pytest.mark.long, pytest.mark.sequence, pytest.mark.timeout(1200)]
 
-# The last release whose hosts drop the autopilot's report on unhealthy servers.
-DROPS_429 = "7ab1720e"
 LIVING = "server-a,server-b"
 SHOP = "services: {web: {image: app, ports: ['8000:80'], environment: {SERVICE_NAME: shop, RELEASE: '%s'}}}"
 NO_QUORUM = "would cost the cluster its quorum: only 2 of 3 servers are healthy voters"
 
 
 @pytest.fixture(scope="module")
-def former(tmp_path_factory):
-    return export_release(DROPS_429, tmp_path_factory.mktemp("former") / "source")
-
-
-@pytest.fixture(scope="module")
-def fleet(lab, former, tmp_path_factory):
+def fleet(lab, tmp_path_factory):
     image = ready_with_ssh(lab, Installer(package=built_package(Family.DEB), family=Family.DEB))
     with fleet_of(lab, tmp_path_factory.mktemp("dead"), *((f"server-{each}", image) for each in "abc")) as running:
         for host in running.hosts:
             load_application(host)
-        build(running, "1.0.0", former)
+        build(running, "1.0.0")
         write(running, running.hosts)
         task(running, "deploy")
         lose_last_server(running)
@@ -60,9 +51,9 @@ def newer_consul(fleet):
     return str(package)
 
 
-def build(fleet, version, source):
+def build(fleet, version):
     compose_kit.write_files(fleet.folder, {"shop/compose.yaml": SHOP % version})
-    compose_kit.build(fleet.folder, version, ["shop"], source=source)
+    compose_kit.build(fleet.folder, version, ["shop"])
 
 
 def write(fleet, hosts, **data):
@@ -105,7 +96,7 @@ def releases(fleet):
 
 @pytest.mark.parametrize(("listed", "options"), [(3, ["--limit", LIVING]), (2, ["--dry"])])
 def test_a_new_consul_is_refused_whatever_leaves_the_dead_server_out(fleet, newer_consul, listed, options):
-    assert autopilot(fleet, "health") == {}
+    assert autopilot(fleet, "health")["Healthy"] is False
     before = consuls(fleet)
     write(fleet, fleet.hosts[:listed], cdh_consul=newer_consul)
     refused = task(fleet, "deploy", *options, code=1)
@@ -114,10 +105,10 @@ def test_a_new_consul_is_refused_whatever_leaves_the_dead_server_out(fleet, newe
 
 
 @pytest.mark.parametrize(("name", "release"), [("deploy", "1.1.0"), ("deploy.rollback", "1.0.0")])
-def test_a_release_and_its_rollback_stop_with_a_true_plan_and_a_command_that_works(fleet, former, name, release):
+def test_a_release_and_its_rollback_stop_with_a_true_plan_and_a_command_that_works(fleet, name, release):
     before = consuls(fleet)
     write(fleet, fleet.hosts)
-    build(fleet, "1.1.0", former)
+    build(fleet, "1.1.0")
     refused = task(fleet, name, code=1)
     assert [text for text in ("to form a cluster", "last serving", "client") if text in refused.stdout] == []
     assert refused.stdout.endswith(f" --limit {LIVING}\n")
@@ -131,14 +122,13 @@ def test_consul_is_upgraded_once_the_server_is_back(fleet, newer_consul):
     # A warning exits with 1, and these hosts have no upstream DNS server.
     fleet.hosts[2].wait_until(f"{NAME} check; [ $? -le 1 ]", 180)
     before = dict(consuls(fleet))
-    build(fleet, "1.2.0", ROOT)
+    build(fleet, "1.2.0")
     write(fleet, fleet.hosts, cdh_consul=newer_consul)
     assert sorted(waves(task(fleet, "deploy"))) == [host.name for host in fleet.hosts]
     assert [(pid in before, f"{VERSION}.1" in version) for pid, version in consuls(fleet)] == [(False, True)] * 2
 
 
-def test_a_current_host_passes_the_report_on_and_a_new_setting_is_refused(fleet):
+def test_a_new_setting_of_consul_is_refused_once_the_server_is_dead_again(fleet):
     lose_last_server(fleet)
-    assert autopilot(fleet, "health")["Healthy"] is False
     write(fleet, fleet.hosts[:2], cdh_consul_access="read")
     assert NO_QUORUM in task(fleet, "deploy", code=1).stdout

@@ -38,15 +38,11 @@ class Database:
         if run.does("deploy"):
             # The team may return to a host that it had given up, where the database still runs.
             self._running -= run.answering.intersection(wanted)
-        if run.does("deploy") and run.result.code == 0 and not run.command.old:
+        if run.does("deploy") and run.result.code == 0:
             self.together.intersection_update(wanted)
         has_moved = self.watch(hosts)
-        running = {name for name in run.answering if DATABASE in run.after[name].containers}
-        # The rollback of an earlier release records each of them as a holder, also a host that was given up.
-        if run.does("rollback") and run.command.old and len(running) > 1:
-            self.together = running
         is_told = has_moved or (run.does("deploy") and run.result.code == 0)
-        if is_told and not run.command.old and all(host.is_up and host.name in run.after for host in self.holders):
+        if is_told and all(host.is_up and host.name in run.after for host in self.holders):
             self.witnesses |= run.answering
 
     def is_reached(self, run: Run) -> bool:

@@ -10,8 +10,6 @@ from tests.support.simulation.builds import Application, Build
 from tests.support.simulation.project import MISTYPED, Project
 
 CACHE = "cache"
-# The first release that keeps revision.json.
-LAST_RELEASE = "0.7.0"
 
 
 class ImpossibleEventError(Exception):
@@ -28,13 +26,7 @@ class Command:
     allow: tuple[str, ...] = ()
     dry: bool = False
     json: bool = False
-    old: bool | str = False  # a colleague runs it with 0.6.0, or with LAST_RELEASE
     interrupt: int | str = 0  # Ctrl-C comes before the step with this number, or with a name such as "b install.sh"
-
-    @property
-    def keeps_record(self) -> bool:
-        """Whether it writes revision.json."""
-        return not self.old or self.old == LAST_RELEASE
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -5,20 +5,19 @@ from pathlib import Path
 from tests.support.simulation.events import Command, Result, Team, require
 from tests.support.simulation.host import Host
 from tests.support.simulation.project import first_project, staging_project, write_changes
-from tests.support.simulation.seam import commit_of, current_deploy, old_deploy
+from tests.support.simulation.seam import current_deploy
 from tests.support.simulation.world import Trace, World
 
 
 class SimulatedFleet(Team):
-    """Blank hosts and the first project, in an empty directory. With ``old``, an earlier release runs every command.
+    """Blank hosts and the first project, in an empty directory.
 
     ``rpm`` names the hosts that have dnf, also those that are added later.
     """
 
-    def __init__(self, directory: Path, *, servers: int = 1, old: bool | str = False, rpm: str = "") -> None:
+    def __init__(self, directory: Path, *, servers: int = 1, rpm: str = "") -> None:
         super().__init__(first_project(servers, tuple(filter(None, rpm.split(",")))))
         self.directory = directory
-        self.old = old
         self.world = World()
         self.hosts = self.world.hosts
         self._written: dict[str, bytes] = {}
@@ -28,7 +27,7 @@ class SimulatedFleet(Team):
 
     def second_fleet(self, name: str = "staging") -> SimulatedFleet:
         """Return a team with staging.py and blank hosts in the same world; ``name`` is its cdh_fleet."""
-        other = SimulatedFleet(self.directory / "staging", old=self.old)
+        other = SimulatedFleet(self.directory / "staging")
         other.project = staging_project()
         other.world = self.world
         other.hosts = self.hosts
@@ -49,9 +48,7 @@ class SimulatedFleet(Team):
         self._written = files
         self.world.builds |= dict.fromkeys(self.project.build.packages.values(), self.project.build)
         self.world.trace = Trace(interrupt=command.interrupt, slips=self._slips)
-        old = command.old or self.old
-        deploy = old_deploy(commit_of(old)) if old else current_deploy()
-        result = deploy.run(command, self.world, self.directory / self.project.inventory)
+        result = current_deploy().run(command, self.world, self.directory / self.project.inventory)
         self.world.pass_time()
         return result
 

@@ -23,10 +23,10 @@ class BrokenRuleError(AssertionError):
 
 
 class JudgedFleet(SimulatedFleet):
-    """Runs every command with --json. A colleague's command is not judged, because a release cannot be fixed."""
+    """Runs every command with --json."""
 
-    def __init__(self, directory: Path, *, servers: int = 1, old: bool | str = False, rpm: str = "") -> None:
-        super().__init__(directory, servers=servers, old=old, rpm=rpm)
+    def __init__(self, directory: Path, *, servers: int = 1, rpm: str = "") -> None:
+        super().__init__(directory, servers=servers, rpm=rpm)
         self.rules = list(RULES)
         self.past = Past()
         self.staging: SimulatedFleet | None = None
@@ -41,7 +41,7 @@ class JudgedFleet(SimulatedFleet):
         """Return what the last command has offered, unless something has happened since."""
         last = self._last
         is_fresh = last and last.after == self.listed() and self._written == self.project.files()
-        return last.advice() if is_fresh and not last.command.old else []
+        return last.advice() if is_fresh else []
 
     def follow_advice(self, number: int = 0) -> Result:
         """Run one of the offered commands."""
@@ -96,7 +96,7 @@ class JudgedFleet(SimulatedFleet):
     def _judged(self, command: Command, promise: str) -> Result:
         self.past.database.watch(self._own_hosts())
         run = self._watched(command)
-        self._check(run, () if command.old else self.rules, promise)
+        self._check(run, self.rules, promise)
         self.past.note(run, self.project)
         self.past.database.note(run, self._own_hosts(), self.project.hosts_of(DATABASE))
         if run.does("deploy") and run.result.code == 0 and self.project.fleet:

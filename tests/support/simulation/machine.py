@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
 from tests.support.simulation.database import DATABASE
-from tests.support.simulation.events import CACHE, LAST_RELEASE
+from tests.support.simulation.events import CACHE
 from tests.support.simulation.history import Event
 from tests.support.simulation.project import MISTYPED
 
@@ -35,9 +35,7 @@ class FleetLife(RuleBasedStateMachine):
         self.random = Random(f"{self.search.seed} {self.search.count}")  # noqa: S311 - not a secret
         self.fleet = self.search.begin(servers=self.random.choice((1, 1, 3)), rpm=self.random.choice(RPM_HOSTS))
         self.project = self.fleet.project
-        self.colleague = self._chance(0.45) and self.random.choice((True, LAST_RELEASE))
-        # Release 0.6.0 refuses the key cdh_fleet.
-        if True not in {self.colleague, self.search.old} and self._chance(0.7):
+        if self._chance(0.7):
             self._happen("name_fleet")
         if not self.search.keeps_hosts and self._chance(0.3):
             self._happen("add_cache", self._placement(CACHE))
@@ -210,7 +208,6 @@ class FleetLife(RuleBasedStateMachine):
             **options,
             limit=self._limit(),
             dry=self._chance(0.08),
-            old=self._chance(0.3) and self.colleague,
             interrupt=self._chance(0.3) and self.random.randint(1, STEPS_OF_HOST * len(self.fleet.listed())),
         )
         while (offers := self.fleet.advice()) and self._chance(0.5):

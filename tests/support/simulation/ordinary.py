@@ -57,6 +57,6 @@ def _stays(name: str, run: Run, project: Project, past: Past) -> bool:
         holders = {host.name for host in past.database.holders}
         return not holders or running == wanted == holders
     if name == CACHE and (past.was_cache_tried or past.caches or running):
-        is_spread = past.are_caches_recorded and len(past.caches & wanted) > 1
+        is_spread = len(past.caches & wanted) > 1
         return bool(running) and running <= wanted and (running == wanted or is_spread)
     return running <= wanted or not wanted

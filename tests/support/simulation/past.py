@@ -23,13 +23,12 @@ class Past:
     before_good: str = ""  # the one that was ``good`` before it
     returning_to: str = ""  # the target of the last command that has changed hosts, if that was a rollback
     has_failed_by_secret: bool = False  # the last deploy has changed nothing else on hosts that served
-    has_colleague: bool = False  # 0.6.0 has run a command, or somebody has installed a package by hand
-    named: set[str] = field(default_factory=set)  # the targets of --to, and of a colleague's rollbacks
+    has_colleague: bool = False  # somebody has installed a package by hand
+    named: set[str] = field(default_factory=set)  # the targets of --to
     secrets: Secrets = field(default_factory=Secrets)
     database: Database = field(default_factory=Database)
     caches: set[str] = field(default_factory=set)  # the hosts that last ran the cache together
     was_cache_tried: bool = False  # a deploy has set out to start it, and the record may not know with which result
-    are_caches_recorded: bool = True  # 0.6.0 does not record on which hosts it has started the cache
     names: dict[str, str] = field(default_factory=dict)  # by host, cdh_fleet of its last successful deploy
     stopped: set[tuple[str, str]] = field(default_factory=set)  # each host and application that an inventory has parted
     left_behind: set[str] = field(default_factory=set)  # the versions after a rollback's target, until they serve again
@@ -44,7 +43,6 @@ class Past:
 
     def note(self, run: Run, project: Project) -> None:
         """Learn from a command."""
-        self.has_colleague |= not run.command.keeps_record
         if run.does("deploy"):
             self.secrets.note(run, project)
             self._note_serving(run.before)
@@ -89,9 +87,7 @@ class Past:
     def _note_caches(self, run: Run, project: Project) -> None:
         running = {name for name, host in run.after.items() if CACHE in host.containers}
         # The inventory has given up a copy that runs only because the host has not had its turn.
-        caches = running.intersection(project.hosts_of(CACHE)) or running or self.caches
-        self.are_caches_recorded = run.command.keeps_record or (self.are_caches_recorded and caches == self.caches)
-        self.caches = caches
+        self.caches = running.intersection(project.hosts_of(CACHE)) or running or self.caches
 
     def _note_stops(self, run: Run) -> None:
         for name, host in run.after.items():
@@ -103,12 +99,10 @@ class Past:
         for name in unhealthy.intersection(run.installed_on):
             host = run.after[name]
             if _has_crashed(host) and host.version not in self.served and run.result.code == 1:
-                self.failed[host.version] = run.answering if run.command.keeps_record else {name}
+                self.failed[host.version] = run.answering
 
     def _note_good(self, run: Run) -> None:
-        # After an event outside of its record, 0.7.0 may record a version as served that was only on some hosts.
-        is_reliable = not (run.command.old and self.has_colleague)
-        is_seen = is_reliable and run.answering == set(run.after)
+        is_seen = run.answering == set(run.after)
         changed = {what for _, what in run.changes() if not any(what in host.shipped for host in run.after.values())}
         is_secret = bool(changed) and all(what.startswith(SECRETS) for what in changed)
         was_good = bool(self.good) and served_version(run.before) == self.good
@@ -123,7 +117,7 @@ class Past:
     def _note_rollback(self, run: Run) -> None:
         self.good = ""
         self.has_failed_by_secret = False
-        is_seen = not run.command.old and run.answering == set(run.after)
+        is_seen = run.answering == set(run.after)
         # Whoever has tried a new or an abandoned version, and has seen it fail, wants the next rollback to leave it.
         has_failed = run.result.code == 1 or any(each["state"] == "unhealthy" for each in run.result.report["hosts"])
         has_failed_trial = has_failed and run.target not in self.served.keys() - self.left_behind
@@ -132,9 +126,9 @@ class Past:
         self.returning_to = run.target if is_seen and run.installed_on and not has_failed_trial else ""
         for name in run.installed_on:
             if order_of(left := run.before[name].version) > order_of(run.target):
-                self.abandoned[left] = {name} if run.command.old else run.answering
+                self.abandoned[left] = run.answering
         # Somebody has asked for this version, so repeating the rollback may finish it.
-        if run.command.to or run.command.old:
+        if run.command.to:
             self.named.add(run.target)
             self.failed.pop(run.target, None)
             self.abandoned.pop(run.target, None)

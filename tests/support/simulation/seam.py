@@ -1,6 +1,5 @@
 """Run the real deploy against the fake hosts. Only this file names the deploy's modules."""
 
-import atexit
 import contextlib
 import functools
 import io
@@ -8,11 +7,9 @@ import json
 import operator
 import pkgutil
 import shlex
-import shutil
 import sys
-import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
 from types import SimpleNamespace
@@ -24,20 +21,19 @@ from gevent.pool import Pool
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
-from tests.support.releases import EIGHTH, SEVENTH, export_release
 from tests.support.simulation import shortcuts
-from tests.support.simulation.events import LAST_RELEASE, Command, Result
-from tests.support.simulation.modules import OtherModules, our_modules
+from tests.support.simulation.events import Command, Result
 from tests.support.simulation.scripts import ScriptError, Scripts
 from tests.support.simulation.world import World
 
 DEPLOY_PACKAGES = ("consul_docker_host.fleet", "pyinfra_deploy")
-OLD_MODULES = {
+# The module of each name. Change it here when a name moves.
+MODULES = {
     "drive": "consul_docker_host.fleet.drive",
     "Asked": "consul_docker_host.fleet.inventory",
-    "Connector": "consul_docker_host.fleet.connector",
-    "Reply": "consul_docker_host.fleet.shell",
-    "DEFAULT": "consul_docker_host.fleet.waves",
+    "Connector": "consul_docker_host.fleet.ssh.connector",
+    "Reply": "consul_docker_host.fleet.ssh.shell",
+    "DEFAULT": "consul_docker_host.fleet.planning.waves",
     "BuildError": "consul_docker_host.core.errors",
     "Invocation": "consul_docker_host.core.invocation",
     "started_as": "consul_docker_host.core.invocation",
@@ -51,15 +47,8 @@ OLD_MODULES = {
     "key_of": "pyinfra_deploy.data",
     "setting_fault": "pyinfra_deploy.data",
     "content_digest": "pyinfra_deploy.content",
-    "local_packages": "pyinfra_deploy.operations",
+    "local_packages": "pyinfra_deploy.index",
     "host_module": "pyinfra_deploy.sources",
-}
-# The module of each name in the checkout. Add a name here when it moves.
-MODULES = {
-    **OLD_MODULES,
-    "Connector": "consul_docker_host.fleet.ssh.connector",
-    "Reply": "consul_docker_host.fleet.ssh.shell",
-    "DEFAULT": "consul_docker_host.fleet.planning.waves",
 }
 # The results of these are cached for speed; those of the readers of local files only during one command.
 PURE = ("one_line", "printable", "key_of", "setting_fault", "host_module")
@@ -69,14 +58,13 @@ SLEEP_FACTOR = 46
 
 
 class Deploy:
-    """The deploy of one source tree, with another connector and another clock."""
+    """The real deploy, with another connector and another clock."""
 
-    def __init__(self, modules: dict[str, str], imported: Callable = contextlib.nullcontext) -> None:
-        self.imported = imported
+    def __init__(self) -> None:
         self.world = World()
         # Importing pyinfra's command line would patch the standard library for all other tests.
-        with imported(), mock.patch("gevent.monkey.patch_all"):
-            self.real = SimpleNamespace(**{name: pkgutil.resolve_name(f"{at}:{name}") for name, at in modules.items()})
+        with mock.patch("gevent.monkey.patch_all"):
+            self.real = SimpleNamespace(**{name: pkgutil.resolve_name(f"{at}:{name}") for name, at in MODULES.items()})
             self.local_files = self._cached(READERS)
             self.patches = [*self._patches(), *shortcuts.of_pyinfra()]
 
@@ -85,7 +73,6 @@ class Deploy:
         stdout = io.StringIO()
         stderr = io.StringIO()
         with (
-            self.imported(),
             _patched(self.patches),
             self._as_new_process(inventory.parent),
             contextlib.redirect_stdout(stdout),
@@ -137,7 +124,7 @@ class Deploy:
             **self.local_files,
             **shortcuts.OF_STANDARD_LIBRARY,
         }
-        modules = [module for name, module in our_modules().items() if name.startswith(DEPLOY_PACKAGES)]
+        modules = [module for name, module in sys.modules.items() if name.startswith(DEPLOY_PACKAGES)]
         yield from shortcuts.wherever_imported(replacements, modules)
 
     def _cached(self, names: tuple[str, ...]) -> dict:
@@ -197,18 +184,4 @@ def _patched(patches: list[shortcuts.Patch]) -> Iterator[None]:
 
 @functools.cache
 def current_deploy() -> Deploy:
-    return Deploy(MODULES)
-
-
-def commit_of(old: bool | str) -> str:
-    """Return the commit of the release that a command's ``old`` stands for."""
-    return EIGHTH if old == LAST_RELEASE else SEVENTH
-
-
-@functools.cache
-def old_deploy(commit: str) -> Deploy:
-    """Return the deploy of 0.6.0 or 0.7.0. Mark the test with ``needs("history")``."""
-    scratch = tempfile.mkdtemp(prefix="released-deploy-")
-    atexit.register(shutil.rmtree, scratch, ignore_errors=True)
-    modules = OtherModules(export_release(commit, Path(scratch, "source")))
-    return Deploy(OLD_MODULES if commit == SEVENTH else MODULES, modules.imported)
+    return Deploy()

@@ -41,12 +41,11 @@ class Failure(NamedTuple):
 
 @dataclass(kw_only=True)
 class Search:
-    """At least so many ``events``. ``old`` is a release to test, and with ``only`` it ends once these rules fail."""
+    """At least so many ``events``. With ``only``, it ends once these rules fail."""
 
     directory: Path
     seed: int
     events: int
-    old: bool | str = False
     only: tuple[str, ...] = ()
     keeps_hosts: bool = False  # leave out lost hosts, volumes and the second fleet, so that releases follow faster
     count: int = 0
@@ -120,7 +119,7 @@ class Search:
     def _new_fleet(self, servers: int, rpm: str) -> JudgedFleet:
         directory = self.directory / f"{servers}-servers-{rpm}"
         if (servers, rpm) not in self._deployed:
-            made = JudgedFleet(directory, servers=servers, old=self.old, rpm=rpm)
+            made = JudgedFleet(directory, servers=servers, rpm=rpm)
             made.rules = [each for each in made.rules if not self.only or each.__name__ in self.only]
             first = made.deploy()
             assert first.code == 0, first.text

@@ -46,7 +46,7 @@ class Secrets:
             for value in [each for each in self.replaced if (each.application, each.text) in returned]:
                 del self.replaced[value]
         self._seen |= {Value(name, *pair) for name, values in project.secrets.items() for pair in values.items()}
-        if run.result.code == 0 and not run.command.old:
+        if run.result.code == 0:
             self._note_replacements(run)
 
     def _note_replacements(self, run: Run) -> None:

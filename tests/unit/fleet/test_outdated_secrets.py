@@ -8,6 +8,7 @@ import pytest
 
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import PAST_SECRETS, SECRETS
+from tests.support.simulation.stored import deploy_with_history_only
 
 ALLOW = ("shop:outdated-secret",)
 PAST = f"{PAST_SECRETS}shop.json"
@@ -216,10 +217,9 @@ def test_a_replacement_by_hand_counts_once_it_serves(fleet):
     deploy_quietly(fleet, "new")
 
 
-@pytest.mark.needs("history")
-def test_a_replacement_by_an_earlier_release_counts(fleet):
+def test_a_replacement_that_no_deploy_has_recorded_counts(fleet):
     use(fleet, "new")
-    assert fleet.deploy(old=True).code == 0
+    assert deploy_with_history_only(fleet).code == 0
     refused(fleet, "secret-0")
     deploy_quietly(fleet, "new")
 

@@ -6,26 +6,16 @@ import sys
 
 import pytest
 
-from tests.support.simulation.events import LAST_RELEASE
 from tests.support.simulation.fleet import SimulatedFleet
-from tests.support.simulation.judged import BrokenRuleError, JudgedFleet
 from tests.support.simulation.scripts import Scripts
 from tests.support.simulation.search import Search
 
 SEED = "CONSUL_DOCKER_HOST_TEST_SEED"
 KNOWN_SEEDS = ("31337", "90417")
-FAULTS_OF_OLD_ROLLBACK = (
-    "rollback_selects_only_shipped_applications",
+RULES_OF_THE_TARGET = (
     "rollback_avoids_failed_release",
-    "rollback_keeps_release_after_wrong_secret",
-    "rollback_refuses_what_cannot_start",
-)
-FAULTS_AFTER_OUTSIDE_EVENTS = (
-    "replaced_secret_returns_only_if_allowed",
     "rollback_chooses_version_that_has_served",
-    "rollback_chooses_what_hosts_can_install",
-    "rollback_does_not_advise_what_has_failed",
-    "rollback_finds_kept_package",
+    "rollback_undoes_unfinished_release",
 )
 
 
@@ -34,13 +24,11 @@ def assert_no_rule_breaks(search):
         pytest.fail("\n\n".join([f"seed {search.seed}", *failures]), pytrace=False)
 
 
-@pytest.mark.needs("history")
 def test_short_simulation_breaks_no_rule(tmp_path):
     assert_no_rule_breaks(Search(directory=tmp_path, seed=1, events=300))
 
 
 @pytest.mark.long
-@pytest.mark.needs("history")
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("chosen", os.environ.get(SEED, "").split() or KNOWN_SEEDS)
 def test_long_simulation_breaks_no_rule(tmp_path, capsys, chosen):
@@ -52,30 +40,12 @@ def test_long_simulation_breaks_no_rule(tmp_path, capsys, chosen):
 
 
 @pytest.mark.long
-@pytest.mark.needs("history")
-def test_search_finds_the_faults_of_the_old_rollback(tmp_path):
-    search = Search(directory=tmp_path, seed=1, events=5_000, old=True, keeps_hosts=True, only=FAULTS_OF_OLD_ROLLBACK)
-    failures = search.run()
-    assert set(failures) == set(FAULTS_OF_OLD_ROLLBACK)
+def test_search_finds_and_shortens_the_histories_of_a_faulty_rollback(tmp_path, monkeypatch):
+    monkeypatch.setattr("consul_docker_host.fleet.planning.revisions.goal_of", lambda revision: revision.build)
+    search = Search(directory=tmp_path, seed=1, events=5_000, keeps_hosts=True, only=RULES_OF_THE_TARGET)
+    assert set(search.run()) == set(RULES_OF_THE_TARGET)
     longest = max(search.failures, key=lambda each: len(each.history.events))
     assert len(search.shrink(longest).history.events) < len(longest.history.events)
-
-
-@pytest.mark.long
-@pytest.mark.needs("history")
-def test_search_finds_the_faults_of_the_last_release_after_outside_events(tmp_path):
-    search = Search(directory=tmp_path, seed=1, events=3_000, old=LAST_RELEASE, only=FAULTS_AFTER_OUTSIDE_EVENTS)
-    assert set(search.run()) == set(FAULTS_AFTER_OUTSIDE_EVENTS)
-
-
-@pytest.mark.needs("history")
-def test_old_upgrade_of_consul_breaks_the_quorum_rule(tmp_path):
-    fleet = JudgedFleet(tmp_path, servers=3, old=True)
-    fleet.deploy()
-    fleet.host_down("s3")
-    fleet.upgrade_consul()
-    with pytest.raises(BrokenRuleError, match="quorum_holds"):
-        fleet.deploy(limit="s1,s2")
 
 
 def test_unknown_command_fails_the_test(tmp_path, monkeypatch):

@@ -2,7 +2,9 @@
 
 import pytest
 
+from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.judged import JudgedFleet
+from tests.support.simulation.stored import deploy_with_history_only
 
 
 def test_the_plan_names_the_new_secret_of_an_application_that_leaves_a_server(tmp_path):
@@ -25,13 +27,12 @@ def test_a_new_consul_for_a_client_is_refused_while_all_servers_are_down(tmp_pat
     assert "the cluster has no leader" in fleet.deploy(limit="a,b").report["stopped"]
 
 
-@pytest.mark.parametrize("old", [False, pytest.param(True, marks=pytest.mark.needs("history"))])
-def test_a_release_with_caches_can_be_repeated_after_its_rollback(tmp_path, old):
+def test_a_release_with_caches_can_be_repeated_after_its_rollback(tmp_path):
     fleet = JudgedFleet(tmp_path)
     fleet.deploy()
     fleet.add_cache("a,b,s1")
     fleet.deploy(interrupt="a settings-write.sh")
-    fleet.rollback(old=old, allow=("cache",))
+    fleet.rollback(allow=("cache",))
     assert ("cache" in fleet.hosts["s1"].volumes, "cache" in fleet.serving()["s1"]) == (True, False)
     assert fleet.deploy().code == 0
 
@@ -244,15 +245,14 @@ def test_a_move_that_fails_on_the_former_host_does_not_count_as_two_databases_by
     assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]
 
 
-@pytest.mark.needs("history")
 def test_a_secret_that_a_new_host_has_got_first_is_not_outdated_on_the_others(tmp_path):
-    fleet = JudgedFleet(tmp_path)
+    fleet = SimulatedFleet(tmp_path)
     fleet.deploy()
     fleet.add_host("c")
     fleet.change_secret(mistyped=True)
-    fleet.deploy(limit="c", old=True)
+    deploy_with_history_only(fleet, limit="c")
     assert fleet.deploy().code == 1
-    assert fleet.deploy(dry=True).report["plan"]["risks"] == []
+    assert fleet.deploy(dry=True, json=True).report["plan"]["risks"] == []
 
 
 def test_a_failed_client_stops_the_deploy_although_the_next_one_lacks_a_variable_after_a_hotfix(tmp_path):
@@ -279,14 +279,13 @@ def test_a_removed_application_may_stop_although_a_failing_container_is_left_out
     assert fleet.deploy(limit="b,s1").code == 0
 
 
-@pytest.mark.needs("history")
 def test_a_cache_whose_two_hosts_no_deploy_has_recorded_needs_a_flag_on_a_blank_host(tmp_path):
-    fleet = JudgedFleet(tmp_path)
+    fleet = SimulatedFleet(tmp_path)
     fleet.deploy()
     fleet.add_cache("a,s1")
-    fleet.deploy(old=True)
+    deploy_with_history_only(fleet)
     fleet.remove(limit="a")
-    assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]
+    assert [each["code"] for each in fleet.deploy(json=True).report["plan"]["risks"]] == ["data-left-behind"]
 
 
 def test_a_secret_that_has_failed_on_a_new_server_is_not_offered_to_the_other_hosts(tmp_path):

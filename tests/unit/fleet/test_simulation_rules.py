@@ -1,10 +1,16 @@
-"""The simulation's rules about data and fleets break with release 0.6.0 or a faulty deploy, and hold with this one."""
+"""The simulation's rules about data and fleets break with a faulty deploy, and hold with the real one."""
 
 import pytest
 
-from consul_docker_host.fleet.planning.risks import Risk, Verdict
+from consul_docker_host.fleet.planning.risks import Verdict
 from tests.support.simulation.judged import BrokenRuleError, JudgedFleet
 from tests.support.simulation.seam import current_deploy
+
+PLANNING = "consul_docker_host.fleet.planning"
+# Each fault is an attribute of the deploy, and its replacement.
+ACCEPTS_RISKS = (f"{PLANNING}.risks.Risk.verdict", lambda *_: Verdict.ALLOWED)
+ADMITS_ALL = (f"{PLANNING}.foreign.Identities.foreign", lambda *_: {})
+IGNORES_QUORUM = (f"{PLANNING}.quorum.FEWEST", 99)
 
 
 def lose_database(fleet, **options):
@@ -38,27 +44,39 @@ def remove_by_slip(fleet):
     return fleet.staging_slips("remove", "x", "a")
 
 
-@pytest.mark.needs("history")
+def upgrade_consul_without_a_server(fleet):
+    fleet.deploy()
+    fleet.host_down("s3")
+    fleet.upgrade_consul()
+    return fleet.deploy(limit="s1,s2")
+
+
 @pytest.mark.parametrize(
-    ("history", "violation", "code"),
+    ("history", "fault", "violation"),
     [
-        (lose_database, "started empty on a", 1),
-        (start_stale_copy, "started with a stale copy on b", 1),
-        (replace_cache, "ordinary_deploy_passes_without_warning", 0),
-        (remove_by_slip, "a differs in files", 1),
+        (lose_database, ACCEPTS_RISKS, "started empty on a"),
+        (start_stale_copy, ACCEPTS_RISKS, "started with a stale copy on b"),
+        (remove_by_slip, ADMITS_ALL, "a differs in files"),
+        (upgrade_consul_without_a_server, IGNORES_QUORUM, "quorum_holds"),
     ],
 )
-def test_only_the_old_deploy_breaks_the_rule(tmp_path, history, violation, code):
+def test_only_a_faulty_deploy_breaks_the_rule(tmp_path, monkeypatch, history, fault, violation):
+    servers = 3 if fault is IGNORES_QUORUM else 1
+    assert history(JudgedFleet(tmp_path / "real", servers=servers)).code == 1
+    monkeypatch.setattr(*fault)
     with pytest.raises(BrokenRuleError, match=violation):
-        history(JudgedFleet(tmp_path / "old", old=True))
-    assert history(JudgedFleet(tmp_path / "new")).code == code
+        history(JudgedFleet(tmp_path / "faulty", servers=servers))
+
+
+def test_a_host_of_a_cache_is_replaced_without_a_warning(tmp_path):
+    assert replace_cache(JudgedFleet(tmp_path)).code == 0
 
 
 @pytest.mark.parametrize(
     ("history", "allow"), [(lose_database, "db:outdated-data"), (start_stale_copy, "db:data-left-behind")]
 )
 def test_allowing_another_risk_does_not_ask_for_the_start(tmp_path, monkeypatch, history, allow):
-    monkeypatch.setattr(Risk, "verdict", lambda *_: Verdict.ALLOWED)
+    monkeypatch.setattr(*ACCEPTS_RISKS)
     with pytest.raises(BrokenRuleError, match="no_empty_or_stale_database_starts_unasked"):
         history(JudgedFleet(tmp_path), allow=(allow,))
 

@@ -4,8 +4,9 @@ import pytest
 
 from pyinfra_deploy.releases import DIRECTORY, RECORD
 from tests.support.simulation.fleet import SimulatedFleet
+from tests.support.simulation.stored import deploy_with_history_only
 
-BY_BOTH_RELEASES = pytest.mark.parametrize("old", [False, pytest.param(True, marks=pytest.mark.needs("history"))])
+WITH_AND_WITHOUT_RECORD = pytest.mark.parametrize("deploy", [SimulatedFleet.deploy, deploy_with_history_only])
 SHOP_SECRETS = "/etc/consul-docker-host/applications/shop.env"
 
 
@@ -14,9 +15,9 @@ def ends(code, result):
     return result.text
 
 
-def release(fleet, code=0, fails_on="", **options):
+def release(fleet, code=0, fails_on="", deploy=SimulatedFleet.deploy, **options):
     fleet.release(fails_on=fails_on)
-    return ends(code, fleet.deploy(**options))
+    return ends(code, deploy(fleet, **options))
 
 
 def rolled_back(fleet, **options):
@@ -51,28 +52,21 @@ def fleet(tmp_path):
     return made
 
 
-@BY_BOTH_RELEASES
+@WITH_AND_WITHOUT_RECORD
 @pytest.mark.parametrize(
     "end", [{}, {"code": 1, "fails_on": "a"}, {"code": 1, "fails_on": "b"}, {"code": 130, "interrupt": "b install.sh"}]
 )
-def test_however_a_release_ends_the_fleet_returns_to_the_one_before(fleet, end, old):
-    release(fleet, old=old, **end)
-    assert ("missing or outdated" in fleet.rollback(dry=True).text) == old
+def test_however_a_release_ends_the_fleet_returns_to_the_one_before(fleet, end, deploy):
+    release(fleet, deploy=deploy, **end)
+    assert ("missing or outdated" in fleet.rollback(dry=True).text) == (deploy is deploy_with_history_only)
     assert rolled_back(fleet) == "1.1.0"
 
 
-@BY_BOTH_RELEASES
-def test_a_canary_that_fails_on_the_next_host_is_not_chosen(fleet, old):
-    release(fleet, fails_on="b", limit="a", old=old)
-    ends(1, fleet.deploy(old=old))
+@WITH_AND_WITHOUT_RECORD
+def test_a_canary_that_fails_on_the_next_host_is_not_chosen(fleet, deploy):
+    release(fleet, fails_on="b", limit="a", deploy=deploy)
+    ends(1, deploy(fleet))
     assert rolled_back(fleet) == "1.1.0"
-
-
-@pytest.mark.needs("history")
-def test_nor_does_the_last_release_choose_our_canary(fleet):
-    release(fleet, fails_on="b", limit="a")
-    assert "deploy.rollback --inventory fleet.py\n" in ends(1, fleet.deploy())
-    assert rolled_back(fleet, old=True) == "1.1.0"
 
 
 def test_the_other_hosts_know_of_a_canary_whose_host_is_down(fleet):
@@ -141,10 +135,10 @@ def test_a_failing_host_that_lacks_the_package_does_not_hold_the_others_back(fle
     assert fleet.versions() == {"s1": "1.1.0", "a": "1.1.0", "b": "1.1.0", "c": "1.2.0", "d": ""}
 
 
-@BY_BOTH_RELEASES
-def test_an_added_application_stops(fleet, old):
+@WITH_AND_WITHOUT_RECORD
+def test_an_added_application_stops(fleet, deploy):
     fleet.add_application("blog", "a,s1")
-    ends(0, fleet.deploy(old=old))
+    ends(0, deploy(fleet))
     assert rolled_back(fleet) == "1.1.0"
     assert placement(fleet) == {"s1": "db", "a": "shop", "b": "shop"}
 
@@ -158,13 +152,12 @@ def test_a_renamed_application_returns(fleet, interrupt):
     assert placement(fleet) == {"s1": "db", "a": "shop", "b": "shop"}
 
 
-@pytest.mark.needs("history")
 def test_without_a_record_the_inventory_must_say_where_a_renamed_application_ran(tmp_path):
     fleet = SimulatedFleet(tmp_path)
-    fleet.deploy(old=True)
+    deploy_with_history_only(fleet)
     former = dict(fleet.project.placement)
     fleet.rename_application("shop", "store")
-    fleet.deploy(old=True)
+    deploy_with_history_only(fleet)
     assert "add shop to cdh_applications of its hosts" in refused(fleet)
     fleet.project.placement = former
     assert rolled_back(fleet) == "1.0.0"
@@ -210,10 +203,10 @@ def test_a_mistyped_secret_takes_no_release_back(fleet):
     assert rolled_back(fleet) == "1.0.0"
 
 
-@BY_BOTH_RELEASES
-def test_a_missing_variable_is_refused_before_the_first_change(fleet, old):
+@WITH_AND_WITHOUT_RECORD
+def test_a_missing_variable_is_refused_before_the_first_change(fleet, deploy):
     fleet.rename_variable("shop", "PAY_KEY")
-    ends(0, fleet.deploy(old=old))
+    ends(0, deploy(fleet))
     assert f"shop needs API_KEY, which {SHOP_SECRETS} lacks on a, b" in refused(fleet)
 
 

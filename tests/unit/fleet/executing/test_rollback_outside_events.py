@@ -6,16 +6,13 @@ import pytest
 
 from pyinfra_deploy.history import Release, Result
 from pyinfra_deploy.revision import Build
-from tests.support.simulation.events import LAST_RELEASE
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import UPLOADS
+from tests.support.simulation.stored import accept_hotfix, deploy_with_history_only, store_numbers_with_revision
 from tests.unit.fleet.executing.test_rollback_histories import ends, refused, release, rolled_back
 
 ROLLBACK = "run: cdh deploy.rollback --inventory fleet.py"
 ALL = "s1,a,b"
-BY_LAST_RELEASE_TOO = pytest.mark.parametrize(
-    "old", [False, pytest.param(LAST_RELEASE, marks=pytest.mark.needs("history"))]
-)
 
 
 def served_twice(directory, **options):
@@ -75,17 +72,16 @@ def test_a_deploy_of_the_hotfix_lets_its_hosts_keep_the_package(fleet, hosts):
     assert rolled_back(fleet) == "1.2.0"
 
 
-@pytest.mark.needs("history")
-def test_a_hotfix_that_the_last_release_has_recorded_as_served_is_not_chosen(fleet):
+def test_a_hotfix_that_is_recorded_as_served_is_not_chosen(fleet):
     hotfix(fleet, "a")
-    release(fleet, 1, "b", old=LAST_RELEASE)
+    release(fleet, 1, "b")
+    accept_hotfix(fleet, "a")
     assert refused(fleet).endswith(f"{ROLLBACK} --to 1.1.0\n")
 
 
-@pytest.mark.needs("history")
 def test_an_earlier_canary_of_a_release_without_a_record_is_not_chosen(fleet):
-    release(fleet, limit="a", old=True)
-    release(fleet, 1, "a", old=True)
+    release(fleet, limit="a", deploy=deploy_with_history_only)
+    release(fleet, 1, "a", deploy=deploy_with_history_only)
     assert rolled_back(fleet) == "1.1.0"
 
 
@@ -122,11 +118,12 @@ def test_a_rollback_that_lacks_a_package_does_not_advise_itself(fleet):
     assert ROLLBACK not in text
 
 
-@BY_LAST_RELEASE_TOO
+@pytest.mark.parametrize("is_stored", [False, True])
 @pytest.mark.parametrize("rpm", ["b", ALL])
-def test_the_revision_of_the_rpm_is_no_part_of_a_version(tmp_path, rpm, old):
-    fleet = served_twice(tmp_path, rpm=rpm, old=old)
-    fleet.old = False
+def test_the_revision_of_the_rpm_is_no_part_of_a_version(tmp_path, rpm, is_stored):
+    fleet = served_twice(tmp_path, rpm=rpm)
+    if is_stored:
+        store_numbers_with_revision(fleet)
     assert fleet.hosts["b"].package_version == "1.1.0-2.el9"
     assert "warning" not in release(fleet)
     assert rolled_back(fleet) == "1.1.0"
@@ -162,10 +159,9 @@ def test_a_rollback_starts_the_containers_that_an_interrupted_deploy_has_not_rep
     assert fleet.serving()["b"] == {"shop": "1.2.0"}
 
 
-@pytest.mark.needs("history")
 def test_a_second_rollback_moves_no_application_that_the_first_has_left_for_want_of_a_record(fleet):
     fleet.move_application("shop", "b,s1")
-    release(fleet, old=True)
+    release(fleet, deploy=deploy_with_history_only)
     assert "shop stays on b" in ends(0, fleet.rollback(limit="a,b"))
     assert "plan: change nothing" in ends(0, fleet.rollback(limit="a,b"))
 
@@ -186,11 +182,11 @@ def test_a_renamed_application_returns_with_a_version_that_a_rollback_had_abando
     assert fleet.serving()["a"] == {"shop": "1.1.0"}
 
 
-@pytest.mark.needs("history")
 @pytest.mark.parametrize("limit", ["", "a"])
-def test_a_hotfix_is_not_chosen_after_the_last_release_was_interrupted(fleet, limit):
+def test_a_hotfix_that_an_interrupted_deploy_has_accepted_is_not_chosen(fleet, limit):
     hotfix(fleet, "a")
-    release(fleet, 130, old=LAST_RELEASE, interrupt="b releases-write.sh")
+    release(fleet, 130, interrupt="b releases-write.sh")
+    accept_hotfix(fleet, "a")
     text = refused(fleet, limit=limit)
     assert "the record has 1.2.0 as the former version, but it has not served on s1, b" in text
     assert f"to return to 1.1.0, {ROLLBACK}" in text
@@ -220,13 +216,12 @@ def test_a_rollback_undoes_a_hotfix_on_a_host_that_has_missed_the_last_record(fl
     assert rolled_back(fleet) == "1.1.0"
 
 
-@pytest.mark.needs("history")
 def test_an_outdated_record_still_knows_that_a_version_has_failed_on_a_host_that_is_down(fleet):
     release(fleet, 1, "*", limit="b,s1")
     fleet.host_down("b")
     fleet.replace_host("a")
     fleet.rename_application("shop", "blog")
-    fleet.deploy(old=True)
+    deploy_with_history_only(fleet)
     assert "rollback: to acme 1.1.0" in fleet.rollback(dry=True).text
 
 
@@ -254,12 +249,12 @@ def test_a_deploy_offers_no_rollback_to_its_own_version(fleet):
     assert ROLLBACK not in text
 
 
-@pytest.mark.needs("history")
-def test_a_hotfix_is_not_chosen_after_the_last_release_has_failed_to_deploy_it(fleet):
+def test_a_hotfix_that_a_failed_deploy_of_it_has_accepted_is_not_chosen(fleet):
     fleet.add_cache("b,s1")
     fleet.release("cache", fails_on="*")
     fleet.install_by_hand("a")
-    ends(1, fleet.deploy(old=LAST_RELEASE))
+    ends(1, fleet.deploy())
+    accept_hotfix(fleet, "a")
     fleet.release("db")
     ends(1, fleet.deploy())
     text = refused(fleet)
@@ -267,10 +262,9 @@ def test_a_hotfix_is_not_chosen_after_the_last_release_has_failed_to_deploy_it(f
     assert text.endswith(f"{ROLLBACK} --to 1.1.0\n")
 
 
-@pytest.mark.needs("history")
 def test_a_canary_without_a_record_does_not_bring_back_a_version_that_was_rolled_back(fleet):
     ends(0, fleet.rollback())
-    ends(0, fleet.deploy(limit="a", old=True))
+    ends(0, deploy_with_history_only(fleet, limit="a"))
     release(fleet)
     assert rolled_back(fleet) == "1.0.0"
 
@@ -283,10 +277,10 @@ def test_a_new_host_keeps_a_served_version_that_has_failed_there_by_a_secret(fle
     assert fleet.hosts["a"].has_kept("1.1.0")
 
 
-@pytest.mark.needs("history")
 def test_a_failed_hotfix_is_not_chosen_although_a_host_without_its_application_has_served_it(fleet):
     hotfix(fleet, "a", fails_on="*")
-    ends(1, fleet.deploy(old=LAST_RELEASE))
+    ends(1, fleet.deploy())
+    accept_hotfix(fleet, "a")
     fleet.upgrade_consul()
     ends(1, fleet.deploy())
     fleet.change_revision("3")
@@ -294,10 +288,9 @@ def test_a_failed_hotfix_is_not_chosen_although_a_host_without_its_application_h
     assert "the record has 1.2.0 as the former version, but it has not served on b" in refused(fleet)
 
 
-@pytest.mark.needs("history")
 def test_a_version_that_has_failed_on_one_host_is_not_proven_by_the_others(fleet):
     fleet.release("db", fails_on="s1")
     ends(1, fleet.deploy())
-    ends(0, fleet.deploy(limit="a,b", old=True))
+    ends(0, deploy_with_history_only(fleet, limit="a,b"))
     release(fleet, 1)
     assert rolled_back(fleet) == "1.1.0"

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.support.simulation.fleet import SimulatedFleet
+from tests.support.simulation.stored import deploy_with_history_only
 from tests.unit.fleet.executing.test_rollback_histories import ends
 
 EMPTY = "db:data-left-behind"
@@ -19,11 +20,11 @@ def refused(fleet, **options):
     return risk["allow"]
 
 
-def deployed(directory, **options):
+def deployed(directory, deploy=SimulatedFleet.deploy):
     """Return a fleet whose database is on the client a."""
     made = SimulatedFleet(directory)
     made.move_application("db", "a")
-    ends(0, made.deploy(**options))
+    ends(0, deploy(made))
     return made
 
 
@@ -74,9 +75,8 @@ def test_the_memory_outlasts_deploys_and_rollbacks_without_the_host(fleet):
     assert refused(fleet) == EMPTY
 
 
-@pytest.mark.needs("history")
-def test_a_fleet_of_the_last_release_learns_it_from_an_unchanged_deploy(tmp_path):
-    fleet = deployed(tmp_path, old=True)
+def test_a_fleet_without_a_record_learns_it_from_an_unchanged_deploy(tmp_path):
+    fleet = deployed(tmp_path, deploy_with_history_only)
     assert "plan: change nothing" in ends(0, fleet.deploy())
     lose(fleet, "a")
     fleet.replace_host("a")
