@@ -33,7 +33,8 @@ def main(group, *words):
     assert Path("/proc/self/ns/mnt").readlink() != Path(f"/proc/{os.getppid()}/ns/mnt").readlink(), "use unshare"
     end = words.index("--")
     os.umask(0o022)
-    make_reachable({Path(word).resolve() for word in words[:end]})
+    # A path may be a link, as pyenv's to a Python elsewhere, and then both ends must be reachable.
+    make_reachable({path for word in words[:end] for path in (Path(word).absolute(), Path(word).resolve())})
     os.setgroups([int(group)])
     os.setgid(NOBODY)
     os.setuid(NOBODY)
