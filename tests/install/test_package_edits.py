@@ -11,7 +11,7 @@ from consul_docker_host.testbed.images import put_file
 from pyinfra_deploy import script
 from tests.install.package_edits import QUERIES, write_version
 from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
-from tests.support.releases import LAST, export_release, run_task
+from tests.support.releases import export_last_release, run_task
 from tests.support.variants import build_variant
 
 pytestmark = [
@@ -137,7 +137,7 @@ def test_an_edited_file_is_kept_and_named_until_it_is_removed(new_host, packages
 
 @pytest.mark.needs("history")
 def test_from_the_last_release_and_back_to_it(new_host, packages, expected, distribution, tmp_path):
-    source = export_release(LAST, tmp_path / "source")
+    source = export_last_release(tmp_path / "source")
     (source / "own.toml").write_text(write_version(source, 0))
     run_task(source, f"build.{distribution.family}", "--backend=nfpm", "--settings=own.toml")
     (released,) = source.glob(f"dist/*.{distribution.family}")

@@ -9,7 +9,7 @@ from consul_docker_host.testbed.distributions import Family
 from tests.repository.client import QUIET, Client, command_for_root
 from tests.repository.site import URL, make_keys
 from tests.support.packages import INSTALL_SECONDS, NAME
-from tests.support.releases import LAST, LAST_VERSION, export_release, run_task
+from tests.support.releases import LAST_VERSION, export_last_release, run_task
 from tests.support.rpm.tools import provide_tools
 from tests.unit.kit import copy_checkout, inv
 
@@ -30,7 +30,7 @@ def publish_both(family, folder):
     (folder / "archive.asc").write_text(keys.public("old"))
     settings.write_text(f'[repository]\nurl = "{URL}"\nkey_file = "{folder}/archive.asc"\n')
     steps = [(f"build.{family}", "--backend=nfpm"), ("repo", f"--key={keys.archive}")]
-    source = export_release(LAST, folder / "release")
+    source = export_last_release(folder / "release")
     for step in steps:
         run_task(source, *step, f"--settings={settings}")
     # As after `git pull`, the checkout still has all that the release has written.

@@ -30,6 +30,7 @@ from consul_docker_host.testbed.images import (
 )
 from consul_docker_host.testbed.rpm import rpm_recipe
 from consul_docker_host.testbed.smoke import WITH_DOCKER
+from consul_docker_host.testbed.tools import LAST_RELEASE
 from consul_docker_host.testbed.with_docker import docker_recipe
 from tests.clients.hosts import RECIPE as WITH_CLIENTS
 from tests.repository.client import client_recipe
@@ -42,7 +43,6 @@ from tests.support.machines.snapshot import current_keys
 from tests.support.pipelines.systems import SLIM
 from tests.support.programs import conda, docker_release, podman_release, promtool, pythons, tailscale
 from tests.support.programs.registrator import standin_name
-from tests.support.releases import LAST
 
 # What scenarios have in their hosts beside the system; a recipe that is missing here is listed as unknown, and kept.
 MORE: tuple[tuple[str, ...], ...] = ((), SSHD, (*SSHD, "python3"), ("cloud-init",))
@@ -92,7 +92,7 @@ def sections() -> dict[str, dict[str, Any]]:
         "images": {"current": [*(f"{recipe.name}-{recipe.key}.tar" for recipe in recipes()), "used"], "is_all": False},
         "podman": {"current": [*map(podman_release.folder_name, podman_release.SUITES)], "is_all": True},
         "registrator": {"current": [*map(standin_name, ("", *ARCHITECTURES.values()))], "is_all": True},
-        "releases": {"current": [LAST], "is_all": True},
+        "releases": {"current": [LAST_RELEASE], "is_all": True},
         "selinux": {"current": ["unpacked"], "is_all": True},
         "tailscale-source": {"current": [tailscale.program_name()], "is_all": True},
         "repository-keys": {"current": [KEYS_VERSION], "is_all": True},

@@ -12,29 +12,6 @@ from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.tools import LAST_RELEASE
 from tests.support.needs import need
 
-FIRST = "7ecead3"
-SECOND = "b12270f"
-THIRD = "a5ff597"
-FOURTH = "5f246b5f"
-FIFTH = "fff1f3a2"
-SIXTH = "fb653f85"
-SEVENTH = "7ab1720e"
-EIGHTH = "6ec8ff5d"
-LAST = LAST_RELEASE
-# The version that each released commit gives its packages.
-RELEASES = {
-    FIRST: "0.1.0",
-    SECOND: "0.1.0",
-    THIRD: "0.2.0",
-    FOURTH: "0.3.0",
-    FIFTH: "0.4.0",
-    SIXTH: "0.5.0",
-    SEVENTH: "0.6.0",
-    EIGHTH: "0.7.0",
-    LAST: "0.8.0",
-}
-# Single files of releases, as COMMIT/PATH, so that the tests that read them need no history.
-COPIES = ROOT / "tests/released/files"
 LAST_VERSION = "0.8.0"
 # Its README.md describes each file.
 STORED = ROOT / "tests/released/packages"
@@ -42,19 +19,14 @@ OLDEST_VERSION = "0.1.0"
 TASK_SECONDS = 300.0
 
 
-def released_text(commit: str, path: str) -> str:
-    """Return a file of a release from its copy, which `git show COMMIT:PATH` has written."""
-    return (COPIES / commit / path).read_text(encoding="utf-8")
-
-
-def export_release(commit: str, target: Path) -> Path:
-    """Write the source of a commit into the new directory ``target``, and return that.
+def export_last_release(target: Path) -> Path:
+    """Write the source of the last release into the new directory ``target``, and return that.
 
     Mark the test with ``needs("history")``.
     """
     need("history")
     with tempfile.NamedTemporaryFile(suffix=".tar") as archive:
-        run(["git", "archive", f"--output={archive.name}", commit], cwd=ROOT)
+        run(["git", "archive", f"--output={archive.name}", LAST_RELEASE], cwd=ROOT)
         target.mkdir()
         run(["tar", "--extract", f"--file={archive.name}"], cwd=target)
     return target
@@ -62,7 +34,7 @@ def export_release(commit: str, target: Path) -> Path:
 
 def install_last_release(target: Path) -> Path:
     """Export the last release with a .venv from its own locks, because its deploy needs libraries that ours lacks."""
-    source = export_release(LAST, target)
+    source = export_last_release(target)
     locks = [f"--requirement=locks/{name}.txt" for name in ("build", "deploy")]
     run([sys.executable, "-m", "venv", ".venv"], cwd=source, timeout=TASK_SECONDS)
     run([str(source / ".venv/bin/pip"), "install", "--require-hashes", *locks], cwd=source, timeout=TASK_SECONDS)
@@ -86,9 +58,9 @@ def released_package(version: str, family: Family) -> Path:
 
     def build(target: Path) -> None:
         with tempfile.TemporaryDirectory() as scratch:
-            source = export_release(LAST, Path(scratch, "source"))
+            source = export_last_release(Path(scratch, "source"))
             run_task(source, f"build.{family}", "--backend=nfpm", f"--version={label}")
             (made,) = source.glob(f"dist/*.{family}")
             shutil.copyfile(made, target)
 
-    return built_once(cache_folder("releases", LAST) / f"{label}.{family}", build)
+    return built_once(cache_folder("releases", LAST_RELEASE) / f"{label}.{family}", build)
