@@ -34,6 +34,7 @@ def install_python(runner, version):
 def offer_python_to_uv(runner):
     """Put a Python where uv keeps its downloads, so that nothing but uv finds it."""
     pythons.lend(runner.host.container)
-    name = f"cpython-{pythons.NEWEST}-linux-{platform.machine()}-gnu"
-    runner.step(f"mkdir -p ~/.local/share/uv/python && ln -s {pythons.PREFIX} ~/.local/share/uv/python/{name}")
+    directory = f"~/.local/share/uv/python/cpython-{pythons.NEWEST}-linux-{platform.machine()}-gnu"
+    # uv ignores a link in place of the directory.
+    runner.step(f"mkdir -p {directory} && ln -s {pythons.PREFIX}/* {directory}")
     runner.variables["UV_PYTHON_DOWNLOADS"] = "never"
