@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from pyinfra_deploy.facts import Installed
+from pyinfra_deploy.index import package_version
 from pyinfra_deploy.operations import (
     BEGIN,
     END,
@@ -10,7 +11,6 @@ from pyinfra_deploy.operations import (
     is_fine,
     is_version,
     local_package,
-    package_version,
     with_block,
 )
 

@@ -4,7 +4,7 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.fleet.outcome import Outcome, State
-from consul_docker_host.fleet.planning.waves import any_succeeded, is_sound, parse_sizes, servers_in_order, wave_size
+from consul_docker_host.fleet.planning.waves import is_sound, parse_sizes, servers_in_order, wave_size
 
 
 def wave(*states: State) -> list[Outcome]:
@@ -28,11 +28,6 @@ def test_a_host_s_own_trouble_stops_nobody_but_an_ill_host_does() -> None:
     assert is_sound(wave(State.UNREACHABLE))
     assert not is_sound(wave(State.OK, State.UNHEALTHY))
     assert not is_sound(wave(State.FAILED, State.UNREACHABLE))
-
-
-def test_a_wave_without_a_good_host_has_shown_nothing() -> None:
-    assert not any_succeeded(wave(State.UNREACHABLE))
-    assert any_succeeded(wave(State.UNREACHABLE, State.OK))
 
 
 def test_the_leader_comes_last() -> None:

@@ -286,6 +286,7 @@ def test_a_warning_that_apply_does_not_end_is_reported_and_changes_nothing(tmp_p
 
 def test_an_application_with_changed_secrets_needs_apply_whatever_line_follows(tmp_path):
     changed = KEPT | {"text": "shop: serves, but its files or secrets have changed", "remedy": APPLY}
+    changed |= {"code": "application-outdated", "application": "shop"}
     one = plan({"@fake/a": fake(tmp_path, as_it_should_be() | {"check.sh": check_of(changed, KEPT)})})["@fake/a"]
     assert one.differences == ("applications with changed files or secrets: shop",)
 
