@@ -28,7 +28,7 @@ Section = dict[str, list[str]]
 REPORTS = {
     "services": ("host_program.containers.registrar.services", "main"),
     "inv build": ("consul_docker_host.build.artefacts", "as_report"),
-    "inv deploy.status": ("consul_docker_host.fleet.status", "report_status", "described"),
+    "inv deploy.status": ("consul_docker_host.fleet.reports.status", "report_status", "described"),
     "inv image": ("consul_docker_host.commands.image", "make_image"),
     "inv repo": ("consul_docker_host.repository.publish", "publish_dist"),
     "manifest of an image": ("consul_docker_host.image.manifest", "Manifest"),
