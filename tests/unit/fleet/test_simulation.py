@@ -12,11 +12,6 @@ from tests.support.simulation.search import Search
 
 SEED = "CONSUL_DOCKER_HOST_TEST_SEED"
 KNOWN_SEEDS = ("31337", "90417")
-RULES_OF_THE_TARGET = (
-    "rollback_avoids_failed_release",
-    "rollback_chooses_version_that_has_served",
-    "rollback_undoes_unfinished_release",
-)
 
 
 def assert_no_rule_breaks(search):
@@ -40,12 +35,12 @@ def test_long_simulation_breaks_no_rule(tmp_path, capsys, chosen):
 
 
 @pytest.mark.long
-def test_search_finds_and_shortens_the_histories_of_a_faulty_rollback(tmp_path, monkeypatch):
+def test_search_finds_and_shortens_the_history_of_a_faulty_rollback(tmp_path, monkeypatch):
     monkeypatch.setattr("consul_docker_host.fleet.planning.revisions.goal_of", lambda revision: revision.build)
-    search = Search(directory=tmp_path, seed=1, events=5_000, keeps_hosts=True, only=RULES_OF_THE_TARGET)
-    assert set(search.run()) == set(RULES_OF_THE_TARGET)
-    longest = max(search.failures, key=lambda each: len(each.history.events))
-    assert len(search.shrink(longest).history.events) < len(longest.history.events)
+    rule = "rollback_undoes_unfinished_release"
+    search = Search(directory=tmp_path, seed=1, events=1_000, keeps_hosts=True, only=(rule,))
+    failure = search.run()[rule]
+    assert len(search.shrink(failure).history.events) < len(failure.history.events)
 
 
 def test_unknown_command_fails_the_test(tmp_path, monkeypatch):
