@@ -11,7 +11,6 @@ import sys
 import pytest
 
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.lab import reboot
 from consul_docker_host.testbed.speed import scaled
 from tests.deploy.kit import CDH, fleet_of
@@ -59,7 +58,7 @@ class Team(ContainerFleet):
 
     def _type(self, block):
         argv = ["bash", "-ec", WORKSTATION + block]
-        done = run(argv, cwd=self.directory, env=_environment(ROOT), timeout=scaled(900), check=False)
+        done = run(argv, cwd=self.directory, env=_environment(), timeout=scaled(900), check=False)
         print(f"$ {block}\n{done.output}")
         assert done.returncode == 0, done.output
         return done.stdout

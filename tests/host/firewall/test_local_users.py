@@ -197,7 +197,7 @@ def test_no_connection_gets_a_port_of_consul_by_chance(host: FakeHost, lowest: i
 PROGRAM = """
 import sys
 sys.path.insert(0, sys.argv[1])
-from host_program.agent_api import read_token
+from host_program.consul.secret_files import read_token
 from host_program.settings import load_host
 print(repr(read_token(load_host(sys.argv[2]), "AGENT_TOKEN_FILE")))
 """
@@ -238,7 +238,7 @@ IN_TERMINAL = "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) != 0)"
 VALIDATE = """
 import sys
 sys.path.insert(0, sys.argv[1])
-from host_program.consul_validation import validate
+from host_program.consul.restarting.validation import validate
 from host_program.settings import load_host
 print(validate(load_host(sys.argv[2]), "consul", ["/etc/consul.d"]).out)
 """
