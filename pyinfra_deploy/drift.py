@@ -27,17 +27,17 @@ class Drift:
     @property
     def starts_at_apply(self) -> bool:
         """Whether the host's `apply` starts the application, even if nothing of it changes."""
-        return self.code == host_code.codes._APPLICATION_STOPPED_UNTIL_APPLY
+        return self.code == host_code.codes.APPLICATION_STOPPED_UNTIL_APPLY
 
 
 def stopped_codes() -> tuple[str, ...]:
     """Return the codes of an application that somebody has stopped."""
-    return host_code.codes._APPLICATION_STOPPED, host_code.codes._APPLICATION_STOPPED_UNTIL_APPLY
+    return host_code.codes.APPLICATION_STOPPED, host_code.codes.APPLICATION_STOPPED_UNTIL_APPLY
 
 
 def drift_of(check: Mapping[str, Any] | None, may_break: Collection[str] = ()) -> tuple[Drift, ...]:
     """Return the stopped applications and the edited files of a host."""
-    codes = (*stopped_codes(), host_code.codes._APPLICATION_EDITED, host_code.codes._APPLICATION_FILES_LOST)
+    codes = (*stopped_codes(), host_code.codes.APPLICATION_EDITED, host_code.codes.APPLICATION_FILES_LOST)
     return tuple(
         Drift(
             application=printable(line["application"]),
@@ -53,4 +53,4 @@ def drift_of(check: Mapping[str, Any] | None, may_break: Collection[str] = ()) -
 
 def has_lost_files(check: Mapping[str, Any] | None) -> bool:
     """Return whether the host lacks files that only another installation of its package restores."""
-    return any(each.code == host_code.codes._APPLICATION_FILES_LOST for each in drift_of(check))
+    return any(each.code == host_code.codes.APPLICATION_FILES_LOST for each in drift_of(check))

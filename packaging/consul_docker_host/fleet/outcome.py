@@ -117,7 +117,7 @@ class HostWarning:
 
 def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
     """Return the warnings of a host's check about applications, data, services, disks, settings and postponed steps."""
-    codes = (host_code.postponed.POSTPONED, host_code.postponed.DUE, host_code.codes._UNFIT_SETTING)
+    codes = (host_code.postponed.POSTPONED, host_code.postponed.DUE, host_code.codes.UNFIT_SETTING)
     return tuple(
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())

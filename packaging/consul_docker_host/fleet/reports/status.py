@@ -139,7 +139,7 @@ def look(opened: Session, host: Host) -> dict[str, Any]:
     reason = f"{item['name']}: {item['text']} -> {item['remedy']}" if item else ""
     states = operations.application_states(check)
     history = read_history(host_data())
-    writable = host_code.codes._APPLICATION_WRITABLE
+    writable = host_code.codes.APPLICATION_WRITABLE
     found = {
         "health": one_line(state),
         "reason": one_line(reason),

@@ -24,8 +24,8 @@ def explain(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line, ...]:
         sign = f"{isolation.other_key} has a leader, and another gossip key"
     else:
         return lines
-    finding = broken(f"{codes._MISSED_ROTATION_TEXT}, or was expelled: {sign}", reasons.new_token(facts.host))
-    cause = Line("consul", coded(finding, codes._MISSED_ROTATION))
+    finding = broken(f"{codes.MISSED_ROTATION_TEXT}, or was expelled: {sign}", reasons.new_token(facts.host))
+    cause = Line("consul", coded(finding, codes.MISSED_ROTATION))
     kept = (line for line in lines if line.item not in MISLEADING)
     return tuple(dict.fromkeys(cause if line.item == "consul" else _refer_to_cause(line) for line in kept))
 

@@ -32,8 +32,8 @@ def _of_difference(difference: Difference, prefix: str) -> Finding:
 
     text = f"{prefix}{difference.text}"
     if isinstance(difference, edits.PossibleEdit):
-        return coded(ok(f"{text}; {difference.remedy}"), codes._APPLICATION_WRITABLE)
-    kinds = {edits.Edit: codes._APPLICATION_EDITED, edits.LostFiles: codes._APPLICATION_FILES_LOST}
+        return coded(ok(f"{text}; {difference.remedy}"), codes.APPLICATION_WRITABLE)
+    kinds = {edits.Edit: codes.APPLICATION_EDITED, edits.LostFiles: codes.APPLICATION_FILES_LOST}
     code = next((code for kind, code in kinds.items() if type(difference) is kind), "")
     return coded(warn(text, difference.remedy), code)
 
@@ -42,7 +42,7 @@ def _of_stopped(seen: Seen) -> Finding:
     """Return the finding of a stopped application. A service that may exit with 0 leaves no fault."""
     finding = broken(f"{seen.error}; {seen.fault}", seen.remedy) if seen.fault else warn(seen.error, seen.remedy)
     is_due = seen.unit.is_stopped or not seen.is_current
-    return coded(finding, codes._APPLICATION_STOPPED_UNTIL_APPLY if is_due else codes._APPLICATION_STOPPED)
+    return coded(finding, codes.APPLICATION_STOPPED_UNTIL_APPLY if is_due else codes.APPLICATION_STOPPED)
 
 
 def _evaluate(facts: Facts, seen: Seen) -> Finding:

@@ -22,7 +22,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     if not facts.settings_file.is_readable:
         yield warn(f"only root can read {FILE}", "sudo consul-docker-host check")
         return
-    unfit = [coded(warn(*each), codes._UNFIT_SETTING) for each in unfit_settings.find(facts.host)]
+    unfit = [coded(warn(*each), codes.UNFIT_SETTING) for each in unfit_settings.find(facts.host)]
     yield from unfit
     if not facts.settings_file.problems:
         without_effect = _without_effect(facts) or _without_role(facts)
