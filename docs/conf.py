@@ -9,7 +9,7 @@ from typing import Any
 SETTINGS = Path(__file__).parents[1] / "packaging" / "settings.toml"
 
 project = "consul-docker-host"
-version = release = str(tomllib.loads(SETTINGS.read_text(encoding="utf-8"))["package"]["version"])
+version = release = str(tomllib.loads(SETTINGS.read_text())["package"]["version"])
 extensions = ["myst_parser"]
 # index.md includes README.md, which GitHub shows as the directory's own page.
 exclude_patterns = ["README.md", "pictures/*.j2"]

@@ -20,9 +20,7 @@ Hosts = Mapping[str, dict[str, Any]]
 PREFIX = "cdh_"
 SECRETS_FOLDER = "/etc/consul-docker-host/secrets"
 # The one table of the keys of /etc/default/consul-docker-host.
-KEYS: tuple[dict[str, Any], ...] = tuple(
-    tomllib.loads((ROOT / "packaging" / "host-keys.toml").read_text(encoding="utf-8"))["keys"]
-)
+KEYS: tuple[dict[str, Any], ...] = tuple(tomllib.loads((ROOT / "packaging" / "host-keys.toml").read_text())["keys"])
 DEFAULT_DATACENTER = read_project(None).datacenter
 # In an inventory a key has the same name in lower case, without "_file" if the file is on this machine; the
 # exceptions are listed here.

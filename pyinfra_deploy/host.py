@@ -242,7 +242,7 @@ def install(data: dict[str, Any]) -> OperationMeta:
             options=options,
             name=INSTALL,
         )
-    key = Path(data["cdh_repository_key"]).read_text(encoding="utf-8")
+    key = Path(data["cdh_repository_key"]).read_text()
     operations.text_file(path=KEY_FILES[family], text=key, name="Trust the archive's key")
     wanted = channels(data["cdh_channel"])
     paths = {channel: source_file(family, channel, is_zypper=have.is_zypper) for channel in CHANNELS}

@@ -29,7 +29,7 @@ class StoredApplications(FactBase[Stored]):
 
     def command(self) -> str:
         """Compare on the host, so that no digest of a secret is printed without a salt."""
-        env_file = (script.HOST_PROGRAM / "applications/env_file.py").read_text(encoding="utf-8")
+        env_file = (script.HOST_PROGRAM / "applications/env_file.py").read_text()
         return script.command("if-python.sh", script.text_of("applications.py"), env_file)
 
     def process(self, output: list[str]) -> Stored:

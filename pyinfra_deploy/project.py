@@ -34,7 +34,7 @@ class Project:
 @functools.cache
 def read_project(directory: Path | None) -> Project:
     """Return the settings of the project in a directory; the defaults for None, and if it has no cdh.toml."""
-    tables = tomllib.loads((ROOT / "packaging" / "settings.toml").read_text(encoding="utf-8"))
+    tables = tomllib.loads((ROOT / "packaging" / "settings.toml").read_text())
     package, consul, docker, applications = tables["package"], tables["consul"], tables["docker"], None
     cloud_init = tables["cloud_init"]
     owners: dict[str, int] = {}

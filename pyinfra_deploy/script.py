@@ -26,13 +26,13 @@ class UnusableHostError(Exception):
 @functools.cache
 def text_of(name: str) -> str:
     """Return a script's text, with that of NAME.sh in place of a line ``. ./NAME.sh`` or ``. ./parts/NAME.sh``."""
-    text = INCLUDE.sub(lambda line: text_of(line[1]), (FOLDER / name).read_text(encoding="utf-8"))
+    text = INCLUDE.sub(lambda line: text_of(line[1]), (FOLDER / name).read_text())
     return _PART.sub(lambda line: _part(line[1]), text)
 
 
 def _part(name: str) -> str:
     """Return a part of the installers with those that it includes."""
-    text = (_PARTS / name).read_text(encoding="utf-8")
+    text = (_PARTS / name).read_text()
     return _INNER_PART.sub(lambda line: "" if line[1].startswith(_LEFT_OUT) else _part(line[1]), text)
 
 

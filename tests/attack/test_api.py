@@ -99,7 +99,7 @@ class Endpoint(NamedTuple):
 
 def read_endpoints() -> tuple[list[str], list[Endpoint]]:
     """Return the versions of Consul that the list is of, and the endpoints of the one that is tested."""
-    text = (HERE / "endpoints.txt").read_text(encoding="utf-8")
+    text = (HERE / "endpoints.txt").read_text()
     versions, *lines = [line.split() for line in text.splitlines() if not line.startswith("#")]
     return versions[1:], [each for each in (Endpoint(*line) for line in lines) if releases.has(VERSION, each.path)]
 
@@ -153,7 +153,7 @@ def level(request: pytest.FixtureRequest, asker: Host, app: str) -> Iterator[str
 
 
 def test_the_list_of_blocked_endpoints_has_those_that_are_only_for_root() -> None:
-    lines = [line.split() for line in (HERE / "endpoints.txt").read_text(encoding="utf-8").splitlines()]
+    lines = [line.split() for line in (HERE / "endpoints.txt").read_text().splitlines()]
     endpoints = [Endpoint(*line) for line in lines if line[0] in {"GET", "PUT", "POST", "DELETE"}]
     assert len(endpoints) > 100
     wrong = [each for each in endpoints if each.path.startswith(BLOCKED_PREFIXES) != (each.who == "root")]

@@ -15,7 +15,7 @@ def call(name, returns, **more):
 PY_CONSUL = Client(
     name="py-consul",
     version=version("py-consul"),
-    files={"calls.py": Path(__file__).with_name("py_consul_calls.py").read_text(encoding="utf-8")},
+    files={"calls.py": Path(__file__).with_name("py_consul_calls.py").read_text()},
     reads_token_file=False,
     steps=(
         call("kv", "blue"),

@@ -59,7 +59,7 @@ class Farm:
             **deploy_data(self.folder),
         }
         path = self.folder / f"fleet-{count}.py"
-        path.write_text(f"hosts = ({list(self.addresses[first : first + count])!r}, {data!r})\n", encoding="utf-8")
+        path.write_text(f"hosts = ({list(self.addresses[first : first + count])!r}, {data!r})\n")
         return path
 
     def deploy(self, count: int, *, first: int = 0) -> float:

@@ -35,7 +35,7 @@ HOST_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 def render(target: Path, own: str = "") -> Path:
     """Render the payload below ``target``, with the settings in the TOML text ``own`` in place of the defaults."""
     override = target.with_suffix(".toml")
-    override.write_text(own, encoding="utf-8")
+    override.write_text(own)
     settings = load_settings(REPOSITORY / "packaging/settings.toml", override)
     package = load_package(REPOSITORY / "packaging/packages/consul-docker-host.toml")
     for rendered in render_files(
@@ -119,7 +119,7 @@ class FakeHost(Machine):
     def report(self) -> str:
         """Return what each fake was asked."""
         calls = sorted(self.fakes.glob("*.calls"))
-        return "\n".join(f"--- {path.stem}\n{path.read_text(encoding='utf-8')}" for path in calls)
+        return "\n".join(f"--- {path.stem}\n{path.read_text()}" for path in calls)
 
     def call(self, path: str, *arguments: str, code: int | None = 0, netns: str = "") -> Result:
         """Run a script of the tree, by its path in there; ``code`` is the expected exit code."""
@@ -167,7 +167,7 @@ class FakeHost(Machine):
 
     def _put(self, name: str, text: str) -> Path:
         program = self.fakes / name
-        program.write_text(text, encoding="utf-8")
+        program.write_text(text)
         program.chmod(0o755)
         return self.fakes / f"{name}.calls"
 

@@ -65,5 +65,5 @@ def run_consul(host: FakeHost) -> None:
 
 def calls_of(record: Path, word: str) -> list[str]:
     """Return the calls of a fake program that hold the word."""
-    text = record.read_text(encoding="utf-8") if record.exists() else ""
+    text = record.read_text() if record.exists() else ""
     return [line for line in text.splitlines() if word in line.split()]

@@ -202,4 +202,4 @@ def fake_program(name: str, body: str) -> str:
 def unknown_questions(fakes: Path) -> list[str]:
     """Return what the fakes of a directory were asked and did not know, each with the fake's name."""
     record = fakes / UNKNOWN
-    return record.read_text(encoding="utf-8").splitlines() if record.exists() else []
+    return record.read_text().splitlines() if record.exists() else []

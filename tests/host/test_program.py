@@ -40,7 +40,7 @@ def imports(tree: ast.AST) -> set[str]:
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda path: str(path.relative_to(PROGRAM)))
 def test_a_module_needs_no_more_than_the_oldest_python(module: Path) -> None:
-    tree = ast.parse(module.read_text(encoding="utf-8"), feature_version=OLDEST)
+    tree = ast.parse(module.read_text(), feature_version=OLDEST)
     foreign = imports(tree) - {"host_program"} - sys.stdlib_module_names
     assert foreign == set()
     # Annotations are not evaluated, so that they may be written as today.
@@ -50,7 +50,7 @@ def test_a_module_needs_no_more_than_the_oldest_python(module: Path) -> None:
 
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda path: str(path.relative_to(REPOSITORY)))
 def test_a_script_has_the_oldest_syntax_and_needs_no_module_that_the_newest_python_lacks(script: Path) -> None:
-    tree = ast.parse(script.read_text(encoding="utf-8"), feature_version=OLDEST)
+    tree = ast.parse(script.read_text(), feature_version=OLDEST)
     own = {"host_program", *(path.stem for path in script.parent.glob("*.py"))}
     assert imports(tree) - own - sys.stdlib_module_names == set()
 
@@ -60,7 +60,7 @@ def test_every_command_that_a_script_calls_is_accepted() -> None:
     call = re.compile(rf"(?:\bprogram|\battempt|consul-docker-host\"?) ({'|'.join(known)})((?: -*[a-z]+(?:-[a-z]+)*)*)")
     folders = (PROGRAM, REPOSITORY / "files/usr/lib/systemd", REPOSITORY / "packaging/scripts")
     scripts = [path for folder in folders for path in folder.rglob("*") if path.is_file() and path.suffix != ".py"]
-    calls = {match.groups() for path in scripts for match in call.finditer(path.read_text(encoding="utf-8"))}
+    calls = {match.groups() for path in scripts for match in call.finditer(path.read_text())}
     assert ("guard", "") in calls
     for name, words in calls:
         options = [word for word in words.split() if word.startswith("--")]

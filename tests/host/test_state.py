@@ -15,7 +15,7 @@ def test_scripts_and_units_name_only_listed_files() -> None:
     named = {
         f"{state.RUN if 'run' in directory.lower() else state.STATE}/{name.removesuffix('.new')}"
         for path in paths
-        for directory, name in NAMED.findall(path.read_text(encoding="utf-8"))
+        for directory, name in NAMED.findall(path.read_text())
     }
     assert len(named) > 30
     assert named - state.WRITERS.keys() == set()
@@ -24,7 +24,7 @@ def test_scripts_and_units_name_only_listed_files() -> None:
 def test_no_other_module_makes_the_path_of_a_state_file() -> None:
     made = re.compile(r"\{(state\.)?(RUN|STATE)\}/[a-z]")
     modules = [path for path in PROGRAM.rglob("*.py") if path.name != "state.py"]
-    assert [path.name for path in modules if made.search(path.read_text(encoding="utf-8"))] == []
+    assert [path.name for path in modules if made.search(path.read_text())] == []
 
 
 def test_the_stored_names_of_the_releases_are_kept() -> None:

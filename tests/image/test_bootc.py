@@ -35,7 +35,7 @@ printf '[Socket]\\nListenStream=/run/podman/podman.sock\\n[Install]\\nWantedBy=s
 
 def instructions() -> Iterator[tuple[str, str]]:
     """Yield each instruction of the Containerfile with its words."""
-    text = (FOLDER / "Containerfile").read_text(encoding="utf-8")
+    text = (FOLDER / "Containerfile").read_text()
     lines = "\n".join(line for line in text.splitlines() if not line.startswith("#")).replace("\\\n", " ")
     yield from ((line.split(maxsplit=1)[0], line.split(maxsplit=1)[1]) for line in lines.splitlines() if line.strip())
 

@@ -65,7 +65,7 @@ def test_the_inline_snippet_makes_a_healthy_host(stock: Path, tmp_path: Path) ->
         settings={},
         network=alone(),
         question=f'echo "cloud: $(cloud-init status)"; echo "package: $({version})"',
-        user_data=((DIST / "cloud-init/inline.yaml").read_text(encoding="utf-8"), settings(SERVER_SETTINGS)),
+        user_data=((DIST / "cloud-init/inline.yaml").read_text(), settings(SERVER_SETTINGS)),
         wait_seconds=300,
     )
     machine.switch_on()
@@ -81,7 +81,7 @@ def test_the_inline_snippet_makes_a_healthy_host(stock: Path, tmp_path: Path) ->
 
 def test_clouds_take_the_snippets_with_a_user_s_settings() -> None:
     def taken(name):
-        text = (DIST / f"cloud-init/{name}.yaml").read_text(encoding="utf-8")
+        text = (DIST / f"cloud-init/{name}.yaml").read_text()
         return takers(sizes(archive(text, settings(SERVER_SETTINGS)).decode()))
 
     assert "NoCloud" in " ".join(taken("inline")[0])

@@ -45,7 +45,7 @@ def bare(distribution: Distribution, tmp_path_factory: pytest.TempPathFactory) -
         "description": "the same files without a script",
         "contents": [{"src": str(folder / "tree"), "dst": f"/opt/{BARE}", "type": "tree"}],
     }
-    (folder / "nfpm.json").write_text(json.dumps(config), encoding="utf-8")
+    (folder / "nfpm.json").write_text(json.dumps(config))
     package = folder / f"{BARE}.{distribution.family}"
     argv = ["package", "--config", str(folder / "nfpm.json"), "--packager", distribution.family]
     run([python_program("nfpm"), *argv, "--target", str(package)])

@@ -100,7 +100,7 @@ def sealed(lab, ready, installer):
         root.put(SETTINGS, root.file(SETTINGS).text + SERVER_SETTINGS)
         root.run("rm /usr/sbin/policy-rc.d")
         # Docker has mounted this file, so it cannot be removed.
-        root.run((ROOT / "packaging/images/seal.sh").read_text(encoding="utf-8").replace(" /etc/hostname", ""))
+        root.run((ROOT / "packaging/images/seal.sh").read_text().replace(" /etc/hostname", ""))
         break_python(root, "fails")
 
     with temporary_image(lab.client, ready, "sealed", bake) as image:

@@ -101,7 +101,7 @@ def assert_ready(host: Host) -> None:
 
 def snippet(name: str) -> str:
     """Return a snippet of this build; somebody has put the address of his web server into `package.yaml`."""
-    text = (DIST / "cloud-init" / name).read_text(encoding="utf-8")
+    text = (DIST / "cloud-init" / name).read_text()
     assert text.count(NO_URL) == (name == "package.yaml")
     return text.replace(NO_URL, SITE)
 

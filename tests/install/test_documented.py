@@ -125,8 +125,8 @@ def reader(
 ) -> Iterator[Reader]:
     """Give a reader with the package and install.sh in root's home directory on both hosts."""
     page: Path = request.param
-    file = re.findall(r"dist/(\S+\.deb)", page.read_text(encoding="utf-8"))[0]
-    script = archive.trusted_by((DIST / "install.sh").read_text(encoding="utf-8"))
+    file = re.findall(r"dist/(\S+\.deb)", page.read_text())[0]
+    script = archive.trusted_by((DIST / "install.sh").read_text())
     with (
         lab.host(image, name="host-1", resolv_conf=upstream.resolv_conf) as first,
         lab.host(image, name="host-2", resolv_conf=upstream.resolv_conf) as second,
@@ -190,7 +190,7 @@ def test_the_guide_s_gossip_key_encrypts_the_cluster(reader: Reader) -> None:
 @pytest.mark.long
 def test_the_guide_s_rounds_encrypt_a_cluster_without_dividing_it(reader: Reader) -> None:
     file = "/etc/consul.d/gossip.json"
-    rounds = re.findall(r"^\| \d \| (?:`({.+?})`|no file)", GUIDE.read_text(encoding="utf-8"), re.MULTILINE)
+    rounds = re.findall(r"^\| \d \| (?:`({.+?})`|no file)", GUIDE.read_text(), re.MULTILINE)
     assert [bool(text) for text in rounds] == [True, True, False]
     for host in reader.hosts:
         host.run([NAME, "unset", "GOSSIP_KEY_FILE"])

@@ -156,7 +156,7 @@ def write_protected(server: Host, app: str, tmp_path_factory: pytest.TempPathFac
     plan = plan_of(copy_checkout(tmp_path_factory.mktemp("build") / "checkout"), '[consul]\naccess = "read"\n')
     path = "/usr/lib/consul-docker-host/defaults.json"
     before = server.file(path).text
-    server.put(path, Path(plan.tree, path.lstrip("/")).read_text(encoding="utf-8"))
+    server.put(path, Path(plan.tree, path.lstrip("/")).read_text())
     server.run([NAME, "apply"])
     wait_for_restart(server)
     yield app

@@ -36,10 +36,10 @@ ExecStart=/usr/sbin/dnsmasq $OPTIONS
 def with_other_files(work: Workspace) -> None:
     """Make a version of which a unit has gone since, and a script and a configuration file have changed."""
     units = work.files / "usr/lib/systemd/system"
-    (units / OLD_UNIT).write_text("[Service]\nType=oneshot\nExecStart=/bin/true\n", encoding="utf-8")
+    (units / OLD_UNIT).write_text("[Service]\nType=oneshot\nExecStart=/bin/true\n")
     for name in ("etc/dnsmasq.d/consul.conf.j2", f"usr/lib/{NAME}/watch"):
         path = work.files / name
-        path.write_text(path.read_text(encoding="utf-8") + "# as it was in 0.0.9\n", encoding="utf-8")
+        path.write_text(path.read_text() + "# as it was in 0.0.9\n")
 
 
 @pytest.fixture(scope="module")

@@ -17,7 +17,7 @@ UNIT = f"{NAME}-join.service"
 SETTINGS = f"/etc/default/{NAME}"
 FILE = "/etc/join.token"
 # Docker has mounted /etc/hostname, so it cannot be removed.
-SEAL = (ROOT / "packaging/images/seal.sh").read_text(encoding="utf-8").replace(" /etc/hostname", "")
+SEAL = (ROOT / "packaging/images/seal.sh").read_text().replace(" /etc/hostname", "")
 # Like a cloud's tool, it needs the network, and writes below HOME.
 COMMAND = """echo "it's a try" >>"$HOME/tries"; curl -fsS 'http://127.0.0.1:8200/token'"""
 STORE = "systemd-run --unit=store python3 -m http.server --bind 127.0.0.1 --directory /root/store 8200"

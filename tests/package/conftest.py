@@ -36,7 +36,7 @@ def built(
     if backend == "fpm":
         need("fpm", "rpm", "binutils", "xz-utils")
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
-    (work.root / "rich.toml").write_text(RICH.read_text(encoding="utf-8"), encoding="utf-8")
+    (work.root / "rich.toml").write_text(RICH.read_text())
     options = ("--settings", "rich.toml") if rich else ()
     environment = {"XDG_CACHE_HOME": str(cache), **(env or {})}
     done = inv(work, "build", "--backend", backend, *options, env=environment, before=before)

@@ -28,7 +28,7 @@ from tests.support.programs.cloud_init import CloudInit, read_yaml, unpacked
 from tests.support.user_data import SETTINGS, archive, dump, plain_archive
 from tests.unit.kit import copy_checkout, fake_program, inv
 
-GUIDE = (ROOT / "docs/install/cloud.md").read_text(encoding="utf-8")
+GUIDE = (ROOT / "docs/install/cloud.md").read_text()
 NAMES = ("inline.yaml", "package.yaml", "repository.yaml")
 LISTS = ("packages", "write_files", "runcmd")
 OWN_SETTINGS = "# mine\nROLE=server\n"
@@ -70,7 +70,7 @@ def name(request: pytest.FixtureRequest) -> str:
 
 
 def snippet(builds: dict[str, Workspace], name: str) -> str:
-    return (builds["nfpm"].dist / "cloud-init" / name).read_text(encoding="utf-8")
+    return (builds["nfpm"].dist / "cloud-init" / name).read_text()
 
 
 def loaded(text: str) -> dict[str, Any]:
@@ -123,7 +123,7 @@ def desk(cloud_init: CloudInit, web: tuple[Path, str]) -> Desk:
 def by_make_mime(desk: Desk, parts: list[str]) -> bytes:
     paths = [desk.folder / f"{number}.yaml" for number, _ in enumerate(parts)]
     for path, text in zip(paths, parts, strict=True):
-        path.write_text(text, encoding="utf-8")
+        path.write_text(text)
     return desk.cloud_init.make_mime(*paths)
 
 
@@ -176,7 +176,7 @@ WAYS: dict[str, Callable[[Desk, list[str]], bytes]] = {
 def test_a_snippet_is_valid_by_cloud_init_s_own_schema(
     rich_builds: dict[str, Workspace], cloud_init: CloudInit, name: str
 ) -> None:
-    schema = json.loads(cloud_init.schema.read_text(encoding="utf-8"))
+    schema = json.loads(cloud_init.schema.read_text())
     validator = jsonschema.Draft4Validator(schema)
     config = loaded(snippet(rich_builds, name))
     assert [error.message for error in validator.iter_errors(config)] == []
@@ -196,7 +196,7 @@ def test_the_package_snippet_has_the_digests_of_the_packages_beside_it(
     rich_builds: dict[str, Workspace], backend: str
 ) -> None:
     work = rich_builds[backend]
-    command = loaded((work.dist / "cloud-init" / "package.yaml").read_text(encoding="utf-8"))["runcmd"][0]
+    command = loaded((work.dist / "cloud-init" / "package.yaml").read_text())["runcmd"][0]
     for suffix in ("deb", "rpm"):
         path = artefact(work, f".{suffix}")
         assert f"{suffix.upper()}={urllib.parse.quote(path.name)}" in command

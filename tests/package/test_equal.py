@@ -34,7 +34,7 @@ def rich_plan(tmp_path_factory: pytest.TempPathFactory) -> Plan:
     """Return the plan of the rich settings, rendered in a checkout of its own: the builds are shared."""
     work = copy_checkout(tmp_path_factory.mktemp("plan") / "checkout")
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
-    return plan_of(work, RICH.read_text(encoding="utf-8"))
+    return plan_of(work, RICH.read_text())
 
 
 def test_the_debs_hold_the_same_files(builds: Builds) -> None:
@@ -186,9 +186,9 @@ def test_a_percent_sign_is_no_macro_in_any_text(tmp_path: Path, cache: Path) -> 
             script.write("printf '%s %%d %{name} %(id)' x\n")
         history = work.root / "CHANGELOG.md"
         # A package has the entries of versions, not what is unreleased.
-        unreleased, heading, released = history.read_text(encoding="utf-8").partition(f"\n## {VERSION} ")
+        unreleased, heading, released = history.read_text().partition(f"\n## {VERSION} ")
         released = released.replace("\n- ", "\n- 100 % of %{name} and %(id) and %%.\n- ", 1)
-        history.write_text(f"{unreleased}{heading}{released}", encoding="utf-8")
+        history.write_text(f"{unreleased}{heading}{released}")
         made.append(read_rpm(artefact(built(work, backend, cache=cache, rich=False), ".rpm")))
     fpm, nfpm = made
     assert fpm.scripts == nfpm.scripts

@@ -43,7 +43,7 @@ def test_every_exception_from_a_judge_has_its_reason() -> None:
     files = [work.packaging / "rpmlint.toml", *(work.files / "usr/share/lintian/overrides").glob("*")]
     bare = []
     for path in files:
-        lines = [line.strip() for line in path.read_text(encoding="utf-8").splitlines()]
+        lines = [line.strip() for line in path.read_text().splitlines()]
         for before, line in itertools.pairwise(lines):
             is_exception = line.startswith(('"', "consul-docker-host"))
             # One reason may stand for the lines below it.

@@ -23,7 +23,6 @@ def test_maintainer_homepage_and_version_arrive_intact(tmp_path, cache, backend)
     (tmp_path / "my.toml").write_text(
         f"[package]\nversion = 'v1.2.0-rc1'\nrevision = 2\nmaintainer = '''{NAME} <{MAIL}>'''\n"
         f"homepage = '{HOMEPAGE}'\n[[services]]\nname = 'node_exporter'\n",
-        encoding="utf-8",
     )
     done = inv(work, "build", "--backend", backend, "--settings", "my.toml", env={"XDG_CACHE_HOME": str(cache)})
     assert done.returncode == 0, done.output

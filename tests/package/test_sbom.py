@@ -39,7 +39,7 @@ def test_spdx_accepts_the_document_and_no_broken_one(released: Workspace, tmp_pa
     validation = run([python_program("pyspdxtools"), "--infile", path, "--version", "SPDX-2.3"], check=False)
     assert validation.returncode == 0, validation.output
     broken = tmp_path / "broken.spdx.json"
-    broken.write_text(Path(path).read_text(encoding="utf-8").replace('"SPDXRef-Dependency-1"', '"Dependency 1"'))
+    broken.write_text(Path(path).read_text().replace('"SPDXRef-Dependency-1"', '"Dependency 1"'))
     assert run([python_program("pyspdxtools"), "--infile", str(broken)], check=False).returncode == 1
     described = document_of(package)["packages"][0]
     assert (described["packageFileName"], sum_of(described, "SHA256")) == (package.name, file_digest(package))

@@ -77,7 +77,7 @@ def test_the_wheel_has_the_builder_the_deploy_and_the_payload(source, wheel):
 
 def test_the_wheel_has_the_packages_version_ranges_and_extras(wheel):
     version = current_version(Workspace())
-    text = zipfile.Path(wheel, f"consul_docker_host_builder-{version}.dist-info/METADATA").read_text(encoding="utf-8")
+    text = zipfile.Path(wheel, f"consul_docker_host_builder-{version}.dist-info/METADATA").read_text()
     metadata = email.message_from_string(text)
     assert metadata["Version"] == version
     assert metadata.get_all("Provides-Extra") == ["all", "aws", "deploy", "image", "repo", "test", "verify"]

@@ -132,7 +132,7 @@ def rooted(entry: tarfile.TarInfo) -> tarfile.TarInfo:
 
 def command_of(page: Path, name: str) -> str:
     """Return a command as the page has it for its reader."""
-    found = re.search(rf'<pre id="{name}"><code>(.*?)</code></pre>', page.read_text(encoding="utf-8"), re.DOTALL)
+    found = re.search(rf'<pre id="{name}"><code>(.*?)</code></pre>', page.read_text(), re.DOTALL)
     assert found, f"the page has no command {name}"
     return html.unescape(found[1]).strip()
 

@@ -152,4 +152,4 @@ def test_two_releases_fill_one_repository_from_which_a_host_installs(
         "consul_docker_host_builder-1.1.0-py3-none-any.whl",
         "consul_docker_host_builder-1.1.0.tar.gz",
     }
-    assert (published / "notes.md").read_text(encoding="utf-8").strip() == "- News of 1.1.0."
+    assert (published / "notes.md").read_text().strip() == "- News of 1.1.0."

@@ -38,14 +38,14 @@ def steps(page: Path) -> list[Step]:
     """Return the steps of a page; a block for two hosts is a step on each."""
     return [
         Step(host=host, block=match["commands"], output=match["output"] or "")
-        for match in STEP.finditer(page.read_text(encoding="utf-8"))
+        for match in STEP.finditer(page.read_text())
         for host in match["hosts"].split(" and ")
     ]
 
 
 def shell_blocks(page: Path) -> list[str]:
     """Return the blocks of shell in a page."""
-    return SHELL.findall(page.read_text(encoding="utf-8"))
+    return SHELL.findall(page.read_text())
 
 
 def block_with(page: Path, text: str) -> str:
@@ -56,14 +56,14 @@ def block_with(page: Path, text: str) -> str:
 
 def written_file(page: Path, name: str) -> str:
     """Return what a block of a page writes into a file of this name."""
-    text = page.read_text(encoding="utf-8")
+    text = page.read_text()
     (content,) = re.findall(rf"cat >\S*{re.escape(name)} <<'END'\n(.*?)^END$", text, re.MULTILINE | re.DOTALL)
     return content
 
 
 def pipeline_commands(example: Path) -> list[str]:
     """Return the calls of cdh in an example of a pipeline."""
-    return re.findall(r"(?:- |run: |\.venv/bin/)(cdh [^'\n]*)", example.read_text(encoding="utf-8"))
+    return re.findall(r"(?:- |run: |\.venv/bin/)(cdh [^'\n]*)", example.read_text())
 
 
 def replaced(text: str, addresses: Mapping[str, str]) -> str:

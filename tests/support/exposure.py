@@ -27,7 +27,7 @@ class Limit:
 
 def read_limits(path: Path = FILE) -> tuple[Limit, ...]:
     """Return all units of the file; one above 2.0 without a reason raises BuildError."""
-    limits = tuple(Limit(**table) for table in tomllib.loads(path.read_text(encoding="utf-8"))["unit"])
+    limits = tuple(Limit(**table) for table in tomllib.loads(path.read_text())["unit"])
     for limit in limits:
         if limit.at_most > WANTED and not limit.reason:
             raise BuildError(f"{path.name}: {limit.name}: {limit.at_most} without a reason", hint="give one, or less")

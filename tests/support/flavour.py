@@ -50,7 +50,7 @@ def flavoured(package: Path, folder: Path, package_format: Format) -> Path:
 def built_in(package: Path, folder: Path) -> dict[str, Any]:
     """Return the built-in values of a deb, as its own program reads them on a host; ``folder`` must be new."""
     run(["dpkg-deb", "--extract", str(package), str(folder)])
-    values: dict[str, Any] = json.loads((folder / DEFAULTS_PATH.lstrip("/")).read_text(encoding="utf-8"))
+    values: dict[str, Any] = json.loads((folder / DEFAULTS_PATH.lstrip("/")).read_text())
     return values
 
 

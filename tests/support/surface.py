@@ -82,7 +82,7 @@ def json_fields() -> Section:
 def surface() -> dict[str, Section]:
     """Return all names by kind, each with its members."""
     settings = Settings.model_json_schema()
-    keys = tomllib.loads((ROOT / "packaging/host-keys.toml").read_text(encoding="utf-8"))["keys"]
+    keys = tomllib.loads((ROOT / "packaging/host-keys.toml").read_text())["keys"]
     units = [path for path in ROOT.glob("files/usr/lib/systemd/system/[!_]*") if path.is_file()]
     words = {name: command.words for name, command in commands.COMMANDS.items()}
     words["consul-docker-host"] = commands.OPTIONS

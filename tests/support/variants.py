@@ -38,7 +38,7 @@ def build_variant(
     if change:
         change(work)
     override = folder / "override.toml"
-    override.write_text(settings, encoding="utf-8")
+    override.write_text(settings)
     plan = make_plan(project_settings(work, override), work)
     out = folder / control.artefact_name(plan, package_format)
     choose_backend(backend).backend.build(plan, package_format, out)

@@ -90,9 +90,9 @@ def snapshot(folder: Path) -> dict[str, tuple[str, int, int]]:
 
 def replace_in(path: Path, old: str, new: str) -> None:
     """Replace a text that a file holds exactly once."""
-    text = path.read_text(encoding="utf-8")
+    text = path.read_text()
     assert text.count(old) == 1, f"{path} holds {old!r} {text.count(old)} times"
-    path.write_text(text.replace(old, new), encoding="utf-8")
+    path.write_text(text.replace(old, new))
 
 
 def plan_of(work: Workspace, settings: str = "") -> Plan:
@@ -100,7 +100,7 @@ def plan_of(work: Workspace, settings: str = "") -> Plan:
     if not settings:
         return make_plan(project_settings(work), work)
     path = work.root / "my.toml"
-    path.write_text(settings, encoding="utf-8")
+    path.write_text(settings)
     return make_plan(project_settings(work, path), work)
 
 
@@ -108,7 +108,7 @@ def fake_program(folder: Path, name: str, body: str) -> Path:
     """Write a shell script that stands for a program; put its folder first on the PATH."""
     folder.mkdir(parents=True, exist_ok=True)
     program = folder / name
-    program.write_text(f"#!/bin/sh\n{body}\n", encoding="utf-8")
+    program.write_text(f"#!/bin/sh\n{body}\n")
     program.chmod(0o755)
     return program
 

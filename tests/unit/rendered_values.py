@@ -46,7 +46,7 @@ def values_of(plan, settings):
         elif path.endswith("/copyright"):
             content = [dict(each) for each in Deb822.iter_paragraphs(file.read_text().splitlines(keepends=True))]
         elif path.startswith(BY_LINE):
-            content = file.read_text(encoding="utf-8").splitlines()
+            content = file.read_text().splitlines()
         else:
             continue
         found |= leaves(content, (numbers.get(path, path),))
@@ -59,7 +59,7 @@ def host_answers(tree: Path, settings: Settings) -> dict[str, str]:
     The built-in values are blanked first, so that each must come from the file.
     """
     defaults = tree / "usr/lib/consul-docker-host/defaults"
-    text = (tree / "usr/lib/consul-docker-host/templates/settings").read_text(encoding="utf-8")
+    text = (tree / "usr/lib/consul-docker-host/templates/settings").read_text()
     keys = [key.name for key in read_host_keys()]
     for key in read_host_keys():
         empty = f"\n#{key.line('')}\n"
@@ -67,7 +67,7 @@ def host_answers(tree: Path, settings: Settings) -> dict[str, str]:
         text = text.replace(empty, f"\n{key.line(key.built_in(settings))}\n")
     path = tree / "etc/default/consul-docker-host"
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text, encoding="utf-8")
+    path.write_text(text)
     assert defaults.is_file()
     host = load_host(str(tree))
     assert not host.problems, "the host complains of a value that was built in"

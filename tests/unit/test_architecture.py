@@ -35,7 +35,7 @@ def name_of(path: Path) -> str:
 
 
 def nodes_of(path: Path) -> list[ast.AST]:
-    return list(ast.walk(ast.parse(path.read_text(encoding="utf-8"))))
+    return list(ast.walk(ast.parse(path.read_text())))
 
 
 def imported(nodes: list[ast.AST]) -> Iterator[str]:
@@ -152,7 +152,7 @@ def test_the_name_packaging_stays_pypi_s() -> None:
     assert str(version.Version("1.0")) == "1.0"
 
 
-PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 LOCKS = {path.stem: path for path in walk(ROOT / "locks") if path.suffix == ".txt"}
 # One requirement, as pip reads it: a version, perhaps a marker, and the hashes of every file that may be installed.
 LOCKED = re.compile(r"([a-z0-9-]+)==(\S+)( ; [^\\\n]+)? \\\n((?:    --hash=sha256:[0-9a-f]{64}(?: \\)?\n)+)")
@@ -164,7 +164,7 @@ def normal(name: str) -> str:
 
 def locked(group: str) -> dict[str, tuple[str, frozenset[str]]]:
     """Return every package of a lock with its version and hashes."""
-    found = LOCKED.finditer(LOCKS[group].read_text(encoding="utf-8"))
+    found = LOCKED.finditer(LOCKS[group].read_text())
     return {match[1]: (match[2], frozenset(re.findall("[0-9a-f]{64}", match[4]))) for match in found}
 
 
@@ -177,7 +177,7 @@ def test_every_group_has_its_lock() -> None:
 
 @pytest.mark.parametrize("group", LOCKS)
 def test_a_lock_is_nothing_but_packages_with_hashes(group: str) -> None:
-    text = LOCKS[group].read_text(encoding="utf-8")
+    text = LOCKS[group].read_text()
     assert "".join(match[0] for match in LOCKED.finditer(text)) == text, "./inv lock writes it"
     assert len(locked(group)) == len(LOCKED.findall(text)), "a package is in it once"
 
@@ -203,7 +203,7 @@ def test_actions_of_workflows_are_pinned_by_commit() -> None:
     loose = [
         f"{name_of(path)}: {line.strip()}"
         for path in walk(ROOT / ".github")
-        for line in path.read_text(encoding="utf-8").splitlines()
+        for line in path.read_text().splitlines()
         if re.match(r"\s*-?\s*uses:", line) and not re.search(r"uses:\s*(\./|[^@\s]+@[0-9a-f]{40}(\s|$))", line)
     ]
     assert not loose

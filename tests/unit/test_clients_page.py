@@ -10,7 +10,7 @@ from tests.clients.table import CLIENTS, DEFAULT, FULL, INIT, PLAIN, expected
 
 
 def rows_below(head):
-    page = (ROOT / "docs/reference/access.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/access.md").read_text()
     (table,) = [block for block in page.split("\n\n") if block.startswith(head)]
     return [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines()[2:]]
 

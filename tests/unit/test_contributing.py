@@ -34,7 +34,7 @@ MADE = re.compile(r"(package|project)\.|(dist|build|docs)/|.*(NAME|SUITE|FILE|GR
 
 
 def text_of(name: str) -> str:
-    return (ROOT / name).read_text(encoding="utf-8")
+    return (ROOT / name).read_text()
 
 
 def yaml_of(name: str) -> dict[str, Any]:

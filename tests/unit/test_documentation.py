@@ -72,14 +72,14 @@ def code_of(text: str) -> Iterator[str]:
 
 def commands(path: Path, program: str) -> Iterator[list[str]]:
     """Yield the arguments of each call of a program in a page."""
-    for line in code_of(path.read_text(encoding="utf-8")):
+    for line in code_of(path.read_text()):
         for part in SEPARATORS.split(re.split(r"\s#\s", line)[0]):
             if part.strip().split(" ")[0] == program:
                 yield shlex.split(re.sub(r"\s*>+\s*\S+", "", part.strip()))[1:]
 
 
 def test_the_readme_begins_with_the_two_commands() -> None:
-    lines = (ROOT / "README.md").read_text(encoding="utf-8").splitlines()
+    lines = (ROOT / "README.md").read_text().splitlines()
     begin = "\n".join(lines[:20])
     assert "./inv build " in begin
     assert "./inv test " in begin
@@ -149,23 +149,23 @@ def test_every_setting_exists(path: Path) -> None:
         return
     # This form names an application, which no list of settings has.
     names.add("applications.shop.variables")
-    for line in code_of(path.read_text(encoding="utf-8")):
+    for line in code_of(path.read_text()):
         assert not [word for word in dotted.findall(line) if word not in names | DEPRECATED], line
 
 
 @pages
 def test_every_file_of_settings_is_valid(path: Path, tmp_path: Path) -> None:
-    for match in BLOCK.finditer(path.read_text(encoding="utf-8")):
+    for match in BLOCK.finditer(path.read_text()):
         if match[2] == "toml":
             own = tmp_path / "my.toml"
-            own.write_text(match[3], encoding="utf-8")
+            own.write_text(match[3])
             load_settings(DEFAULTS, own)
 
 
 @pages
 def test_every_key_of_a_host_exists(path: Path) -> None:
     known = {key["name"] for key in data.KEYS}
-    for line in code_of(path.read_text(encoding="utf-8")):
+    for line in code_of(path.read_text()):
         named = re.findall(r"(?<![\w$/.-])([A-Z][A-Z_]{2,})=", line) + re.findall(r"^([A-Z]+_[A-Z_]+)$", line)
         assert not [word for word in named if word not in known and not OTHER_VARIABLES.fullmatch(word)], line
         assert not [word for word in re.findall(r"\bcdh_[a-z_]+", line) if word not in data.DEFAULTS], line
@@ -174,7 +174,7 @@ def test_every_key_of_a_host_exists(path: Path) -> None:
 @pages
 def test_every_path_exists(path: Path) -> None:
     tops = "docs|files|locks|packaging|pyinfra_deploy|tests"
-    for line in code_of(path.read_text(encoding="utf-8")):
+    for line in code_of(path.read_text()):
         for word in re.findall(rf"(?<![\w./-])(?:{tops})/[\w./-]*\w", line):
             assert (ROOT / word).exists() or PRODUCTS.fullmatch(word), f"{line}: {word}"
         for word in re.findall(r"(?<![\w.:/-])/(?:etc|run|usr|var)/[\w./@-]*consul-docker-host[\w./-]*", line):
@@ -185,14 +185,14 @@ def test_every_path_exists(path: Path) -> None:
 
 def anchors(path: Path) -> set[str]:
     """Return the anchors of a page's headings as GitHub makes them."""
-    text = BLOCK.sub("", path.read_text(encoding="utf-8"))
+    text = BLOCK.sub("", path.read_text())
     heads = [re.sub(r"[`*]", "", head).strip().lower() for head in re.findall(r"^#+ (.*)$", text, re.MULTILINE)]
     return {re.sub(r"[^\w\- ]", "", head).replace(" ", "-") for head in heads}
 
 
 @pages
 def test_every_link_leads_somewhere(path: Path) -> None:
-    text = BLOCK.sub("", path.read_text(encoding="utf-8"))
+    text = BLOCK.sub("", path.read_text())
     for match in LINK.finditer(text):
         target = path.parent / (match[1] or match[3] or path.name)
         assert target.exists(), match[0]

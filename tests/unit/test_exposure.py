@@ -65,7 +65,7 @@ def test_a_figure_above_two_has_its_reason(tmp_path: Path) -> None:
 
 
 def test_the_documentation_has_the_figures() -> None:
-    text = " ".join((ROOT / "docs" / "reference" / "access.md").read_text(encoding="utf-8").split())
+    text = " ".join((ROOT / "docs" / "reference" / "access.md").read_text().split())
     ours = [limit.at_most for name, limit in LIMITS.items() if name not in {"consul.service", "dnsmasq.service"}]
     assert f"gives {LIMITS['consul.service'].at_most} for Consul" in text
     assert f"{LIMITS['dnsmasq.service'].at_most} for dnsmasq" in text

@@ -58,7 +58,7 @@ def test_no_install_test_depends_on_mmdebstrap_for_its_distribution():
     found = [
         f"{path.name}:{node.lineno}"
         for path in (ROOT / "tests/install").glob("*.py")
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
+        for node in ast.walk(ast.parse(path.read_text()))
         if (isinstance(node, ast.Attribute) and node.attr == "suite")
         or (isinstance(node, ast.alias) and node.name in {"system_recipe", "docker_image", "rpm_image", "zypper_image"})
     ]

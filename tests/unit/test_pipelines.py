@@ -47,7 +47,7 @@ JENKINS_STEPS |= {"skipDefaultCheckout", "checkout", "branches", "userRemoteConf
 
 
 def text_of(name):
-    return (FOLDER / name).read_text(encoding="utf-8")
+    return (FOLDER / name).read_text()
 
 
 def test_init_knows_every_example_and_where_it_names_the_builder():

@@ -38,11 +38,11 @@ LIMITS = {
 
 @pytest.mark.parametrize("row", LIMITS)
 def test_a_limit_is_that_of_the_code(row: str) -> None:
-    lines = (FOLDER / "limits.md").read_text(encoding="utf-8").splitlines()
+    lines = (FOLDER / "limits.md").read_text().splitlines()
     assert [line.split("|")[2].strip() for line in lines if line.startswith(f"| {row}")] == [LIMITS[row]]
 
 
 def test_the_blocked_endpoints_are_those_of_the_code() -> None:
-    text = (FOLDER / "access.md").read_text(encoding="utf-8")
+    text = (FOLDER / "access.md").read_text()
     table = text.partition("| endpoints below `/v1/` |")[2].partition("\n\n")[0]
     assert sorted(f"/v1/{name}" for name in re.findall(r"`([^`]+)`", table)) == sorted(access.BLOCKED)

@@ -13,7 +13,7 @@ WORKFLOW = ROOT / ".github/workflows/50-release.yml"
 
 
 def test_the_workflow_holds_no_right_that_a_job_does_not_need() -> None:
-    workflow = yaml.safe_load(WORKFLOW.read_text(encoding="utf-8"))
+    workflow = yaml.safe_load(WORKFLOW.read_text())
     assert workflow["permissions"] == {}
     secrets = [name for name, job in workflow["jobs"].items() if "secrets." in str(job)]
     assert secrets == ["repository"], "the key is where nothing is built"
@@ -22,9 +22,9 @@ def test_the_workflow_holds_no_right_that_a_job_does_not_need() -> None:
 
 
 def test_nothing_is_published_before_the_other_workflows_have_passed() -> None:
-    jobs = yaml.safe_load(WORKFLOW.read_text(encoding="utf-8"))["jobs"]
+    jobs = yaml.safe_load(WORKFLOW.read_text())["jobs"]
     called = [
-        yaml.safe_load((ROOT / jobs[name]["uses"]).read_text(encoding="utf-8"))
+        yaml.safe_load((ROOT / jobs[name]["uses"]).read_text())
         for name in jobs["repository"]["needs"]
         if "uses" in jobs[name]
     ]
@@ -37,8 +37,8 @@ def test_nothing_is_published_before_the_other_workflows_have_passed() -> None:
 
 
 def test_a_release_runs_every_long_test_so_none_of_upgrades_data_or_secrets_is_forgotten() -> None:
-    call = yaml.safe_load(WORKFLOW.read_text(encoding="utf-8"))["jobs"]["long"]
-    job = yaml.safe_load((ROOT / call["uses"]).read_text(encoding="utf-8"))["jobs"]["long"]
+    call = yaml.safe_load(WORKFLOW.read_text())["jobs"]["long"]
+    job = yaml.safe_load((ROOT / call["uses"]).read_text())["jobs"]["long"]
     (step,) = (step for step in job["steps"] if "./inv" in step.get("run", ""))
     inputs = {"inputs.all": call["with"]["all"]}
     commands = []

@@ -225,10 +225,10 @@ def test_a_bug_keeps_its_traceback() -> None:
 @pytest.mark.long
 def test_a_task_names_what_it_needs_and_how_to_get_it(work: Workspace) -> None:
     project = work.root / "pyproject.toml"
-    text = project.read_text(encoding="utf-8")
-    project.write_text(text.replace('"boto3>=', '"no-such-package==1", "boto3>='), encoding="utf-8")
+    text = project.read_text()
+    project.write_text(text.replace('"boto3>=', '"no-such-package==1", "boto3>='))
     ended = inv(work, "image.ami", "--image", "none.raw")
-    project.write_text(text, encoding="utf-8")
+    project.write_text(text)
     way = "./inv image.ami installs them into .venv; or: pip install --no-deps -r locks/aws.txt"
     assert (ended.returncode, ended.stdout) == (1, "")
     assert ended.stderr == f"not installed in {sys.prefix}: no-such-package\n  {way}\n"

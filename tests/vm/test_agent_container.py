@@ -54,7 +54,7 @@ STARTED = f"docker inspect --format '{{{{.State.StartedAt}}}}' {AGENT}"
 def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Give the package as it is built for such hosts."""
     work = copy_checkout(tmp_path_factory.mktemp("container") / "checkout")
-    (work.root / "container.toml").write_text(SETTINGS, encoding="utf-8")
+    (work.root / "container.toml").write_text(SETTINGS)
     done = inv(work, "build.deb", "--backend", "nfpm", "--settings", "container.toml")
     assert done.returncode == 0, done.output
     (path,) = work.dist.glob("*.deb")

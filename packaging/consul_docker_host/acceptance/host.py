@@ -105,4 +105,4 @@ def records(answer: Result) -> list[str]:
 
 def run_script(host: Host, name: str, *arguments: str) -> None:
     """Run one of our scripts on the host."""
-    host.run(["sh", "-c", (SCRIPTS / name).read_text(encoding="utf-8"), name, *arguments], seconds=120)
+    host.run(["sh", "-c", (SCRIPTS / name).read_text(), name, *arguments], seconds=120)

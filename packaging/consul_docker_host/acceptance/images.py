@@ -64,7 +64,7 @@ def host_image(client: docker.DockerClient, subject: Subject, consul: Consul) ->
 
 
 def _command(name: str, *arguments: str) -> str:
-    return shlex.join(["sh", "-c", (SCRIPTS / name).read_text(encoding="utf-8"), name, *arguments])
+    return shlex.join(["sh", "-c", (SCRIPTS / name).read_text(), name, *arguments])
 
 
 def _with_docker_and_consul(client: docker.DockerClient, base: str, consul: Consul) -> str:

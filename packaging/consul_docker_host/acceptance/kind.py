@@ -39,7 +39,7 @@ def other_cluster(settings: Mapping[str, Any], plan: Plan) -> str:
     texts = {"consul.extra": json.dumps(consul["extra"], default=str)}
     for entry in plan.entries:
         if entry.origin and entry.path.startswith(CONSUL_FOLDER):
-            texts[entry.origin] = (plan.tree / entry.path).read_text(encoding="utf-8", errors="replace")
+            texts[entry.origin] = (plan.tree / entry.path).read_text(errors="replace")
     named += [f"{found[1]} in {place}" for place, text in texts.items() if (found := CLUSTER_KEY.search(text))]
     return ", ".join(named)
 

@@ -18,7 +18,7 @@ BEAT_SECONDS = 120.0
 
 def read_subject() -> Subject:
     """Return what this run tests."""
-    return Subject.model_validate_json(Path(os.environ[VARIABLE]).read_text(encoding="utf-8"))
+    return Subject.model_validate_json(Path(os.environ[VARIABLE]).read_text())
 
 
 @contextlib.contextmanager

@@ -171,7 +171,7 @@ def shut_down(client: InstalledHost) -> None:
     """Shut the client down, which destroys its network; its next boot sets up the same one."""
     card = client.file(f"/sys/class/net/{_interface(client)}/address").text.strip()
     before = f"ip link set cdh-link address {card}\nset -- {shlex.join(_network_arguments(client))}\n"
-    client.put(f"{WORK}/network", before + (SCRIPTS / "network.sh").read_text(encoding="utf-8"))
+    client.put(f"{WORK}/network", before + (SCRIPTS / "network.sh").read_text())
     client.put("/etc/systemd/system/cdh-test-network.service", NETWORK_UNIT)
     client.run(["systemctl", "enable", "cdh-test-network.service"])
     lab.shut_down(client)

@@ -134,7 +134,7 @@ def _run_ours(module: str, subject: Subject, report: Report) -> None:
 def _pytest(arguments: Sequence[str], subject: Subject, report: Report, *, title: str, cwd: Path) -> None:
     with tempfile.TemporaryDirectory(prefix="cdh-test-") as folder:
         given, result = Path(folder, "subject.json"), Path(folder, "junit.xml")
-        given.write_text(subject.model_dump_json(), encoding="utf-8")
+        given.write_text(subject.model_dump_json())
         environment = {VARIABLE: str(given)}
         python = [sys.executable]
         if cwd == HERE:

@@ -65,11 +65,11 @@ class FpmBackend:
             folder = Path(name)
             write_root(plan, package_format, folder / "root")
             for file, content in side_files(plan).items():
-                (folder / file).write_text(content, encoding="utf-8")
+                (folder / file).write_text(content)
             for script, content in script_texts(plan, package_format).items():
                 # rpmbuild expands macros in the scripts that fpm copies into the spec file.
                 text = content.replace("%", "%%") if package_format == "rpm" else content
-                (folder / script).write_text(text, encoding="utf-8")
+                (folder / script).write_text(text)
             # fpm creates its working directory below TMPDIR and rpmbuild reads ~/.rpmmacros: neither may be the user's.
             environment = {"SOURCE_DATE_EPOCH": str(plan.epoch), "TMPDIR": name, "HOME": name, **self.fpm.environment}
             # rpmbuild spends half of its time on guessing each file's type with libmagic, for a field that nfpm omits.

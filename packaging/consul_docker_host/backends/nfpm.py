@@ -48,11 +48,11 @@ class NfpmBackend:
         program = python_program("nfpm")
         with tempfile.TemporaryDirectory(prefix="nfpm-") as folder:
             for script, text in script_texts(plan, package_format).items():
-                Path(folder, script).write_text(text, encoding="utf-8")
+                Path(folder, script).write_text(text)
             history = changelog.as_chglog(plan.releases, maintainer=plan.maintainer, revision=plan.revision)
-            Path(folder, CHANGELOG).write_text(history, encoding="utf-8")
+            Path(folder, CHANGELOG).write_text(history)
             config = Path(folder, "nfpm.json")
-            config.write_text(json.dumps(configuration(plan, package_format, Path(folder))), encoding="utf-8")
+            config.write_text(json.dumps(configuration(plan, package_format, Path(folder))))
             argv = [
                 str(program),
                 "package",
@@ -120,7 +120,7 @@ def configuration(plan: Plan, package_format: Format, folder: Path) -> dict[str,
 def script_texts(plan: Plan, package_format: Format) -> dict[str, str]:
     """Return the maintainer scripts by name; an rpm's end without a line feed, because rpmbuild removes it."""
     texts = {
-        name: path.read_text(encoding="utf-8")
+        name: path.read_text()
         for name, path in plan.scripts[package_format].items()
         if name in SCRIPTS[package_format] or (package_format == "rpm" and name in RPM_SCRIPTS)
     }

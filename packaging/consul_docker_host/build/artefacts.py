@@ -286,7 +286,7 @@ def make_installer(work: Workspace, plan: Plan, folder: Path, left: Collection[s
     """Write install.sh for the same packages as make_package_snippet."""
     downloads = _downloads(work, plan, folder, left)
     text = installer.package_installer(plan, work.packaging / "cloud-init", downloads)
-    (folder / INSTALLER).write_text(text, encoding="utf-8")
+    (folder / INSTALLER).write_text(text)
     mode = 0o700 if installer.is_signed(plan) else 0o755
     source = " and ".join(downloads)
     return Artefact(name=INSTALLER, source=source, maker="installs Docker and Consul too", mode=mode, use="a new host")
@@ -319,7 +319,7 @@ def replace_artefacts(
     digests |= {name: file_digest(work.dist / name) for name in kept}
     # SHA256SUMS is written before the first rename, so that a full disk leaves dist/ unchanged.
     lines = (f"{digests[name]}  {name}\n" for name in sorted(digests))
-    Path(beside, SUMS).write_text("".join(lines), encoding="utf-8")
+    Path(beside, SUMS).write_text("".join(lines))
     for name in names:
         (work.dist / name).parent.mkdir(parents=True, exist_ok=True)
     for name in (*names, SUMS):

@@ -101,7 +101,7 @@ def state_file(work: Workspace) -> Path:
 def last_build(work: Workspace) -> Built | None:
     """Return the remembered build, or None if there is no readable record."""
     try:
-        state = json.loads(state_file(work).read_text(encoding="utf-8"))
+        state = json.loads(state_file(work).read_text())
         return Built(
             key=state["key"],
             settings=state["settings"],

@@ -111,4 +111,4 @@ def _built(work: Workspace, snippet: str) -> str:
     if not path.is_file():
         reason = f"--from {snippet}: {work.shown(work.dist)}/ has no package of these settings"
         raise BuildError(reason, hint=f"run {command()} build with the same settings first")
-    return path.read_text(encoding="utf-8")
+    return path.read_text()

@@ -170,7 +170,7 @@ def setup_completion(*, shell: str = "") -> None:
     if name not in scripts:
         option = f"--shell {shell}: unknown" if shell else f"the shell in $SHELL ({name or 'empty'}) is unknown"
         raise BuildError(option, hint=f"use --shell {' or '.join(sorted(scripts))}")
-    text = scripts[name].read_text(encoding="utf-8").rstrip()
+    text = scripts[name].read_text().rstrip()
     say(text if command() == LAUNCHER else re.sub(r"(\./)?inv\b", command(), text))
 
 

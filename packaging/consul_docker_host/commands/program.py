@@ -146,7 +146,7 @@ class Inv(Program):
 
     def print_version(self) -> None:
         """Print the version of the packages that are built by default."""
-        settings = tomllib.loads((ROOT / "packaging" / "settings.toml").read_text(encoding="utf-8"))
+        settings = tomllib.loads((ROOT / "packaging" / "settings.toml").read_text())
         print(f"consul-docker-host {settings['package']['version']}")
 
     def display_with_columns(self, pairs: Sequence[tuple[str, str | None]], extra: str = "") -> None:

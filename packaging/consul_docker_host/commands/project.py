@@ -24,7 +24,7 @@ def print_settings(*, effective: bool = False, settings: Given = NOTHING_GIVEN) 
     if effective or settings.files or settings.pairs or settings.version:
         text = "\n".join(effective_lines(work, settings.sources))
     else:
-        text = (work.packaging / "settings.toml").read_text(encoding="utf-8").rstrip()
+        text = (work.packaging / "settings.toml").read_text().rstrip()
     try:
         say(text)
     except BrokenPipeError:

@@ -70,7 +70,7 @@ def project_files(root: Path) -> list[str]:
 def walked(root: Path) -> list[str]:
     """Return the same by walking the tree, with the few forms of patterns that our `.gitignore` has."""
     ignore = root / ".gitignore"
-    lines = ignore.read_text(encoding="utf-8").splitlines() if ignore.exists() else []
+    lines = ignore.read_text().splitlines() if ignore.exists() else []
     patterns = [line for line in lines if line and not line.startswith("#")]
     names = []
     for folder, folders, files in os.walk(root):

@@ -53,7 +53,7 @@ def _opener() -> urllib.request.OpenerDirector:
 
 def check_digest(file: Path, *, name: str, sums: Path, source: str, hint: str) -> None:
     """Raise BuildError unless SHA256SUMS lists this file's SHA-256 under ``name``; the error names ``source``."""
-    listed = (line.split() for line in sums.read_text(encoding="utf-8").splitlines())
+    listed = (line.split() for line in sums.read_text().splitlines())
     expected = {words[1]: words[0] for words in listed if len(words) == 2}.get(name)
     if expected is None:
         raise BuildError(f"{sums}: has no line for {name}", hint="take all three files of one release")

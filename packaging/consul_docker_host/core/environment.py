@@ -78,7 +78,7 @@ class Environment:
 
     def is_current(self) -> bool:
         """Return whether the environment is complete, its interpreter exists, and its groups match their locks."""
-        if not (self.is_ours() and self.marker.read_text(encoding="utf-8").rstrip("\n") == self.maker()):
+        if not (self.is_ours() and self.marker.read_text().rstrip("\n") == self.maker()):
             return False
         groups = [path.stem for path in self.copy(BUILD).parent.glob("*.txt")]
         return os.access(self.python, os.X_OK) and all(self.lock(name).is_file() and self.has(name) for name in groups)
@@ -96,7 +96,7 @@ def make(environment: Environment) -> None:
         with _emptied(environment):
             print_line("creating .venv from locks/build.txt (once, about ten seconds)")
             uv.create(environment.path, environment.lock(UV))
-            write_text(environment.copy(UV), environment.lock(UV).read_text(encoding="utf-8"))
+            write_text(environment.copy(UV), environment.lock(UV).read_text())
             _install(environment, BUILD)
             write_text(environment.marker, environment.maker() + "\n")
 
@@ -141,7 +141,7 @@ def hold(environment: Environment) -> None:
 
 def declared(environment: Environment) -> dict[str, list[str]]:
     """Return the requirements of each group: a build's, the builder's extras, and the groups for development."""
-    file = tomllib.loads((environment.root / "pyproject.toml").read_text(encoding="utf-8"))
+    file = tomllib.loads((environment.root / "pyproject.toml").read_text())
     extras = {name: texts for name, texts in file["project"]["optional-dependencies"].items() if name != "all"}
     groups = file["dependency-groups"]
     # The tests run every task.
@@ -167,7 +167,7 @@ def missing(names: Sequence[str]) -> list[str]:
 
 def _install(environment: Environment, group: str) -> None:
     # The lock is read before uv reads it: a lock that changes meanwhile must not count as installed.
-    content = environment.lock(group).read_text(encoding="utf-8")
+    content = environment.lock(group).read_text()
     uv.install(environment.path, environment.lock(group))
     write_text(environment.copy(group), content)
 

@@ -101,7 +101,7 @@ def source_of(builder: metadata.Distribution) -> str:
 
 def _options_of(receipt: Path) -> Sequence[str]:
     """Return the options that `uv tool install` would forget: the Python, and further packages from an index."""
-    tool = tomllib.loads(receipt.read_text(encoding="utf-8"))["tool"]
+    tool = tomllib.loads(receipt.read_text())["tool"]
     others = [each for each in tool["requirements"] if each.keys() <= {"name", "specifier", "extras"}]
     options = [f"--python={tool.get('python', PYTHON)}"]
     with_programs = {each.get("from") for each in tool.get("entrypoints", ())}

@@ -96,7 +96,7 @@ def verified_gems(program: Path, scratch: Path) -> Path:
     """Return a directory with fpm's gem and its dependencies, each with the digest in locks/fpm.sha256."""
     given, fetched = os.environ.get(GEMS_VARIABLE), scratch / "gems"
     fetched.mkdir()
-    for line in GEMS_LOCK.read_text(encoding="utf-8").splitlines():
+    for line in GEMS_LOCK.read_text().splitlines():
         digest, name = line.split()
         if given:
             gem = Path(given, name).absolute()

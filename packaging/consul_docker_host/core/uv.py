@@ -66,7 +66,7 @@ def install(path: Path, lock: Path) -> None:
     if not os.access(next(folder for folder in cache_path().parents if folder.exists()), os.W_OK):
         options.append("--no-cache")
     argv = [str(path / "bin/uv"), "pip", "install", *options]
-    run(argv, env=variables, stdin=lock.read_text(encoding="utf-8"), timeout=INSTALL_SECONDS, hint=_again(variables))
+    run(argv, env=variables, stdin=lock.read_text(), timeout=INSTALL_SECONDS, hint=_again(variables))
 
 
 def index_settings(path: Path) -> tuple[list[str], dict[str, str]]:

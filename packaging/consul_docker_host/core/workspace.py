@@ -157,7 +157,7 @@ def built_once(program: Path, build: Callable[[Path], object]) -> Path:
 def write_text(path: Path, text: str, *, mode: int = 0o644) -> None:
     """Write a text file so that a reader sees the old content or the new, never a part."""
     with replacing(path, mode=mode) as beside:
-        beside.write_text(text, encoding="utf-8")
+        beside.write_text(text)
 
 
 def copy_entry(source: Path, target: Path, path: str, mode: int, epoch: int) -> None:

@@ -47,7 +47,7 @@ def make_inventory(
     if not servers and sys.stdin.isatty():
         given = {name: value or input(QUESTIONS[name]).strip() for name, value in given.items()}
     text = inventory_text(path.name, applications=applications, fleet=_fleet_name(path), **given)
-    path.write_text(text, encoding="utf-8")
+    path.write_text(text)
     say(f"{path}: written; next:")
     if version := read_project(Workspace().own).consul_version:
         say(f"  check consul.version in cdh.toml: a host without Consul gets {version}")

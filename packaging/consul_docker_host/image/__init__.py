@@ -231,8 +231,8 @@ def inputs_of(request: Request) -> dict[str, str]:
 def place_image(folder: Path, image: Path, made: Manifest, *, epoch: int, packages_date: str = "") -> tuple[Path, ...]:
     """Move the image and the files that describe it into dist/images/, the image last."""
     beside = image.parent
-    (beside / f"{image.name}.manifest.json").write_text(made.text(packages_date=packages_date), encoding="utf-8")
-    (beside / f"{image.name}.spdx.json").write_text(spdx(made, image.name, epoch=epoch), encoding="utf-8")
+    (beside / f"{image.name}.manifest.json").write_text(made.text(packages_date=packages_date))
+    (beside / f"{image.name}.spdx.json").write_text(spdx(made, image.name, epoch=epoch))
     (beside / f"{image.name}.sha256").write_text(f"{digest_of(image)}  {image.name}\n", encoding="ascii")
     names = names_of(image.name)
     for name in reversed(names):

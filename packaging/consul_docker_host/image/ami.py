@@ -116,7 +116,7 @@ def read_ami(image: Path, name: str) -> Ami:
             )
     beside = image.with_name(f"{image.name}.manifest.json")
     try:
-        manifest = json.loads(beside.read_text(encoding="utf-8"))
+        manifest = json.loads(beside.read_text())
         inputs, digest = manifest["inputs"], str(manifest["digest"])
     except (OSError, ValueError, KeyError) as error:
         raise BuildError(f"{beside}: {error}", hint="keep the image's .manifest.json next to it") from None

@@ -26,7 +26,7 @@ def date_of(lists: Path) -> str:
 
 def day_of(release: Path) -> str:
     """Return the day on which an archive wrote a Release file, such as 2027-01-02; empty if the file does not say."""
-    field = DATE.search(release.read_text(encoding="utf-8", errors="replace"))
+    field = DATE.search(release.read_text(errors="replace"))
     try:
         return parsedate_to_datetime(field[1] if field else "").astimezone(UTC).date().isoformat()
     except ValueError:

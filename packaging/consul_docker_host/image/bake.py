@@ -72,7 +72,7 @@ class Root:
     ) -> Result:
         """Run one of our scripts in the root; with ``is_online`` it has this machine's network, to fetch packages."""
         environment = {"SOURCE_DATE_EPOCH": str(epoch)}
-        argv = self.command("/bin/sh", "-c", script.read_text(encoding="utf-8"), script.name, *arguments)
+        argv = self.command("/bin/sh", "-c", script.read_text(), script.name, *arguments)
         if is_online:
             argv.remove("--net")
             environment |= network_environment()

@@ -110,8 +110,8 @@ def write_seed(seed: Path, *, name: str, user_data: Sequence[str | dict[str, Any
     archive = [{"type": "text/cloud-config", "content": text} for text in texts]
     with tempfile.TemporaryDirectory(dir=seed.parent) as folder:
         user, meta = Path(folder, "user-data"), Path(folder, "meta-data")
-        user.write_text(f"#cloud-config-archive\n{json.dumps(archive)}\n", encoding="utf-8")
-        meta.write_text(f"instance-id: {name}\nlocal-hostname: {name}\n", encoding="utf-8")
+        user.write_text(f"#cloud-config-archive\n{json.dumps(archive)}\n")
+        meta.write_text(f"instance-id: {name}\nlocal-hostname: {name}\n")
         run(["mkfs.vfat", "-C", "-n", "CIDATA", str(seed), "2048"])
         run(["mcopy", "-i", str(seed), str(user), str(meta), "::/"])
 
@@ -135,7 +135,7 @@ def run_boot_test(work: Workspace, request: Request, image: Path, *, scratch: Pa
     write_seed(folder / "seed.img", name="proof", user_data=[first_boot(work, request)])
     total = len(CHECK.findall(text_of(work.packaging / "images" / "boot-test.sh"))) + trial.checks
     lines = (f"proof: skipped {name}: not tested, because test.needs_network names it\n" for name in trial.left_out)
-    (folder / "report").write_text("".join(lines), encoding="utf-8")
+    (folder / "report").write_text("".join(lines))
     seconds = BOOT_SECONDS + (BOOT_SECONDS + 2 * WORK_SECONDS) * len(trial.rounds)
     with stage(f"booting {image.name}"):
         boot_to_end(machine.argv(folder, disk, folder / "seed.img"), folder, total=total, seconds=seconds)
@@ -160,8 +160,8 @@ def run_boot_test(work: Workspace, request: Request, image: Path, *, scratch: Pa
 def first_boot(work: Workspace, request: Request) -> dict[str, Any]:
     """Return the cloud-config that starts the test. Its values reach only the copy, never the image."""
     trial, source = request.trial, work.packaging / "images"
-    files = {f"/run/{name}": (source / name).read_text(encoding="utf-8") for name in SCRIPTS}
-    files |= {f"{LASTING}/{name}": (source / name).read_text(encoding="utf-8") for name in LASTING_SCRIPTS}
+    files = {f"/run/{name}": (source / name).read_text() for name in SCRIPTS}
+    files |= {f"{LASTING}/{name}": (source / name).read_text() for name in LASTING_SCRIPTS}
     if trial.rounds:
         files[f"{LASTING}/rounds.json"] = json.dumps(trial.rounds)
     selected = ",".join(trial.rounds[0]) if trial.rounds else "none" if trial.untested else ""
@@ -201,4 +201,4 @@ def show_checks(report: Path, shown: int, total: int) -> int:
 
 def text_of(path: Path) -> str:
     """Return the text of a file, empty if it is missing."""
-    return path.read_text(encoding="utf-8", errors="replace") if path.exists() else ""
+    return path.read_text(errors="replace") if path.exists() else ""

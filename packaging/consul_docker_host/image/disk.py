@@ -85,13 +85,13 @@ def place_boot_files(work: Workspace, request: Request, tree: Path, layout: Layo
     }
     for template, path in (("grub.cfg.j2", "boot/grub/grub.cfg"), ("fstab.j2", "etc/fstab")):
         text = jinja2.Template(
-            (images / template).read_text(encoding="utf-8"),
+            (images / template).read_text(),
             undefined=jinja2.StrictUndefined,
             keep_trailing_newline=True,
         ).render(variables)
         target = tree / path
         target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
+        target.write_text(text)
     (tree / "boot/efi").mkdir(mode=0o700, exist_ok=True)
     prepare_upgrades(work, request, tree)
 

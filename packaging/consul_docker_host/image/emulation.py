@@ -65,7 +65,7 @@ def registration_of(architecture: str) -> Path | None:
     """Return the distribution's registration of an emulator that works in any root; None if it is not installed."""
     path = REGISTRATIONS / f"qemu-{QEMU_NAMES[architecture]}.conf"
     # With the flag F the kernel opens the emulator at once, so that no root has to contain it.
-    has_flag = path.is_file() and "F" in path.read_text(encoding="utf-8").strip().rpartition(":")[2]
+    has_flag = path.is_file() and "F" in path.read_text().strip().rpartition(":")[2]
     return path if has_flag else None
 
 
@@ -98,7 +98,7 @@ def emulating(architecture: str, folder: Path) -> Iterator[tuple[str, ...]]:
             time.sleep(0.02)
         emulated = ("nsenter", f"--user=/proc/{holder.pid}/ns/user", "--")
         if not (folder / "ready").exists() or not runs(architecture, emulated):
-            reason = log.read_text(encoding="utf-8", errors="replace").strip() or "its programs do not run"
+            reason = log.read_text(errors="replace").strip() or "its programs do not run"
             hint = (
                 "before Linux 6.7 the machine itself must register the emulator: systemctl restart systemd-binfmt; "
                 f"for a container, install {emulators_package()} on its host"

@@ -101,7 +101,7 @@ def _find_file(tree: Path, name: str) -> Path | None:
 
 def _read_system(tree: Path) -> System | None:
     path = _find_file(tree, "etc/os-release") or _find_file(tree, "usr/lib/os-release")
-    text = path.read_text(encoding="utf-8", errors="replace") if path else ""
+    text = path.read_text(errors="replace") if path else ""
     values = dict(re.findall(r"""^(\w+)=["']?([\w.-]+)""", text, re.MULTILINE))
     # Debian's testing and unstable have no number.
     version = values.get("VERSION_ID") or values.get("VERSION_CODENAME")

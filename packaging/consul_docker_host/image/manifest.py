@@ -112,7 +112,7 @@ def seek(handle: int, place: int, whence: int, end: int) -> int:
 def read_manifest(path: Path) -> Manifest:
     """Return a manifest that was written earlier."""
     try:
-        text = path.read_text(encoding="utf-8")
+        text = path.read_text()
     except (OSError, ValueError) as error:
         raise BuildError(f"{path}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
     try:

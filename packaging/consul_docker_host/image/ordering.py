@@ -19,7 +19,7 @@ def order_after_loading(tree: Path, paths: Iterable[str]) -> None:
 
     A service that starts before Docker is left out, because systemd would break the cycle by dropping a unit.
     """
-    overlay = (tree / LIST).read_text(encoding="utf-8") if (tree / LIST).exists() else ""
+    overlay = (tree / LIST).read_text() if (tree / LIST).exists() else ""
     if services := set(SERVICE_FILE.findall("\n".join((overlay, *paths)))):
         early = _before_loading(tree)
         for name in sorted(name for name in services if _template(name) not in early):
@@ -59,7 +59,7 @@ def _settings(tree: Path) -> Iterator[tuple[str, str, str]]:
             # A link may lead out of the root.
             if not path.is_symlink() and path.is_file():
                 unit = _template(path.relative_to(directory).parts[0].removesuffix(".d"))
-                text = path.read_text(encoding="utf-8", errors="replace").replace("\\\n", " ")
+                text = path.read_text(errors="replace").replace("\\\n", " ")
                 for key, values in SETTING.findall(text):
                     yield from ((unit, key, _template(value)) for value in values.split())
         for link in (*directory.glob("*.wants/*"), *directory.glob("*.requires/*")):

@@ -109,7 +109,7 @@ def read_request(  # noqa: PLR0913 - one for each option
     architecture: str = "",
 ) -> Request:
     """Return the validated request, with the user's files only; BuildError lists every wrong option and its remedy."""
-    defaults = tomllib.loads((work.packaging / "images" / "image.toml").read_text(encoding="utf-8"))
+    defaults = tomllib.loads((work.packaging / "images" / "image.toml").read_text())
     base_file: Path | None = None
     machine, debs, files = "", tuple[Path, ...](), tuple[Path, ...]()
     mistakes = Mistakes()
@@ -173,7 +173,7 @@ def with_compose(work: Workspace, request: Request) -> Request:
     """Return the request for a package with applications. An existing image gets Compose from its own archives."""
     if request.base:
         return request
-    suites = tomllib.loads((work.packaging / "images" / "image.toml").read_text(encoding="utf-8"))["suites"]
+    suites = tomllib.loads((work.packaging / "images" / "image.toml").read_text())["suites"]
     if "compose" not in suites[request.suite]:
         others = " or ".join(f"--suite {name}" for name, suite in suites.items() if "compose" in suite)
         reason = "has no Docker Compose 2, which [[applications]] need"

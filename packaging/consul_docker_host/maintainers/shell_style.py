@@ -25,7 +25,7 @@ Node = dict[str, Any]
 
 def style_faults(path: Path) -> Iterator[str]:
     """Yield the faults in the style of one script, as LINE: REASON."""
-    text = path.read_text(encoding="utf-8")
+    text = path.read_text()
     for number, line in enumerate(text.splitlines(), 1):
         # A single word, such as an image with its digest, has no place for a break.
         if len(line) > COLUMNS and " " in line.strip():

@@ -38,7 +38,7 @@ def read_changelog(path: Path) -> tuple[Release, ...]:
     releases: list[Release] = []
     notes: list[str] = []
     try:
-        lines = path.read_text(encoding="utf-8").splitlines()
+        lines = path.read_text().splitlines()
     except OSError as error:
         raise BuildError(f"{path}: {error.strerror}") from error
     except UnicodeDecodeError as error:

@@ -146,7 +146,7 @@ class Source(Description):
 def load_package(path: Path) -> PackageDescription:
     """Read packages/NAME.toml; a mistake raises BuildError with file and key."""
     try:
-        return PackageDescription.model_validate(tomllib.loads(path.read_text(encoding="utf-8")))
+        return PackageDescription.model_validate(tomllib.loads(path.read_text()))
     except (OSError, UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
         raise BuildError(f"{path}: {error}") from error
     except ValidationError as error:

@@ -184,6 +184,6 @@ class Plan:
     def triggers(self) -> tuple[tuple[str, str], ...]:
         """Return the deb's triggers (deb-triggers(5)) as pairs of directive and name."""
         path = self.scripts["deb"].get("triggers")
-        lines = path.read_text(encoding="utf-8").splitlines() if path else []
+        lines = path.read_text().splitlines() if path else []
         words = (line.split() for line in lines if line.strip() and not line.startswith("#"))
         return tuple((directive, name) for directive, name in words)

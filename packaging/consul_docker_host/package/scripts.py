@@ -38,7 +38,7 @@ def with_shared(
         completed = with_included(path, sources, values)
         if is_short and (header := HEADER.match(completed)):
             completed = header[0] + _with_tabs(COMMENT.sub("", completed[header.end() :]))
-        if completed != path.read_text(encoding="utf-8"):
+        if completed != path.read_text():
             made[name] = folder / name
             write_text(made[name], completed)
     return scripts | made
@@ -60,9 +60,9 @@ def with_included(script: Path, sources: Sequence[Path], values: Mapping[str, st
         read = [key for key in unset if f"${key}" in body]
         return "".join(f"{key}={shlex.quote(unset.pop(key))}\n" for key in read) + body
 
-    return SHARED.sub(included, script.read_text(encoding="utf-8"))
+    return SHARED.sub(included, script.read_text())
 
 
 def fragment_body(fragment: Path) -> str:
     """Return a fragment's text without its header, which ends with an empty line."""
-    return fragment.read_text(encoding="utf-8").partition("\n\n")[2]
+    return fragment.read_text().partition("\n\n")[2]

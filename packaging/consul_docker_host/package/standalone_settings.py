@@ -106,7 +106,7 @@ def host_lines(settings: Settings, given: Mapping[str, str], defaults: Path) -> 
 
     They have the ``given`` keys and the values that differ from those in the file ``defaults``.
     """
-    tables = tomllib.loads(defaults.read_text(encoding="utf-8"))
+    tables = tomllib.loads(defaults.read_text())
     lines = []
     for key in read_host_keys():
         table, field = key.setting.split(".")

@@ -52,7 +52,7 @@ def _remote(project: Path) -> str:
 
 def text_of(server: Server, work: Workspace, *, source: str) -> str:
     """Return a server's pipeline, which installs the builder from ``source`` if there is one."""
-    text = (work.root / "docs" / "pipelines" / server.example).read_text(encoding="utf-8")
+    text = (work.root / "docs" / "pipelines" / server.example).read_text()
     return text.replace(EXAMPLE_SOURCE, source or EXAMPLE_SOURCE)
 
 

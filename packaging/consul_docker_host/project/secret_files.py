@@ -35,7 +35,7 @@ def _lacking(present: bytes) -> list[str]:
 
 def _append(path: Path, present: bytes, lines: list[str]) -> None:
     newline = "\r\n" if b"\r\n" in present else "\n"
-    with path.open("a", encoding="utf-8", newline=newline) as file:
+    with path.open("a", newline=newline) as file:
         if present:
             file.write("\n")
         file.writelines(f"{line}\n" for line in lines)

@@ -22,7 +22,7 @@ TEMPLATES = {PROJECT_FILE: "cdh.toml", "files/README.md": "files.md", "tasks.py"
 def start_project(work: Workspace, *, pipeline: str) -> None:
     """Write the files that the project lacks, and say what is left to do."""
     server = pipelines.choose(work.project, pipeline)
-    texts = {path: (work.packaging / "project" / name).read_text(encoding="utf-8") for path, name in TEMPLATES.items()}
+    texts = {path: (work.packaging / "project" / name).read_text() for path, name in TEMPLATES.items()}
     texts[SCHEMA_FILE] = schema_text(work)
     source = pipelines.installed_from()
     if server:
@@ -60,7 +60,7 @@ def _create(path: Path, text: str) -> bool:
         return False
     try:
         with replacing(path) as beside:
-            beside.write_text(text, encoding="utf-8")
+            beside.write_text(text)
     except (FileExistsError, NotADirectoryError) as error:
         raise BuildError(
             f"{path}: a file is in the way of its directory", hint="move it, and run init again"

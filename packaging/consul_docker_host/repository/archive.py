@@ -64,7 +64,7 @@ class Record:
     def load(self) -> Record:
         """Read the record; an unreadable one counts as empty."""
         try:
-            state: dict[str, Any] = json.loads(self.file.read_text(encoding="utf-8"))
+            state: dict[str, Any] = json.loads(self.file.read_text())
             self.made, self.signed, self.retired = (dict(state[name]) for name in ("made", "signed", "retired"))
         except OSError, ValueError, KeyError, TypeError:
             self.made, self.signed, self.retired = {}, {}, {}

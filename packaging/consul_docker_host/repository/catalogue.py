@@ -66,7 +66,7 @@ class Catalogue:
     def load(self) -> Catalogue:
         """Read the remembered items; an unreadable file counts as empty."""
         try:
-            state = json.loads(self.file.read_text(encoding="utf-8"))
+            state = json.loads(self.file.read_text())
             self._remembered = dict(state["items"]) if state["form"] == FORM else {}
         except OSError, ValueError, KeyError, TypeError:
             self._remembered = {}

@@ -49,7 +49,7 @@ class Row:
 
 def template_text() -> str:
     """Return the page's template."""
-    return TEMPLATE.read_text(encoding="utf-8")
+    return TEMPLATE.read_text()
 
 
 def rows(items: Mapping[str, Sequence[Item]], channel: str) -> tuple[list[Row], list[Row]]:

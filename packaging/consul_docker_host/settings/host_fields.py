@@ -16,7 +16,7 @@ TYPES = {"path": v.HostFile, "count": Annotated[StrictInt, Field(ge=0, le=99)], 
 
 @functools.cache
 def _tables(name: str) -> dict[str, Any]:
-    return tomllib.loads((ROOT / "packaging" / name).read_text(encoding="utf-8"))
+    return tomllib.loads((ROOT / "packaging" / name).read_text())
 
 
 def defaults() -> Mapping[str, Any]:

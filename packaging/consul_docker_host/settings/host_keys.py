@@ -87,4 +87,4 @@ def read_kinds(path: Path = TABLE) -> dict[Kind, str]:
 
 @functools.cache
 def _tables(path: Path) -> dict[str, Any]:
-    return tomllib.loads(path.read_text(encoding="utf-8"))
+    return tomllib.loads(path.read_text())

@@ -78,7 +78,7 @@ def inline_snippet(plan: Plan, scripts: Path) -> str:
         "package_update": True,
         "packages": [first_choice(name) for name in plan.relations.named("depends", "deb")],
         "write_files": files,
-        "runcmd": with_symlinks(plan, [block((scripts / "inline.sh").read_text(encoding="utf-8"))]),
+        "runcmd": with_symlinks(plan, [block((scripts / "inline.sh").read_text())]),
     }
     return dump(config, "inline.yaml", plan, title="every file inside", note=INLINE_NOTE)
 
@@ -193,5 +193,5 @@ def dump(config: dict[str, Any], name: str, plan: Plan, *, title: str, note: str
 def write_snippet(text: str, path: Path) -> None:
     """Write a snippet that everybody may read."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text, encoding="utf-8")
+    path.write_text(text)
     path.chmod(0o644)

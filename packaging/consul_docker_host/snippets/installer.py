@@ -99,4 +99,4 @@ def pin_script(version: str, scripts: Path) -> str:
 
 
 def _framed(scripts: Path, what: str, body: str) -> str:
-    return (scripts / f"{NAME}.in").read_text(encoding="utf-8").replace("@WHAT@", what).replace("    @BODY@\n", body)
+    return (scripts / f"{NAME}.in").read_text().replace("@WHAT@", what).replace("    @BODY@\n", body)

@@ -71,7 +71,7 @@ def parts(scripts: Path, *names: str, without: Collection[str] = ()) -> str:
 
 
 def _lines(folder: Path, name: str, without: Collection[str]) -> Iterator[str]:
-    for line in (folder / f"{name}.sh").read_text(encoding="utf-8").splitlines():
+    for line in (folder / f"{name}.sh").read_text().splitlines():
         if include := INCLUDE.fullmatch(line):
             inner = () if include["name"] in without else _lines(folder, include["name"], without)
             yield from (include["indent"] + each for each in inner)

@@ -24,7 +24,7 @@ def is_in_container_root(tree: Path = TREE, membership: Path = MEMBERSHIP) -> bo
     # Every cgroup of v2 has this file, except the machine's root.
     if not (tree / "cgroup.type").exists():
         return False
-    is_at_root = "0::/" in membership.read_text(encoding="utf-8").splitlines()
+    is_at_root = "0::/" in membership.read_text().splitlines()
     return is_at_root and str(os.getpid()) in _words(tree / "cgroup.procs")
 
 

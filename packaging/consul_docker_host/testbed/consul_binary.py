@@ -109,7 +109,7 @@ def download(version: str, target: Path, machine: str = "", *, product: str = "c
 
 def is_buildable(version: str) -> bool:
     """Return whether this is the version that go.mod pins."""
-    return f"github.com/hashicorp/consul v{version} " in (SOURCE / "go.mod").read_text(encoding="utf-8")
+    return f"github.com/hashicorp/consul v{version} " in (SOURCE / "go.mod").read_text()
 
 
 def version_of(program: Path) -> str:

@@ -53,7 +53,7 @@ class Distribution:
 def read_distributions(path: Path = FILE) -> tuple[Distribution, ...]:
     """Return all distributions of the file, in its order."""
     distributions = []
-    for table in tomllib.loads(path.read_text(encoding="utf-8"))["distribution"]:
+    for table in tomllib.loads(path.read_text())["distribution"]:
         try:
             lists = {key: tuple(value) for key, value in table.items() if isinstance(value, list)}
             distributions.append(Distribution(**{**table, **lists, "family": Family(table["family"])}))

@@ -70,7 +70,7 @@ def prepared_image(
         client,
         base,
         "official",
-        key=[*(path.read_text(encoding="utf-8") for path in files.values()), argument],
+        key=[*(path.read_text() for path in files.values()), argument],
         change=change,
         # The machine's own way out: its resolver and proxies hold for a container that shares its network.
         network_mode="host",

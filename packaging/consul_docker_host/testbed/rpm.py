@@ -55,7 +55,7 @@ def zypper_image(client: docker.DockerClient, distribution: Distribution, *more:
         put_file(container, DNF, DNF_BY_ZYPPER, mode=0o755)
         prepare(container, ZYPPER_REPOSITORIES)
 
-    key = [DNF_BY_ZYPPER.read_text(encoding="utf-8"), ZYPPER_REPOSITORIES]
+    key = [DNF_BY_ZYPPER.read_text(), ZYPPER_REPOSITORIES]
     # The root has rpm-N's name, because the tests of a repository use the same one.
     same = replace(distribution, name=distribution.name.replace("zypper", "rpm"))
     return derived_image(client, rpm_image(client, same, "zypper", *more), "by-zypper", key=key, change=change)
@@ -82,7 +82,7 @@ def source_files(folder: Path, *, below: str = "") -> dict[str, Path]:
 
 def content(files: dict[str, Path]) -> list[str]:
     """Return what an image made of these files is kept by."""
-    return [part for name, path in files.items() for part in (name, path.read_text(encoding="utf-8"))]
+    return [part for name, path in files.items() for part in (name, path.read_text())]
 
 
 def put_sources(container: Container, files: dict[str, Path]) -> None:

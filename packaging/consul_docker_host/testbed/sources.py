@@ -7,4 +7,4 @@ SOURCES = ROOT / "packaging" / "testbed"
 
 def script(name: str) -> str:
     """Return the text of a script, for `sh -c`."""
-    return (SOURCES / name).read_text(encoding="utf-8")
+    return (SOURCES / name).read_text()

@@ -45,7 +45,7 @@ class SystemPackage:
 
 def read_packages(path: Path) -> tuple[SystemPackage, ...]:
     """Read the one list of system packages."""
-    entries = tomllib.loads(path.read_text(encoding="utf-8"))["package"]
+    entries = tomllib.loads(path.read_text())["package"]
     return tuple(SystemPackage(**entry | {"suites": tuple(entry["suites"])}) for entry in entries)
 
 

@@ -177,8 +177,8 @@ def _verify_units(plan: Plan, entries: list[Entry], program: Path, units: Path) 
         shutil.copyfile(plan.tree / entry.path, units / _unit_name(entry))
     for path in units.rglob("*"):
         if path.is_file():
-            text = path.read_text(encoding="utf-8", errors="replace")
-            path.write_text(PROGRAM.sub(partial(stand_in, plan.tree), text), encoding="utf-8")
+            text = path.read_text(errors="replace")
+            path.write_text(PROGRAM.sub(partial(stand_in, plan.tree), text))
     names = sorted(path.name for path in units.iterdir() if path.is_file())
     argv = [str(program), "verify", "--man=no", "--recursive-errors=no", *(str(units / name) for name in names)]
     result = run(argv, env={"SYSTEMD_UNIT_PATH": f"{units}:"}, timeout=PARSER_TIMEOUT, check=False)
@@ -230,7 +230,7 @@ def validate_consul(plan: Plan, program: Path, scratch: Path, *, host_keys: str 
     place_samples(root)
     if host_keys:
         (root / "etc/default").mkdir(parents=True, exist_ok=True)
-        (root / "etc/default/consul-docker-host").write_text(host_keys, encoding="utf-8")
+        (root / "etc/default/consul-docker-host").write_text(host_keys)
     below, theirs, above = (root / path for path in (RENDERED_BELOW, CONSUL_FOLDER, RENDERED_ABOVE))
     if find_program("python3"):
         script = ["sh", str(root / "usr/lib/consul-docker-host/render"), "consul", "--render"]
@@ -254,7 +254,7 @@ def _drop_unknown_tokens(program: Path, files: list[Path]) -> None:
 
 def place_samples(root: Path) -> None:
     """Write a sample of its kind for each file of the host that the built-in settings name."""
-    built_in = json.loads((root / "usr/lib/consul-docker-host/defaults.json").read_text(encoding="utf-8"))
+    built_in = json.loads((root / "usr/lib/consul-docker-host/defaults.json").read_text())
     for key in built_in["keys"].values():
         if key["value"] and key["kind"] in SAMPLES:
             path = root / key["value"].lstrip("/")
@@ -270,7 +270,7 @@ def ask_nft(plan: Plan, program: Path, scratch: Path) -> Iterator[Finding]:
     argv = [python, "-ISB", str(library), "guard", "rules"]
     rules = run(argv, env={"CONSUL_DOCKER_HOST_ROOT": str(plan.tree)}, timeout=PARSER_TIMEOUT)
     text = scratch / "guard.nft"
-    text.write_text(rules.stdout + (library / "templates/guard.nft").read_text(encoding="utf-8"))
+    text.write_text(rules.stdout + (library / "templates/guard.nft").read_text())
     result = check_rules(program, text)
     if result.returncode and _not_permitted(result):
         raise CannotValidate(_last_line(result))
@@ -289,7 +289,7 @@ def check_rules(program: Path, file: Path) -> Result:
 def try_systemd(program: Path, scratch: Path) -> Result:
     """Let systemd-analyze validate a unit that does nothing."""
     unit = scratch / "sample.service"
-    unit.write_text("[Service]\nExecStart=/bin/true\n", encoding="utf-8")
+    unit.write_text("[Service]\nExecStart=/bin/true\n")
     argv = [str(program), "verify", "--man=no", str(unit)]
     return run(argv, env={"SYSTEMD_UNIT_PATH": f"{scratch}:"}, timeout=PARSER_TIMEOUT, check=False)
 
@@ -303,13 +303,13 @@ def try_dnsmasq(program: Path, scratch: Path) -> Result:
 def try_consul(program: Path, scratch: Path) -> Result:
     """Let Consul validate the least that an agent needs."""
     least = {"data_dir": str(scratch / "data"), "bind_addr": "192.0.2.1"}
-    (scratch / "sample.json").write_text(json.dumps(least), encoding="utf-8")
+    (scratch / "sample.json").write_text(json.dumps(least))
     return run([str(program), "validate", str(scratch / "sample.json")], timeout=PARSER_TIMEOUT, check=False)
 
 
 def try_nft(program: Path, scratch: Path) -> Result:
     """Let nft validate an empty table."""
-    (scratch / "sample.nft").write_text("table ip consul_docker_host_sample {}\n", encoding="utf-8")
+    (scratch / "sample.nft").write_text("table ip consul_docker_host_sample {}\n")
     return check_rules(program, scratch / "sample.nft")
 
 

@@ -161,7 +161,7 @@ def check_units_together(plan: Plan) -> Iterator[Finding]:
     for path in paths:
         if not path.startswith("usr/lib/systemd/system/"):
             continue
-        text = Path(plan.tree / path).read_text(encoding="utf-8", errors="replace")
+        text = Path(plan.tree / path).read_text(errors="replace")
         for match in PROGRAM.finditer(text):
             program = match[1].lstrip("/")
             if OWN_PREFIX in program and not (program in paths and paths[program].mode & stat.S_IXUSR):

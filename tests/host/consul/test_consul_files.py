@@ -12,7 +12,7 @@ RICH = REPOSITORY / "tests/golden/rich.toml"
 
 def test_consul_accepts_the_rich_settings(tmp_path: Path) -> None:
     program = consul_program()
-    tree = render(tmp_path / "tree", RICH.read_text(encoding="utf-8"))
+    tree = render(tmp_path / "tree", RICH.read_text())
     folder = shutil.copytree(tree / "etc/consul.d", tmp_path / "consul.d")
     (folder / "consul.json").write_text(f'{{"data_dir": "{tmp_path}/data", "bind_addr": "127.0.0.1"}}')
     shipped = tree / "usr/lib/consul-docker-host/templates/consul.d"

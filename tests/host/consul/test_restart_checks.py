@@ -102,7 +102,7 @@ def test_what_the_command_sets_is_private_while_it_is_validated(
     record = host.replace("consul", f'for file; do ls -l "$file" >>{host.root}/seen 2>/dev/null; done; exit 0')
     monkeypatch.setenv("PATH", f"{host.fakes}:{os.environ['PATH']}")
     assert mistake_of(host, "consul agent -config-dir=/etc/consul.d -encrypt=c2VjcmV0 -hcl=encrypt=1", "") == ""
-    assert "c2VjcmV0" not in record.read_text(encoding="utf-8")
+    assert "c2VjcmV0" not in record.read_text()
     seen = [line for line in host.read("seen").splitlines() if "/flags-" in line]
     assert [line.split()[0].rstrip(".+") for line in seen] == ["-rw-------"] * 2
     assert not list((host.root / "run/consul-docker-host").glob("flags-*")), "nothing of it is left"

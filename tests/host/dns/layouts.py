@@ -102,7 +102,7 @@ def lay_out(root: Path, files: dict[str, str]) -> None:
         if text.startswith(LINK):
             path.symlink_to(text.removeprefix(LINK))
         else:
-            path.write_text(text, encoding="utf-8")
+            path.write_text(text)
             path.chmod(0o755)
 
 

@@ -443,7 +443,7 @@ def set_dnsmasq(host: FakeHost, path: str, text: str) -> None:
 
 def text_of(host: FakeHost) -> str | None:
     file = host.root / FILE
-    return file.read_text(encoding="utf-8") if file.exists() else None
+    return file.read_text() if file.exists() else None
 
 
 @pytest.mark.parametrize(("reason", "site"), UNFIT.items(), ids=IDS)

@@ -114,7 +114,7 @@ def test_a_consul_that_uses_the_cloud_goes_on(
 
 STAND_IN = ROOT / "packaging/testbed/consul/package/etc/consul.d/consul.hcl"
 COMMENTS = {
-    "the file of Consul's package": STAND_IN.read_text(encoding="utf-8"),
+    "the file of Consul's package": STAND_IN.read_text(),
     "//": 'data_dir = "/opt/consul"\n  // retry_join = ["provider=aws tag_key=consul"]\n',
     "/* */": '/* retry_join = ["provider=aws tag_key=consul"] */\ndata_dir = "/opt/consul"',
 }

@@ -69,5 +69,5 @@ def test_the_loaded_rules_are_the_golden_ones(host: FakeHost, pytestconfig: pyte
 
     loaded = "".join(f"{line.rstrip()}\n" for line in host.read("loaded").splitlines())
     if pytestconfig.getoption("rewrite_golden"):
-        (GOLDEN / f"{name}.nft").write_text(loaded, encoding="utf-8")
-    assert loaded == (GOLDEN / f"{name}.nft").read_text(encoding="utf-8")
+        (GOLDEN / f"{name}.nft").write_text(loaded)
+    assert loaded == (GOLDEN / f"{name}.nft").read_text()

@@ -115,7 +115,7 @@ def test_the_readme_shows_what_a_healthy_host_prints(
     printed = in_process(healthy, monkeypatch, capsys)("check")
     for own, in_page in (("10.0.0.5", "10.0.0.1"), ("10.0.0.2", "10.0.0.53")):
         printed = printed.replace(own, in_page)
-    page = (REPOSITORY / "docs/operate/monitoring.md").read_text(encoding="utf-8")
+    page = (REPOSITORY / "docs/operate/monitoring.md").read_text()
     assert page.partition("```text\n")[2].partition("```")[0] == printed
 
 

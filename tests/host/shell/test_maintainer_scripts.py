@@ -24,7 +24,7 @@ CONSUL = 4242
 
 def function(script: str, *names: str) -> str:
     """Return functions of a maintainer script."""
-    text = (SCRIPTS / script).read_text(encoding="utf-8")
+    text = (SCRIPTS / script).read_text()
     found = [re.search(rf"^{name}\(\) \{{\n.*?^\}}\n", text, re.MULTILINE | re.DOTALL) for name in names]
     return "".join(match[0] for match in found if match)
 

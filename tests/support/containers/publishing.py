@@ -210,7 +210,7 @@ class PodmanPublishing(Publishing):
 
     def start_engine(self) -> None:
         """Start Podman's API and wait until it answers."""
-        (self.folder / "containers.conf").write_text(LIMITS, encoding="utf-8")
+        (self.folder / "containers.conf").write_text(LIMITS)
         self.socket.unlink(missing_ok=True)
         self.start(ENGINE, "sh", "-c", f"exec {self.client} system service --time 0 unix://{self.socket}")
         self.wait_until(self.socket.exists, "the engine answers")

@@ -52,7 +52,7 @@ class Archives:
 
     def snippet(self, name: str) -> str:
         """Return a file of dist/cloud-init/."""
-        return (self.dist / "cloud-init" / name).read_text(encoding="utf-8")
+        return (self.dist / "cloud-init" / name).read_text()
 
 
 def make_archives(

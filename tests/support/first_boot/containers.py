@@ -53,7 +53,7 @@ def cloud_image(bases: Bases) -> str:
 
 
 def script(name: str) -> str:
-    return Path(__file__).with_name(name).read_text(encoding="utf-8")
+    return Path(__file__).with_name(name).read_text()
 
 
 def bridges_for_dummies(user_data: str) -> dict[str, bytes]:

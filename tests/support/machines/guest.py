@@ -173,7 +173,7 @@ class Guest(Machine):
     def console(self) -> str:
         """All that it has written to its console since it was made."""
         path = self.folder / CONSOLE
-        return path.read_text(encoding="utf-8", errors="replace") if path.exists() else ""
+        return path.read_text(errors="replace") if path.exists() else ""
 
     def switch_on(self, *, state: Path | None = None) -> None:
         """Start its QEMU; `wait_for_boot` waits for what runs in it.

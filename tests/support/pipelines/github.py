@@ -46,7 +46,7 @@ def unknown_parts(job):
 
 def jobs_of(path):
     """Return a workflow's jobs, except those that only call another workflow of the repository."""
-    jobs = yaml.safe_load(path.read_text(encoding="utf-8"))["jobs"]
+    jobs = yaml.safe_load(path.read_text())["jobs"]
     return {name: job for name, job in jobs.items() if not job.get("uses", "").startswith("./.github/workflows/")}
 
 
@@ -58,7 +58,7 @@ class Workflow:
         self.origin = origin
         self.ref = tag or "main"
         self.jobs = jobs_of(path)
-        self.variables = yaml.safe_load(path.read_text(encoding="utf-8")).get("env", {})
+        self.variables = yaml.safe_load(path.read_text()).get("env", {})
         # The artefacts, as the test and as the machines see them.
         self.stored = Path(tempfile.mkdtemp(dir=services.folder / "artefacts"))
         self.stored.chmod(0o777)

@@ -23,7 +23,7 @@ class Pipeline:
     """One run of a pipeline. ``variables`` are those of the project's settings."""
 
     def __init__(self, services, path, origin, *, tag, variables):
-        text = yaml.safe_load(path.read_text(encoding="utf-8"))
+        text = yaml.safe_load(path.read_text())
         predefined = {
             "CI_API_V4_URL": services.url,
             "CI_COMMIT_TAG": tag,

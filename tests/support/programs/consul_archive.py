@@ -62,7 +62,7 @@ def write_archive(folder: Path, home: Path, suite: str) -> None:
     with short_home(home) as environment:
         run([*GPG, *NEW_KEY], env=environment)
         key = run([*GPG, "--armor", "--export"], env=environment).stdout
-    (folder / "gpg").write_text(key, encoding="utf-8")
+    (folder / "gpg").write_text(key)
     (folder / "pool").mkdir()
     shutil.copyfile(consul_package(), folder / "pool" / "consul.deb")
     files = index_files([read_deb(folder / "pool" / "consul.deb", "pool/consul.deb")], folder)

@@ -285,13 +285,13 @@ def test_one_target_alone_leaves_the_others_and_their_sums(built: Workspace) -> 
 
 def digests_named(work: Workspace) -> dict[str, str]:
     """Return the digest that the package's snippet has for each format."""
-    words = (work.dist / PACKAGE_SNIPPET).read_text(encoding="utf-8").split()
+    words = (work.dist / PACKAGE_SNIPPET).read_text().split()
     return dict(word.split("_SHA256=") for word in words if "_SHA256=" in word)
 
 
 def sums(work: Workspace) -> dict[str, str]:
     """Return the digest of each artefact by SHA256SUMS."""
-    lines = (work.dist / "SHA256SUMS").read_text(encoding="utf-8").splitlines()
+    lines = (work.dist / "SHA256SUMS").read_text().splitlines()
     return {name: digest for digest, name in (line.split("  ") for line in lines)}
 
 
@@ -364,7 +364,7 @@ def test_the_summary_names_artefacts_backend_and_validators(
         assert "KiB" in line
     rows = {line.split()[0]: line for line in output.splitlines() if line.startswith("dist/")}
     assert rows[f"dist/{PACKAGE_SNIPPET}"].endswith("KiB gzipped; fits every cloud")
-    assert rows[f"dist/{SNIPPET}"].endswith(clouds.verdict((work.dist / SNIPPET).read_text(encoding="utf-8")))
+    assert rows[f"dist/{SNIPPET}"].endswith(clouds.verdict((work.dist / SNIPPET).read_text()))
     assert " NoCloud, LXD, Proxmox; too large for EC2, " in rows[f"dist/{SNIPPET}"]
     # nft and dnsmasq live in sbin.
     assert "skipped (not installed): dnsmasq configuration (dnsmasq)" in output

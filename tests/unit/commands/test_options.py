@@ -68,7 +68,7 @@ def needs_of(tree: ast.AST) -> Iterator[str]:
 
 @functools.cache
 def parsed(path: Path) -> ast.Module:
-    return ast.parse(path.read_text(encoding="utf-8"))
+    return ast.parse(path.read_text())
 
 
 def used_part(node: ast.Import | ast.ImportFrom, names: set[str]) -> Iterator[ast.stmt]:

@@ -113,8 +113,8 @@ def make_checkout(parent: Path, name: str = "checkout") -> Checkout:
     shutil.copytree(ROOT / builder, root / builder, ignore=shutil.ignore_patterns("__pycache__"))
     shutil.copy(ROOT / builder.parent / "__init__.py", root / builder.parent)
     shutil.copy(ROOT / "inv", root / "inv")
-    (root / "pyproject.toml").write_text(PROJECT, encoding="utf-8")
-    (root / "tasks.py").write_text(TASKS, encoding="utf-8")
+    (root / "pyproject.toml").write_text(PROJECT)
+    (root / "tasks.py").write_text(TASKS)
     checkout = Checkout(root=root, index=index)
     checkout.lock("build", "invoke")
     checkout.lock("extra", "tiny")
@@ -229,7 +229,7 @@ def test_another_lock_or_another_python_makes_it_again(checkout: Checkout) -> No
     assert not stray.exists(), "nothing of the old environment is left"
     checkout.lock("extra", "tiny", version="1.2")
     assert checkout.inv("--list").stderr == "", "a group that is not installed has changed"
-    (checkout.venv / "made-by").write_text(f"{checkout.venv} /usr/bin/python3.10\n", encoding="utf-8")
+    (checkout.venv / "made-by").write_text(f"{checkout.venv} /usr/bin/python3.10\n")
     assert not Environment(root=checkout.root).is_current(), "another Python has made it"
     python = checkout.venv / "bin" / "python"
     python.unlink()
@@ -286,7 +286,7 @@ def only_child(parent: int) -> int:
 
 @pytest.mark.long
 def test_a_configuration_that_leads_elsewhere_is_named(checkout: Checkout, tmp_path: Path) -> None:
-    (tmp_path / "pip.conf").write_text(f"[install]\nuser = true\ntarget = {tmp_path / 'target'}\n", encoding="utf-8")
+    (tmp_path / "pip.conf").write_text(f"[install]\nuser = true\ntarget = {tmp_path / 'target'}\n")
     ended = checkout.inv("--list", env={"PIP_CONFIG_FILE": str(tmp_path / "pip.conf")})
     assert ended.returncode == 1
     assert f"pip did not install into {checkout.venv}: uv\n  see pip config list" in ended.stderr
@@ -330,7 +330,7 @@ def test_the_python_of_uv_is_found_outside_the_path(checkout: Checkout, tmp_path
 @pytest.mark.parametrize("start", ["import tasks", "from consul_docker_host.api import tasks"])
 def test_an_import_by_an_older_python_ends_with_the_remedy(start: str) -> None:
     for name in ("tasks.py", "packaging/consul_docker_host/__init__.py"):
-        ast.parse((ROOT / name).read_text(encoding="utf-8"), feature_version=(3, 8))
+        ast.parse((ROOT / name).read_text(), feature_version=(3, 8))
     program = f"import sys; sys.version_info = (3, 14, 0); {start}"
     ended = run([sys.executable, "-c", program], cwd=ROOT, env={"PYTHONPATH": f"{ROOT}/packaging"}, check=False)
     assert ended.returncode == 1
@@ -388,10 +388,10 @@ def test_a_group_is_added_on_first_use_and_can_be_imported_at_once(checkout: Che
 def test_another_environment_has_the_group_or_hears_what_is_missing(checkout: Checkout) -> None:
     environment = Environment(root=checkout.root)
     text = PROJECT.replace('"tiny==1.0"', '"pytest==0.1", "Hypothesis"')
-    (checkout.root / "pyproject.toml").write_text(text, encoding="utf-8")
+    (checkout.root / "pyproject.toml").write_text(text)
     ensure(environment, "extra", task="some.task")
     text = PROJECT.replace('"tiny==1.0"', '"pytest==0.1", "no-such.package>2", "none_such"')
-    (checkout.root / "pyproject.toml").write_text(text, encoding="utf-8")
+    (checkout.root / "pyproject.toml").write_text(text)
     with pytest.raises(BuildError) as raised:
         ensure(environment, "extra", task="some.task")
     assert raised.value.message == f"not installed in {sys.prefix}: no-such-package, none-such"
@@ -421,9 +421,9 @@ def test_the_test_group_has_all_others(checkout: Checkout) -> None:
 
 
 def test_launcher_and_builder_agree_on_the_oldest_python() -> None:
-    launcher = (ROOT / "inv").read_text(encoding="utf-8")
-    package = (ROOT / "packaging/consul_docker_host/__init__.py").read_text(encoding="utf-8")
-    project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
+    launcher = (ROOT / "inv").read_text()
+    package = (ROOT / "packaging/consul_docker_host/__init__.py").read_text()
+    project = (ROOT / "pyproject.toml").read_text()
     oldest = re.search(r'requires-python = ">=3\.(\d+)"', project)
     assert oldest
     for text in (launcher, package):

@@ -40,7 +40,7 @@ def test_a_text_is_written_whole_with_its_mode_whatever_the_umask(tmp_path: Path
         write_text(tmp_path / "new" / "x", "ü\n")
     finally:
         os.umask(before)
-    assert (tmp_path / "new" / "x").read_text(encoding="utf-8") == "ü\n"
+    assert (tmp_path / "new" / "x").read_text() == "ü\n"
     assert (tmp_path / "new" / "x").stat().st_mode & 0o777 == 0o644
 
 

@@ -41,7 +41,7 @@ def releases(tmp_path: Path) -> tuple[Release, ...]:
 
 
 def written(folder: Path, text: str) -> tuple[Release, ...]:
-    (folder / "CHANGELOG.md").write_text(text, encoding="utf-8")
+    (folder / "CHANGELOG.md").write_text(text)
     return read_changelog(folder / "CHANGELOG.md")
 
 

@@ -10,7 +10,7 @@ from consul_docker_host.package.description import Dependency, Relations, collec
 from tests.unit.kit import DEFAULTS
 
 FILE = DEFAULTS.parent / "packages" / "consul-docker-host.toml"
-TEXT = FILE.read_text(encoding="utf-8")
+TEXT = FILE.read_text()
 
 
 @pytest.mark.parametrize(
@@ -35,7 +35,7 @@ def test_a_mistake_in_the_description_is_reported_with_file_and_key(
 ) -> None:
     assert TEXT.count(old) == 1
     path = tmp_path / "x.toml"
-    path.write_text(TEXT.replace(old, new), encoding="utf-8")
+    path.write_text(TEXT.replace(old, new))
     with pytest.raises(BuildError) as caught:
         load_package(path)
     assert told in str(caught.value)

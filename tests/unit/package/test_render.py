@@ -214,7 +214,7 @@ def test_the_manual_pages_and_the_changelog_are_compressed_without_name_and_cloc
 )
 def test_an_archive_key_that_is_none_is_refused(work: Workspace, content: str | None, told: str) -> None:
     if content is not None:
-        (work.root / "archive.asc").write_text(content, encoding="utf-8")
+        (work.root / "archive.asc").write_text(content)
     with pytest.raises(BuildError, match=rf"/my\.toml:2: repository\.key_file: .*{told}"):
         plan_of(work, '[repository]\nkey_file = "archive.asc"\n')
 
@@ -228,7 +228,7 @@ def templated(work: Workspace, settings: str) -> dict[str, str]:
     plan = plan_of(work, settings)
     static = {str(path.relative_to(work.files)) for path in walk(work.files) if path.suffix != ".j2"}
     return {
-        path: (plan.tree / path).read_text(encoding="utf-8")
+        path: (plan.tree / path).read_text()
         for path in sorted(paths(plan))
         if not path.endswith(".gz") and path not in static
     }
@@ -239,7 +239,7 @@ def rewrite(folder: Path, made: dict[str, str]) -> None:
         former.unlink()
     for path, text in made.items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
-        (folder / path).write_text(text, encoding="utf-8")
+        (folder / path).write_text(text)
 
 
 @pytest.mark.parametrize("name", ["default", "rich"])
@@ -247,14 +247,14 @@ def test_the_rendered_files_are_those_of_the_golden_tree(
     request: pytest.FixtureRequest, work: Workspace, name: str
 ) -> None:
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
-    made = templated(work, RICH.read_text(encoding="utf-8") if name == "rich" else "")
+    made = templated(work, RICH.read_text() if name == "rich" else "")
     if name == "rich":
         usual = templated(work, "")
         made = {path: text for path, text in made.items() if text != usual.get(path)}
     folder = GOLDEN / name
     if request.config.getoption("--rewrite-golden"):
         rewrite(folder, made)
-    kept = {str(path.relative_to(folder)): path.read_text(encoding="utf-8") for path in walk(folder)}
+    kept = {str(path.relative_to(folder)): path.read_text() for path in walk(folder)}
     difference = [
         line
         for path in sorted({*kept, *made})

@@ -17,8 +17,8 @@ def test_a_package_gets_complete_scripts_and_no_others_than_those_of_the_project
     folder = work.packaging / "scripts"
     for package_format in FORMATS:
         for name, path in plan.scripts[package_format].items():
-            source = (folder / package_format / name).read_text(encoding="utf-8")
-            made = path.read_text(encoding="utf-8").expandtabs(4)
+            source = (folder / package_format / name).read_text()
+            made = path.read_text().expandtabs(4)
             header = re.match(r"(#.*\n)*", source)
             assert header
             assert made.startswith(header[0])

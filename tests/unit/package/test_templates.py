@@ -75,7 +75,7 @@ HOSTILE = [
 HOSTILE += ["{{ x }}", "{% x %}", "}", "]", "[Service]", "<", "@", " ", "\t", "\x00", "\x1b", "\x7f", "\x85", "\u2028"]
 HOSTILE += ["\ufeff", "é", "漢", "\U0001f600", "--", "-", ":", "/", "../", "*", "~", "!", "\n.\n", "\nDepends: x"]
 HOSTILE += ["\nserver=/#/192.0.2.1", "\n[Service]\nUser=x", '",\n"x": "', "\nX=1"]
-TABLES = merge(tomllib.loads(DEFAULTS.read_text(encoding="utf-8")), tomllib.loads(RICH.read_text(encoding="utf-8")))
+TABLES = merge(tomllib.loads(DEFAULTS.read_text()), tomllib.loads(RICH.read_text()))
 
 
 def free_texts(value: object, annotation: Any, key: Key = ()) -> Iterator[Key]:
@@ -234,9 +234,7 @@ def assert_snippets_say(plan: Plan) -> None:
     inline = read_yaml(cloudinit.inline_snippet(plan, ROOT / "packaging" / "cloud-init"))
     assert set(inline) == {"merge_how", "package_update", "packages", "write_files", "runcmd"}
     expected = {
-        cloudinit.host_path(e.path): (plan.tree / e.path).read_text(encoding="utf-8")
-        for e in plan.entries
-        if "/share/" not in e.path
+        cloudinit.host_path(e.path): (plan.tree / e.path).read_text() for e in plan.entries if "/share/" not in e.path
     }
     assert {file["path"]: file["content"] for file in inline["write_files"]} == expected
     own = read_yaml(cloudinit.repository_snippet(plan))
@@ -328,7 +326,7 @@ def test_a_compiled_template_is_used_only_for_its_own_text(tmp_path: Path, monke
     for checkout in ("one", "two", "one"):
         template = tmp_path / checkout / "name.j2"
         template.parent.mkdir(exist_ok=True)
-        template.write_text(f"{checkout} {{{{ value }}}}\n", encoding="utf-8")
+        template.write_text(f"{checkout} {{{{ value }}}}\n")
         rendered = render_template(template_environment(template.parent), template.name, {"value": 1})
         assert rendered == f"{checkout} 1\n"
     assert len(list((tmp_path / "cache" / "consul-docker-host" / "templates").iterdir())) == 1
@@ -337,7 +335,7 @@ def test_a_compiled_template_is_used_only_for_its_own_text(tmp_path: Path, monke
 def test_templates_are_rendered_without_a_writable_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "file").touch()
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "file"))
-    (tmp_path / "name.j2").write_text("{{ value }}\n", encoding="utf-8")
+    (tmp_path / "name.j2").write_text("{{ value }}\n")
     assert render_template(template_environment(tmp_path), "name.j2", {"value": 1}) == "1\n"
 
 

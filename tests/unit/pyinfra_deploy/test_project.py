@@ -14,7 +14,7 @@ from tests.unit.fleet.ssh.test_session import small_deb
 
 pytestmark = pytest.mark.slow
 
-GUIDE = (ROOT / "docs/install/fleet.md").read_text(encoding="utf-8").partition("## In your own pyinfra project")[2]
+GUIDE = (ROOT / "docs/install/fleet.md").read_text().partition("## In your own pyinfra project")[2]
 INVENTORY = """
 data = {"fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": {"installed.sh": "deb"}, "cdh_consul": "none"}
 clients = [("@fake/a", data)]

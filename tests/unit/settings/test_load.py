@@ -16,7 +16,7 @@ from tests.support.overlay import OWN
 from tests.unit.kit import DEFAULTS, RICH, model_keys
 
 Load = Callable[[str], Settings]
-LINES = DEFAULTS.read_text(encoding="utf-8").splitlines()
+LINES = DEFAULTS.read_text().splitlines()
 
 
 @pytest.fixture
@@ -25,7 +25,7 @@ def load(tmp_path: Path) -> Load:
 
     def loaded(text: str) -> Settings:
         path = tmp_path / "my.toml"
-        path.write_text(text, encoding="utf-8")
+        path.write_text(text)
         return load_settings(DEFAULTS, path)
 
     return loaded
@@ -288,9 +288,9 @@ def test_forty_mistakes_are_reported_at_once_each_in_one_line(load: Load, tmp_pa
 
 def test_a_mistake_in_the_defaults_names_that_file(tmp_path: Path) -> None:
     defaults = tmp_path / "settings.toml"
-    defaults.write_text(DEFAULTS.read_text(encoding="utf-8").replace('"dc1"', '"DC 1"'), encoding="utf-8")
+    defaults.write_text(DEFAULTS.read_text().replace('"dc1"', '"DC 1"'))
     own = tmp_path / "my.toml"
-    own.write_text("[dns]\nttl = 9\n", encoding="utf-8")
+    own.write_text("[dns]\nttl = 9\n")
     with pytest.raises(BuildError) as caught:
         load_settings(defaults, own)
     first, second, _ = str(caught.value).splitlines()
@@ -403,7 +403,7 @@ def test_a_rule_is_not_asked_where_a_value_that_it_compares_is_wrong(load: Load,
 def test_a_missing_file_is_reported_with_all_other_mistakes(tmp_path: Path) -> None:
     work = Workspace(root=tmp_path)
     work.packaging.mkdir()
-    (work.packaging / "settings.toml").write_text("\n".join(LINES), encoding="utf-8")
+    (work.packaging / "settings.toml").write_text("\n".join(LINES))
     path = tmp_path / "my.toml"
     path.write_text('[repository]\nkey_file = "archive.asc"\nvalid_days = -1\n[consul.ports]\nhttp = 53\n')
     with pytest.raises(BuildError) as caught:

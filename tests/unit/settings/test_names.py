@@ -211,7 +211,7 @@ CONFIGURATIONS = {
 def test_a_configuration_of_consul_s_or_dnsmasq_s_own_is_translated_key_by_key(name: str, tmp_path: Path) -> None:
     text, expected = CONFIGURATIONS[name]
     path = tmp_path / "my.toml"
-    path.write_text(text, encoding="utf-8")
+    path.write_text(text)
     with pytest.raises(BuildError) as caught:
         load_settings(DEFAULTS, path)
     *lines, hint = str(caught.value).splitlines()

@@ -72,7 +72,7 @@ def locations(value: object, location: Location = ()) -> Iterator[Location]:
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: str(path.relative_to(ROOT)))
 def test_each_key_of_the_project_s_own_files_has_a_line(path: Path) -> None:
-    text = path.read_text(encoding="utf-8")
+    text = path.read_text()
     assert set(find_lines(text)) == set(locations(tomllib.loads(text)))
 
 

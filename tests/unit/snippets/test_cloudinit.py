@@ -60,7 +60,7 @@ def test_inline_carries_every_file_of_the_package_but_documentation_byte_for_byt
     for entry in shipped:
         file = carried[cloudinit.host_path(entry.path)]
         assert (file["owner"], file["permissions"]) == ("root:root", f"{entry.mode:04o}")
-        assert file["content"] == (plan.tree / entry.path).read_text(encoding="utf-8")
+        assert file["content"] == (plan.tree / entry.path).read_text()
 
 
 @pytest.mark.slow
@@ -72,7 +72,7 @@ def test_inline_is_readable(plan: Plan) -> None:
     text = cloudinit.inline_snippet(plan, SCRIPTS)
     escaped = set()
     for entry in cloudinit.inline_files(plan):
-        own = (plan.tree / entry.path).read_text(encoding="utf-8")
+        own = (plan.tree / entry.path).read_text()
         if own.isascii():
             assert all(f"    {line}\n" in text for line in own.splitlines() if line), entry.path
         else:
@@ -83,7 +83,7 @@ def test_inline_is_readable(plan: Plan) -> None:
 def test_a_snippet_is_ascii_whatever_the_settings_say(work: Workspace) -> None:
     """Terraform's `cloudinit_config` says 7bit of its parts, and cloud-init then drops a part with any other letter."""
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
-    plan = plan_of(work, RICH.read_text(encoding="utf-8"))
+    plan = plan_of(work, RICH.read_text())
     text = cloudinit.inline_snippet(plan, SCRIPTS)
     assert text.isascii()
     assert "ü" in files(text)["/etc/consul.d/redis.json"]["content"]
@@ -227,5 +227,5 @@ def test_every_text_of_a_file_comes_back(text: str) -> None:
 def test_snippets_are_written_readable_by_all(tmp_path: Path) -> None:
     path = tmp_path / "new" / "a.yaml"
     cloudinit.write_snippet("x: ü\n", path)
-    assert path.read_text(encoding="utf-8") == "x: ü\n"
+    assert path.read_text() == "x: ü\n"
     assert path.stat().st_mode & 0o777 == 0o644

@@ -92,7 +92,7 @@ def test_a_version_that_is_not_pinned_is_not_built(monkeypatch: pytest.MonkeyPat
 
 
 def test_the_build_needs_no_module_that_is_not_open_source() -> None:
-    pins = "".join((consul_binary.SOURCE / name).read_text(encoding="utf-8") for name in ("go.mod", "go.sum"))
+    pins = "".join((consul_binary.SOURCE / name).read_text() for name in ("go.mod", "go.sum"))
     assert "github.com/hashicorp/consul v1.14.11 " in pins
     assert "consul/envoyextensions" not in pins
     assert "consul/troubleshoot" not in pins
@@ -111,8 +111,8 @@ def test_what_the_check_calls_tested_is_what_the_tests_run_with() -> None:
 
 
 def test_a_pull_request_runs_the_oldest_and_the_newest_consul_and_a_release_all() -> None:
-    job = yaml.safe_load((ROOT / ".github/workflows/10-pr-check.yml").read_text(encoding="utf-8"))["jobs"]["check"]
-    release = yaml.safe_load((ROOT / ".github/workflows/50-release.yml").read_text(encoding="utf-8"))["jobs"]
+    job = yaml.safe_load((ROOT / ".github/workflows/10-pr-check.yml").read_text())["jobs"]["check"]
+    release = yaml.safe_load((ROOT / ".github/workflows/50-release.yml").read_text())["jobs"]
     assert f'["{VERSIONS[0]}", "{VERSIONS[-1]}"]' in job["strategy"]["matrix"]["consul"]
     assert tuple(yaml.safe_load(release["check"]["with"]["consul"])) == VERSIONS
     assert job["env"][VARIABLE] == "${{ matrix.consul }}"

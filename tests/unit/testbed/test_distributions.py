@@ -29,7 +29,7 @@ WORKFLOW = ROOT / ".github" / "workflows" / "20-distributions.yml"
 @pytest.fixture
 def jobs() -> dict[str, Any]:
     """Return the workflow's jobs."""
-    found: dict[str, Any] = yaml.safe_load(WORKFLOW.read_text(encoding="utf-8"))["jobs"]
+    found: dict[str, Any] = yaml.safe_load(WORKFLOW.read_text())["jobs"]
     return found
 
 
@@ -44,7 +44,7 @@ def test_the_workflow_takes_its_matrix_from_the_list(jobs: dict[str, Any]) -> No
     (step,) = [step for step in jobs["install"]["steps"] if "./inv" in step.get("run", "")]
     assert './inv test.install --distro "$DISTRO" --args=--official' in step["run"]
     assert step["env"] == {"DISTRO": "${{ matrix.distro }}"}
-    text = WORKFLOW.read_text(encoding="utf-8")
+    text = WORKFLOW.read_text()
     assert all(f"${{{{ matrix.{key} }}}}" in text for key in workflow_matrix()["include"][0])
 
 
@@ -73,7 +73,7 @@ def test_the_platforms_are_named_by_what_ran_on_them() -> None:
 
 
 def test_the_manual_has_the_table_of_platforms():
-    page = (ROOT / "docs/reference/limits.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/limits.md").read_text()
     assert [row for row in platform_rows(read_distributions()) if f"| {' | '.join(row)} |" not in page] == []
 
 

@@ -113,7 +113,7 @@ def sign_of(opened: Session, host: Host) -> str:
 def write_key(path: Path) -> None:
     """Write a new key for its owner alone; raise OSError if it cannot be written, also if there is one."""
     path.parent.mkdir(mode=0o700, exist_ok=True)
-    (path.parent / ".gitignore").write_text("*\n", encoding="utf-8")
+    (path.parent / ".gitignore").write_text("*\n")
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="ascii") as file:
         file.write(base64.b64encode(secrets.token_bytes(KEY_BYTES)).decode() + "\n")
         file.flush()

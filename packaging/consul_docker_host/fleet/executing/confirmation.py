@@ -48,5 +48,5 @@ def _show_plan(hosts: Hosts, sizes: tuple[str, ...]) -> None:
 
 
 def _typed_on(terminal: str) -> str:
-    with Path(terminal).open(encoding="utf-8", errors="replace") as lines:
+    with Path(terminal).open(errors="replace") as lines:
         return lines.readline().strip().lower()

@@ -162,7 +162,7 @@ def resolve(hosts: Hosts, folder: Path) -> None:
         if options:
             text += [f"Host {target_of(name, data)}", *block(options, data, folder), ""]
             data["ssh_config_file"] = str(path)
-    path.write_text("\n".join(text), encoding="utf-8")
+    path.write_text("\n".join(text))
 
 
 def block(options: Options, data: Mapping[str, Any], folder: Path) -> Iterator[str]:
@@ -230,7 +230,7 @@ def alias_file(alias: str, options: Options, files: Sequence[Path], folder: Path
             entries = run(["ssh-keygen", "-F", alias, "-f", str(file)], check=False).stdout.splitlines()
             lines += [line for line in entries if line and not line.startswith("#")]
     path = folder / f"alias-{content_key([alias, name])[:16]}"
-    path.write_text("".join(f"{name} {line.partition(' ')[2]}\n" for line in lines), encoding="utf-8")
+    path.write_text("".join(f"{name} {line.partition(' ')[2]}\n" for line in lines))
     return path
 
 

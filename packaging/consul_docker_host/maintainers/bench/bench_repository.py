@@ -69,7 +69,7 @@ def repository(work: Workspace, *, rounds: int) -> tuple[Measured, ...]:
             copy_project(work.root, copy)
             make_key(work, key, add=False)
             shutil.copy(key / archive_sources.KEY_NAME, copy / "archive.asc")
-            (copy / "bench.toml").write_text(SETTINGS, encoding="utf-8")
+            (copy / "bench.toml").write_text(SETTINGS)
             archive = fill(copy, Path(name), key)
         try:
             medians = measure(jobs(copy, archive, key), rounds)
@@ -89,7 +89,7 @@ def fill(copy: Path, scratch: Path, key: Path) -> Path:
         (archive / f"dists/stable/main/binary-{architecture}").mkdir(parents=True)
     (scratch / "cache").mkdir()
     config = FTPARCHIVE.format(archive=archive, cache=scratch / "cache")
-    (archive / "generate.conf").write_text(config, encoding="utf-8")
+    (archive / "generate.conf").write_text(config)
     run([sys.executable, "-m", "invoke", "repo", "--settings", "bench.toml", "--key", str(key)], cwd=copy)
     return archive
 
@@ -146,7 +146,7 @@ def jobs(copy: Path, archive: Path, key: Path) -> dict[str, Callable[[], float]]
         begin = time.perf_counter()
         run(["apt-ftparchive", "generate", str(archive / "generate.conf")], cwd=archive)
         release = run(["apt-ftparchive", "release", str(suite)], cwd=archive).stdout
-        (suite / "Release").write_text(release, encoding="utf-8")
+        (suite / "Release").write_text(release)
         for option in ("--clearsign", "--detach-sign"):
             run([*GPG, "--armor", option], env={"GNUPGHOME": str(key)}, stdin=release)
         return time.perf_counter() - begin

@@ -52,7 +52,7 @@ def cores_in_use(seconds: float = 0.5) -> float:
 
 def machine() -> str:
     """Return the shape of this machine, and whether others use it as well."""
-    model = re.search(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(encoding="utf-8"), re.MULTILINE)
+    model = re.search(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
     release = ".".join(platform.release().split(".")[:2])
     cores = f"{os.cpu_count()} cores ({model[1] if model else platform.machine()})"
@@ -84,7 +84,7 @@ def note(path: Path, measured: Measured) -> None:
 
 
 def _append(path: Path, line: dict[str, Any]) -> None:
-    with path.open("a", encoding="utf-8") as notes:
+    with path.open("a") as notes:
         notes.write(json.dumps(line) + "\n")
 
 
@@ -126,7 +126,7 @@ def record(work: Workspace) -> tuple[str, ...]:
 def _read_notes(path: Path) -> dict[str, Any]:
     """Return the notes of a run as a table of docs/figures.toml."""
     found: dict[str, Any] = {}
-    for line in path.read_text(encoding="utf-8").splitlines():
+    for line in path.read_text().splitlines():
         for key, value in json.loads(line).items():
             found[key] = [*found.get(key, ()), value] if isinstance(value, list) else value
     return found

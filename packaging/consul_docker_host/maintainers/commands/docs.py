@@ -40,7 +40,7 @@ def build_docs() -> None:
     """
     work = Workspace()
     for path, text in generated_pages(work).items():
-        if not path.is_file() or path.read_text(encoding="utf-8") != text:
+        if not path.is_file() or path.read_text() != text:
             path.parent.mkdir(parents=True, exist_ok=True)
             write_text(path, text)
             say(f"{work.shown(path)}: written; commit it")
@@ -57,9 +57,9 @@ def generated_pages(work: Workspace) -> Mapping[Path, str]:
     items, checks = host_code.items.NAMES, host_code.checks.CHECKS.items()
     return {
         **draw_pictures(work, settings),
-        schema: with_items(schema.read_text(encoding="utf-8"), items),
-        limits: with_platforms(limits.read_text(encoding="utf-8")),
-        performance: with_results(performance.read_text(encoding="utf-8"), read_benchmarks(work)),
+        schema: with_items(schema.read_text(), items),
+        limits: with_platforms(limits.read_text()),
+        performance: with_results(performance.read_text(), read_benchmarks(work)),
         folder / "settings.md": settings_page(work),
         folder / "host-keys.md": host_keys_page(settings, names),
         folder / "check.md": check_page({name: sys.modules[check.__module__].__doc__ or "" for name, check in checks}),

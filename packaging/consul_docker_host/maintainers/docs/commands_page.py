@@ -103,7 +103,7 @@ def host_commands_page(commands: Mapping[str, HostCommand], schemas: Sequence[Pa
     stable = "Keys, items and states may be added; existing ones keep their meaning as long as `version` is the same."
     parts += ["## JSON", stable, OTHER_JSON]
     for path in schemas:
-        schema = json.loads(path.read_text(encoding="utf-8"))
+        schema = json.loads(path.read_text())
         rows = list(schema_rows(schema, schema.get("$defs", {})))
         parts += [f"### {path.name.removesuffix('.schema.json')} --json", table(["key", "type", "meaning"], rows)]
     return page("Commands on a host", "the host's program and tests/host/*.schema.json", *parts)

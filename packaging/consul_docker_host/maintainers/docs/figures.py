@@ -101,7 +101,7 @@ def read_benchmarks(work: Workspace) -> tuple[Benchmark, ...]:
     if not path.exists():
         return ()
     try:
-        return tuple(as_benchmark(*each) for each in tomllib.loads(path.read_text(encoding="utf-8")).items())
+        return tuple(as_benchmark(*each) for each in tomllib.loads(path.read_text()).items())
     except (KeyError, TypeError, ValueError) as error:
         raise BuildError(f"{work.shown(path)}: {error!r}", hint="./inv bench.record writes it") from error
 

@@ -49,7 +49,7 @@ def valid_values(field: FieldInfo) -> str:
 
 def settings_page(work: Workspace) -> str:
     """Return the page of all settings."""
-    text = (work.packaging / "settings.toml").read_text(encoding="utf-8")
+    text = (work.packaging / "settings.toml").read_text()
     comments, defaults = read_comments(text), tomllib.loads(text)
     on_host = {each.setting: each.name for each in read_host_keys()}
     parts = [INTRODUCTION]

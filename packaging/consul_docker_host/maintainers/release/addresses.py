@@ -17,7 +17,7 @@ PLACEHOLDER = re.compile(r"[.@/](?:example(?:\.(?:com|net|org))?|invalid|localho
 
 def check_addresses(work: Workspace) -> str:
     """Return the homepage; BuildError names the placeholders, which would stay in published packages for good."""
-    settings = tomllib.loads((work.packaging / "settings.toml").read_text(encoding="utf-8"))
+    settings = tomllib.loads((work.packaging / "settings.toml").read_text())
     wrong = [(section, key) for section, key in ADDRESSES if _is_placeholder(settings.get(section, {}).get(key, ""))]
     if wrong:
         edits = [

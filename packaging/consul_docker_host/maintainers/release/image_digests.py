@@ -39,7 +39,7 @@ def pin_images(work: Workspace) -> None:
         say(f"packaging/settings.toml: {name}:{tag} has {digest}")
         return f'image = "{name}:{tag}@{digest}"'
 
-    text = settings.read_text(encoding="utf-8")
+    text = settings.read_text()
     if (pinned := IMAGE.sub(pin, text)) != text:
         write_text(settings, pinned)
 

@@ -35,8 +35,8 @@ def write_locks(work: Workspace, *, upgrade: bool = False, uv: str = "") -> None
     with tempfile.TemporaryDirectory(prefix="locks-") as name, stage("resolving all groups"):
         union = Path(name, "all.txt")
         # uv keeps the versions that its output file already names, if they are still allowed.
-        pins = {pin for path in former if not upgrade for pin in PIN.findall(path.read_text(encoding="utf-8"))}
-        union.write_text("\n".join(sorted(pins)), encoding="utf-8")
+        pins = {pin for path in former if not upgrade for pin in PIN.findall(path.read_text())}
+        union.write_text("\n".join(sorted(pins)))
         _compile(work, uv, groups[BUILD] + groups["test"], f"--output-file={union}")
         # All texts are complete before one is written, because locks that disagree are worse than old ones.
         options = (f"--constraints={union}", "--generate-hashes")

@@ -26,7 +26,7 @@ def count_notes(section: str) -> int:
 
 def notes_of(path: Path, version: str) -> str:
     """Return the notes of a version in Markdown for GitHub, which shows each line end; BuildError without an entry."""
-    text = path.read_text(encoding="utf-8")
+    text = path.read_text()
     headings = [line.strip() for line in text.splitlines() if HEADING.fullmatch(line.strip())]
     heading = next((each for each in headings if each.split()[1] == version), "")
     section = find_section(text, heading) if heading else ""

@@ -113,7 +113,7 @@ def check_changelog(work: Workspace, candidate: Candidate) -> str:
     """Return how many notes the version has; BuildError if it has none, or if some would belong to no version."""
     path = work.root / "CHANGELOG.md"
     releases = read_changelog(path)
-    unreleased = count_notes(find_section(path.read_text(encoding="utf-8"), UNRELEASED))
+    unreleased = count_notes(find_section(path.read_text(), UNRELEASED))
     if candidate.is_new:
         if not unreleased:
             raise BuildError(f"CHANGELOG.md: no note below '{UNRELEASED}'", hint="write what users notice")
@@ -191,7 +191,7 @@ def build_copy(work: Workspace, copy: Path, zone: str) -> dict[str, str]:
 
 def check_images(work: Workspace) -> str:
     """Return how many container images the defaults have; BuildError names those whose tag can be moved."""
-    images = list(IMAGE.finditer((work.packaging / "settings.toml").read_text(encoding="utf-8")))
+    images = list(IMAGE.finditer((work.packaging / "settings.toml").read_text()))
     if movable := [f"{image['name']}:{image['tag']}" for image in images if "@" not in image[0]]:
         hint = "./inv lock && ./inv docs && ./inv test.unit --args=--rewrite-golden  # where its registry is in reach"
         raise BuildError(f"packaging/settings.toml: no digest for {', '.join(movable)}", hint=hint)

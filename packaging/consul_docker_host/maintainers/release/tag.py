@@ -17,7 +17,7 @@ def date_version(work: Workspace, version: str, day: date) -> tuple[str, ...]:
     pages = rewrite_manual(work, current_version(work), version)
     write_version(work, version)
     changelog = work.root / "CHANGELOG.md"
-    write_text(changelog, date_unreleased(changelog.read_text(encoding="utf-8"), version, day))
+    write_text(changelog, date_unreleased(changelog.read_text(), version, day))
     return tuple(str(path.relative_to(work.root)) for path in (settings_file(work), changelog, *pages))
 
 

@@ -18,13 +18,13 @@ def settings_file(work: Workspace) -> Path:
 
 def current_version(work: Workspace) -> str:
     """Return the version that the checkout builds."""
-    return str(tomllib.loads(settings_file(work).read_text(encoding="utf-8"))["package"]["version"])
+    return str(tomllib.loads(settings_file(work).read_text())["package"]["version"])
 
 
 def write_version(work: Workspace, version: str) -> None:
     """Replace the version, and nothing else in the file."""
     path = settings_file(work)
-    text = VERSION_LINE.sub(f'version = "{version}"', path.read_text(encoding="utf-8"), count=1)
+    text = VERSION_LINE.sub(f'version = "{version}"', path.read_text(), count=1)
     write_text(path, text)
 
 
@@ -32,7 +32,7 @@ def rewrite_manual(work: Workspace, former: str, version: str) -> list[Path]:
     """Put a new version into the manual's commands, and return the pages that changed."""
     changed = []
     for page in sorted([*work.root.glob("README.md"), *work.root.glob("docs/**/*.md")]):
-        text = before = page.read_text(encoding="utf-8")
+        text = before = page.read_text()
         for mention in MENTIONS:
             text = text.replace(mention.format(former), mention.format(version))
         if text != before:

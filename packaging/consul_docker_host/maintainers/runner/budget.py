@@ -19,7 +19,7 @@ BUDGET = {WARM: 5 * 60, COLD: 20 * 60, WHOLE: 45 * 60}
 def seconds_since_start() -> float:
     """Return the age of this process, which began as the launcher and may have created .venv."""
     # Field 22 of proc_pid_stat(5); the second one is a name that may contain spaces.
-    ticks = int(Path("/proc/self/stat").read_text(encoding="utf-8").rpartition(")")[2].split()[19])
+    ticks = int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[19])
     return time.clock_gettime(time.CLOCK_BOOTTIME) - ticks / os.sysconf("SC_CLK_TCK")
 
 

@@ -33,7 +33,7 @@ def named_tests(work: Workspace) -> dict[str, list[str]]:
     """Return the tests and files of tests that the page names, by their suite."""
     suite_of = {folder: suite.name for suite in suites.SUITES.values() for folder in suite.folders}
     found: dict[str, list[str]] = {}
-    for name in dict.fromkeys(re.findall(r"`(tests/[^`]+)`", (work.root / PAGE).read_text(encoding="utf-8"))):
+    for name in dict.fromkeys(re.findall(r"`(tests/[^`]+)`", (work.root / PAGE).read_text())):
         if (folder := name.split("/")[1]) not in suite_of:
             raise BuildError(f"{PAGE}: {name} belongs to no suite", hint="name a test, or a file of tests")
         found.setdefault(suite_of[folder], []).append(name)
@@ -102,7 +102,7 @@ def _run_drills(work: Workspace, log: Path) -> SuiteResult:
     with tempfile.TemporaryDirectory(prefix="drills-") as project:
         code = follow([*CDH, *words], cwd=Path(project), env=env, timeout=suites.SUITE_TIMEOUT, log=log)
     error = f"exited with {code}: see {work.shown(log)}" if code else ""
-    if f"tested with Consul {VERSION}" not in log.read_text(encoding="utf-8", errors="replace").splitlines():
+    if f"tested with Consul {VERSION}" not in log.read_text(errors="replace").splitlines():
         error = error or f"did not run Consul {VERSION}: see {work.shown(log)}"
     return step_result("drills", time.monotonic() - begin, {name: error})
 

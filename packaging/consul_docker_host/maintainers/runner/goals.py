@@ -30,7 +30,7 @@ def complaint(work: Workspace) -> str:
     lines = list(exceeded_goals(short, long))
     jobs = 0
     for path in sorted(work.root.glob(".github/workflows/*.yml")):
-        workflow = yaml.safe_load(path.read_text(encoding="utf-8"))
+        workflow = yaml.safe_load(path.read_text())
         lines += (f"{path.relative_to(work.root)}: {line}" for line in exceeded_limits(workflow, short, long))
         jobs += pull_request_jobs(workflow)
     if jobs > MOST_JOBS:

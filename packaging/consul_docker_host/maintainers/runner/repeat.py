@@ -90,7 +90,7 @@ def tests_of(work: Workspace) -> Iterator[tuple[tuple[str, str], None]]:
     """Yield the file and the name of every test of the suites."""
     for folder in (folder for suite in SUITES.values() for folder in suite.folders):
         for path in sorted((work.root / "tests" / folder).rglob("test_*.py")):
-            for name in tests_in(path.read_text(encoding="utf-8")):
+            for name in tests_in(path.read_text()):
                 yield (str(path.relative_to(work.root)), name), None
 
 

@@ -138,7 +138,7 @@ def first_line(text: str) -> str:
 def read_record(path: Path, suite: str) -> tuple[Case, ...]:
     """Return the tests of a record in the order in which they began; a killed run's last line may be cut off."""
     phases: dict[str, list[dict[str, Any]]] = {}
-    lines = path.read_text(encoding="utf-8").splitlines() if path.exists() else []
+    lines = path.read_text().splitlines() if path.exists() else []
     for line in lines:
         try:
             phase = json.loads(line)

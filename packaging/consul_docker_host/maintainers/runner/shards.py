@@ -85,7 +85,7 @@ def distribution_names() -> str:
 
 def read_part(path: Path) -> Part:
     """Return what `Part.write` wrote."""
-    content = json.loads(path.read_text(encoding="utf-8"))
+    content = json.loads(path.read_text())
     return Part(
         number=content["number"],
         own=frozenset(content["own"]),

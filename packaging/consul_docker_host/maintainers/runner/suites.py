@@ -252,7 +252,7 @@ def print_or_log(log: Path | None, line: str) -> None:
     if log is None:
         say(line)
         return
-    with log.open("a", encoding="utf-8") as file:
+    with log.open("a") as file:
         file.write(line + "\n")
 
 

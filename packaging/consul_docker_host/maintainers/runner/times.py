@@ -73,7 +73,7 @@ def _times(table: Mapping[str, Any]) -> dict[str, float]:
 def _entries(path: Path) -> dict[str, dict[str, Any]]:
     """Return the entries of each suite as they are written; BuildError unless each has its seconds."""
     try:
-        tables = tomllib.loads(path.read_text(encoding="utf-8"))
+        tables = tomllib.loads(path.read_text())
         for table in tables.values():
             _times(table)
     except (OSError, AttributeError, KeyError, TypeError, ValueError) as error:
@@ -127,7 +127,7 @@ def save_long_run(work: Workspace, result: SuiteResult, *, commit: str = "") -> 
 def read_run(work: Workspace, name: str) -> dict[str, Any] | None:
     """Return the last complete run of a suite, or of a kind of budget.py; None where none is recorded."""
     try:
-        record = json.loads((results_folder(work) / f"{name}.json").read_text(encoding="utf-8"))
+        record = json.loads((results_folder(work) / f"{name}.json").read_text())
     except OSError, ValueError:
         return None
     return record if isinstance(record, dict) else None

@@ -60,7 +60,7 @@ def run_together(runs: Sequence[Run], *, at_once: int) -> Iterator[SuiteResult]:
             while waiting or running:
                 while len(running) < at_once and (run := next_run(waiting, running.values())):
                     waiting.remove(run)
-                    run.log.write_text("", encoding="utf-8")
+                    run.log.write_text("")
                     run.record.unlink(missing_ok=True)
                     running[pool.submit(run.start)] = run
                 ended, _ = wait(running, timeout=PROGRESS_SECONDS, return_when=FIRST_COMPLETED)
@@ -68,7 +68,7 @@ def run_together(runs: Sequence[Run], *, at_once: int) -> Iterator[SuiteResult]:
                     under_way = ", ".join(run.progress() for run in running.values())
                     say(f"== after {time.monotonic() - begin:.0f} s, tests that have ended: {under_way}")
                 for future in ended:
-                    say(running.pop(future).log.read_text(encoding="utf-8", errors="replace").rstrip("\n"))
+                    say(running.pop(future).log.read_text(errors="replace").rstrip("\n"))
                     yield future.result()
         except BaseException:
             interrupt(running)

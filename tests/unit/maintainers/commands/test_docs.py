@@ -8,7 +8,7 @@ from consul_docker_host.maintainers.commands.docs import generated_pages, tasks_
 def test_the_generated_pages_are_current() -> None:
     pages = generated_pages(Workspace())
     assert len(pages) > 10
-    outdated = [str(path.relative_to(ROOT)) for path, text in pages.items() if path.read_text(encoding="utf-8") != text]
+    outdated = [str(path.relative_to(ROOT)) for path, text in pages.items() if path.read_text() != text]
     assert outdated == [], "./inv docs writes them"
 
 

@@ -165,7 +165,7 @@ def test_the_options_are_judged_before_the_packages_of_the_task_are_installed() 
     """`tasks.py` calls the check first: a typing mistake costs no minute."""
     with pytest.raises(BuildError, match="--suite instal: unknown suite; did you mean install"):
         commands.CHECKS["test"](suite="instal")
-    body = (ROOT / "tasks.py").read_text(encoding="utf-8")
+    body = (ROOT / "tasks.py").read_text()
     assert body.index("test.CHECKS[task](") < body.index("ensure(ENVIRONMENT")
 
 

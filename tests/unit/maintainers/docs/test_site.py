@@ -23,7 +23,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def test_every_page_is_in_the_site_and_in_its_search(site: Path) -> None:
-    index = (site / "searchindex.js").read_text(encoding="utf-8")
+    index = (site / "searchindex.js").read_text()
     for path in (ROOT / "docs").rglob("*.md"):
         name = str(path.relative_to(ROOT / "docs").with_suffix(""))
         assert name == "README" or (site / f"{name}.html").is_file(), name
@@ -32,16 +32,14 @@ def test_every_page_is_in_the_site_and_in_its_search(site: Path) -> None:
 
 def test_a_page_loads_nothing_from_elsewhere(site: Path) -> None:
     for path in site.rglob("*.html"):
-        loaded = re.findall(
-            r"<(?:script|img|link|iframe)\b[^>]*?(?:src|href)=\"([^\"]+)", path.read_text(encoding="utf-8")
-        )
+        loaded = re.findall(r"<(?:script|img|link|iframe)\b[^>]*?(?:src|href)=\"([^\"]+)", path.read_text())
         assert not [url for url in loaded if re.match(r"(https?:)?//", url)], path.name
 
 
 def test_a_long_word_of_code_may_wrap_and_keeps_its_text(site: Path) -> None:
-    source = (ROOT / "docs" / "reference" / "settings.md").read_text(encoding="utf-8")
+    source = (ROOT / "docs" / "reference" / "settings.md").read_text()
     image = re.findall(r"hashicorp/consul:\S+@sha256:\w+", source)[0]
-    page = (site / "reference" / "settings.html").read_text(encoding="utf-8")
+    page = (site / "reference" / "settings.html").read_text()
     assert image in html.unescape(re.sub(r"<[^>]+>", "", page))
     assert max(len(html.unescape(part)) for part in re.findall(r'<span class="pre">([^<]*)', page)) <= 24
 

@@ -69,4 +69,4 @@ def test_a_version_without_notes_is_refused(changelog: Path) -> None:
 def test_the_project_has_notes_of_its_version_and_a_place_for_new_ones() -> None:
     newest = read_changelog(ROOT / "CHANGELOG.md")[0]
     assert count_notes(notes_of(ROOT / "CHANGELOG.md", newest.version)) == len(newest.notes)
-    assert (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").count(f"\n{UNRELEASED}\n") == 1
+    assert (ROOT / "CHANGELOG.md").read_text().count(f"\n{UNRELEASED}\n") == 1

@@ -10,9 +10,9 @@ from tests.unit.kit import copy_checkout
 
 def test_a_new_version_changes_one_line(tmp_path: Path) -> None:
     work = copy_checkout(tmp_path / "checkout")
-    before = settings_file(work).read_text(encoding="utf-8").splitlines()
+    before = settings_file(work).read_text().splitlines()
     write_version(work, "99.0.0")
-    after = settings_file(work).read_text(encoding="utf-8").splitlines()
+    after = settings_file(work).read_text().splitlines()
     assert current_version(work) == "99.0.0"
     (changed,) = [line for line, former in zip(after, before, strict=True) if line != former]
     assert changed.startswith('version = "99.0.0"  ')

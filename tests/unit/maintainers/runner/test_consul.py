@@ -25,7 +25,7 @@ NAMED = [name for names in consul.named_tests(Workspace()).values() for name in 
 def test_every_test_of_the_table_exists(name: str) -> None:
     file, *path = name.partition("[")[0].split("::")
     assert Path(file).match("test_*.py"), "the page may name only files of tests, and tests in them"
-    body = ast.parse((ROOT / file).read_text(encoding="utf-8")).body
+    body = ast.parse((ROOT / file).read_text()).body
     for part in path:
         defined = {node.name: node.body for node in body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
         assert part in defined
@@ -144,7 +144,7 @@ def test_the_drills_have_to_pass_with_this_consul(tmp_path: Path, monkeypatch, d
 
 
 def test_the_workflow_tests_the_latest_consul_weekly_on_request_and_for_a_release() -> None:
-    workflow = yaml.safe_load((ROOT / ".github/workflows/45-weekly-consul.yml").read_text(encoding="utf-8"))
+    workflow = yaml.safe_load((ROOT / ".github/workflows/45-weekly-consul.yml").read_text())
     # YAML reads the key "on" as true.
     assert set(workflow[True]) == {"schedule", "workflow_dispatch", "workflow_call"}
     (step,) = (step for step in workflow["jobs"]["consul"]["steps"] if "./inv test.consul" in step.get("run", ""))
