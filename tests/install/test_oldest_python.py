@@ -75,7 +75,9 @@ def test_the_scripts_of_the_deploy_answer(sites):
 
     env_file = (script.HOST_PROGRAM / "applications/env_file.py").read_text()
     assert json.loads(answer(script.command("applications.py", env_file), "{}"))["started"] == ["shop"]
-    assert json.loads(answer(script.command("healthy.py", "60", "[]", "[]")).splitlines()[-1])["ok"]
+    # Lines of progress may precede the report.
+    printed = answer(script.command("healthy.py", "60", "[]", "[]"))
+    assert json.loads(printed[re.search(r"(?m)^\{", printed).start() :])["ok"]
     logins = json.dumps({"registry.example": {"auth": "YTpi"}})
     assert answer(script.command("logins.py", "compare"), logins).split() == ["asked", "registry.example"]
     assert json.loads(answer(script.command("pull.py", "10"), "{}")) == []
