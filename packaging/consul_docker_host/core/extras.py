@@ -3,23 +3,18 @@
 The builder is on no index, so no command may name it without its URL: the name could be someone else's there.
 """
 
-# ruff: noqa: PLC0415 - every cdh imports this module, and most tasks need no extra
-
 import json
 import shlex
 import sys
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
+lazy from importlib import metadata
+
+lazy from packaging.requirements import Requirement
 
 from consul_docker_host.core.errors import BuildError
-
-if TYPE_CHECKING:
-    from importlib import metadata
-
-    from packaging.requirements import Requirement
 
 DISTRIBUTION = "consul-docker-host-builder"
 # Without this, uv would begin with the system's Python, which may be too old.
@@ -31,8 +26,6 @@ def require(extra: str, *, task: str) -> None:
 
     A checkout has no extras: core/environment.py adds its packages.
     """
-    from importlib import metadata
-
     try:
         builder = metadata.distribution(DISTRIBUTION)
     except metadata.PackageNotFoundError:
@@ -44,16 +37,12 @@ def require(extra: str, *, task: str) -> None:
 
 def requirements_of(builder: metadata.Distribution, extra: str) -> list[Requirement]:
     """Return the requirements that an extra adds."""
-    from packaging.requirements import Requirement
-
     declared = map(Requirement, builder.requires or ())
     return [each for each in declared if each.marker and each.marker.evaluate({"extra": extra})]
 
 
 def is_installed(requirement: Requirement) -> bool:
     """Return whether this Python has the package, in a version that the requirement allows."""
-    from importlib import metadata
-
     try:
         return requirement.specifier.contains(metadata.version(requirement.name), prereleases=True)
     except metadata.PackageNotFoundError:
