@@ -4,7 +4,8 @@ import pytest
 
 from pyinfra_deploy import index
 from pyinfra_deploy.application_secrets import owners_of
-from pyinfra_deploy.data import PROJECT, with_defaults
+from pyinfra_deploy.data import with_defaults
+from pyinfra_deploy.instructions import KEY, Instructions
 from pyinfra_deploy.project import ProjectError, read_project
 from tests.unit.package.test_application_variables import BLOG, shipped
 from tests.unit.package.test_applications import SHOP, project, refusal
@@ -19,7 +20,7 @@ def test_the_deploy_follows_a_local_package_and_else_the_project(tmp_path, monke
     monkeypatch.setattr(index, "local_packages", lambda *_: [tmp_path])
     monkeypatch.setattr(index, "package_files", lambda *_: {index.INDEX: text})
     project(tmp_path, text=SHOP + 'secret_owners = { "/etc/later" = 5 }\n')
-    data = with_defaults({PROJECT: read_project(tmp_path)})
+    data = with_defaults({KEY: Instructions(project=read_project(tmp_path))})
     assert owners_of(data) == owners
     assert owners_of(data | {"cdh_repository_url": "https://packages.example"}) == {"/etc/later": 5}
 
