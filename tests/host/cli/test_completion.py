@@ -2,9 +2,8 @@
 
 import contextlib
 import os
-import pty
 import select
-import signal
+import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -55,10 +54,10 @@ class Terminal:
     """A shell on a terminal of its own."""
 
     def __init__(self, argv: tuple[str, ...], environment: dict[str, str], folder: Path) -> None:
-        self.process, self.screen = pty.fork()
-        if not self.process:
-            os.chdir(folder)
-            os.execvpe(argv[0], argv, environment)  # noqa: S606 - a shell is what is tested
+        self.screen, end = os.openpty()
+        streams = dict.fromkeys(("stdin", "stdout", "stderr"), end)
+        self.process = subprocess.Popen(["setsid", "--ctty", *argv], cwd=folder, env=environment, **streams)
+        os.close(end)
         self.shown = b""
 
     def press(self, keys: str) -> None:
@@ -79,8 +78,8 @@ class Terminal:
 
     def close(self) -> None:
         """End the shell."""
-        os.kill(self.process, signal.SIGKILL)
-        os.waitpid(self.process, 0)
+        self.process.kill()
+        self.process.wait()
         os.close(self.screen)
 
 
