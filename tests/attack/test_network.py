@@ -86,9 +86,9 @@ def test_a_container_does_not_speak_as_an_agent_to_the_server(server: Host, app:
 ROOTS_AGENT = """
 import sys, time
 sys.path.insert(0, "/usr/lib/consul-docker-host")
-from host_program import root_agent
+from host_program.consul import admin_agent
 from host_program.settings import load_host
-with root_agent.running(load_host("")):
+with admin_agent.running(load_host("")):
     open("/root/running", "w").close()
     time.sleep(120)
 """

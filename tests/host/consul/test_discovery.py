@@ -19,7 +19,7 @@ pytestmark = pytest.mark.long
 
 DECIDE = f"""import sys; sys.path.insert(0, "{LIBRARY}")
 from host_program import settings
-from host_program.consul import restart_checks
+from host_program.consul.restarting import restart_checks
 print(restart_checks.decide(settings.load_host("")).text)"""
 SETTINGS = "/etc/default/consul-docker-host"
 COMMON = f"""
@@ -58,11 +58,11 @@ chown daemon *.pem
 REGISTER = f"""
 import sys
 sys.path.insert(0, "{LIBRARY}")
-from host_program import agent_api
+from host_program.consul import api
 from host_program.settings import load_host
 host = load_host("")
-agent_api.fetch(host, "agent/service/register", method="PUT", content=b'{{"Name": "web"}}')
-print(*agent_api.ask(host, "agent/services").value)
+api.fetch(host, "agent/service/register", method="PUT", content=b'{{"Name": "web"}}')
+print(*api.ask(host, "agent/services").value)
 """
 
 
