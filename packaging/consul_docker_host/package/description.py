@@ -164,7 +164,7 @@ def collect_payload(package: PackageDescription, files: Path) -> tuple[Source, .
     sources: dict[str, Path] = {}
     mistakes = Mistakes()
     for path in _walk(files):
-        other = sources.setdefault(source_key(path, files), path)
+        other = sources.setdefault(name_below(path, files).removesuffix(TEMPLATE_SUFFIX), path)
         with mistakes.collected():
             if not path.is_file() or path.is_symlink():
                 raise BuildError(f"{path}: the payload may contain only plain files", hint="replace it by a file")
@@ -182,15 +182,15 @@ def collect_payload(package: PackageDescription, files: Path) -> tuple[Source, .
     return tuple(sorted(payload, key=lambda source: source.path))
 
 
-def source_key(path: Path, files: Path) -> str:
-    """Return the key of a file in the rules: its path below ``files`` without the template's suffix."""
-    return str(path.relative_to(files)).removesuffix(TEMPLATE_SUFFIX)
+def name_below(path: Path, files: Path) -> str:
+    """Return the path of a file below ``files``. Path.relative_to is too slow for every file of a build."""
+    return "/".join(path.parts[len(files.parts) :])
 
 
 def _walk(files: Path) -> Iterator[Path]:
     """Yield every shipped file, and every symlink and special file, which the caller refuses."""
     for path in sorted(files.rglob("*")):
-        is_bytecode = BYTECODE in path.relative_to(files).parts
+        is_bytecode = BYTECODE in name_below(path, files).split("/")
         is_shipped = path.name not in NOT_SHIPPED and not path.match(PARTIAL) and not is_bytecode
         if path.is_symlink() or (is_shipped and not path.is_dir()):
             yield path

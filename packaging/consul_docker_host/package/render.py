@@ -24,6 +24,7 @@ from consul_docker_host.package.description import (
     PackageDescription,
     Relations,
     Source,
+    name_below,
 )
 from consul_docker_host.package.overlay import overlay_list, render_overlay, with_list
 from consul_docker_host.package.own_name import further_dependencies, renamed
@@ -69,7 +70,7 @@ def render_files(settings: Settings, payload: tuple[Source, ...], files: Path, e
     for source in payload:
         if not is_wanted(source.rule.when, settings):
             continue
-        template = str(source.source.relative_to(files))
+        template = name_below(source.source, files)
         for path, extra in _targets(source, settings):
             text = render_template(environment, template, variables | extra).encode() if source.is_template else None
             content = source.source.read_bytes() if text is None else text
