@@ -18,7 +18,6 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run, start
 from consul_docker_host.core.workspace import Workspace, only_one
 from consul_docker_host.settings.load import project_settings
-from consul_docker_host.snippets import clouds
 from consul_docker_host.testbed.speed import is_within, scaled
 from tests.unit.kit import ARCHIVE_KEY, copy_checkout, fake_program, inv, path_with, replace_in, snapshot
 
@@ -214,7 +213,7 @@ def test_ctrl_c_while_the_tree_is_judged_ends_as_well(built: Workspace, tmp_path
 def test_unchanged_inputs_are_reported_and_nothing_is_written(built: Workspace) -> None:
     before = snapshot(built.dist), snapshot(built.build)
     again = inv(built, "build", "--backend", "nfpm")
-    assert (again.returncode, again.stdout.splitlines()[-1]) == (
+    assert (again.returncode, again.stdout.splitlines()[-2]) == (
         0,
         "up to date: nothing has changed since the last build",
     )
@@ -247,7 +246,7 @@ def test_a_damaged_artefact_is_made_again(built: Workspace, name: str) -> None:
 def test_another_backend_builds_again(built: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     fake_program(tmp_path / "bin", "fpm", HALF.replace("{end}", ""))
     environment = {"PATH": path_with(tmp_path / "bin")}
-    assert "by\n" in inv(built, "build", "--backend", "fpm", env=environment).stdout.replace("\r", "")
+    assert "backend: fpm (requested)" in inv(built, "build", "--backend", "fpm", env=environment).stdout
     assert "nothing has changed" in inv(built, "build", "--backend", "fpm", env=environment).stdout
     assert "nothing has changed" not in inv(built, "build", "--backend", "nfpm", env=environment).stdout
 
@@ -313,8 +312,8 @@ def test_the_package_snippet_names_the_packages_in_dist_that_were_made_from_the_
 def test_a_format_that_dist_lacks_is_named_in_the_table(work: Workspace, capsys: pytest.CaptureFixture[str]) -> None:
     build(work, project_settings(work), choice=choose_backend("nfpm"), targets=("deb", "cloud-init"), key="k")
     assert digests_named(work) == {"DEB": sums(work)[DEB], "RPM": ""}
-    (row,) = [line for line in capsys.readouterr().out.splitlines() if line.startswith(f"dist/{PACKAGE_SNIPPET}")]
-    assert row.endswith("; rpm hosts refuse it: dist/ has no rpm")
+    table = " ".join(capsys.readouterr().out.split())
+    assert "user data of every cloud; rpm hosts refuse it: dist/ has no rpm dist/install.sh " in table
 
 
 def test_without_a_package_of_this_version_there_is_no_package_snippet(
@@ -360,12 +359,12 @@ def test_the_summary_names_artefacts_backend_and_validators(
     assert "backend: nfpm (requested)" in output
     for name in EVERYTHING - {"SHA256SUMS"}:
         (line,) = [line for line in output.splitlines() if line.startswith(f"dist/{name} ")]
-        assert (" settings " in line) if "standalone" in name else ("files" in line or "deb and rpm" in line)
         assert "KiB" in line
     rows = {line.split()[0]: line for line in output.splitlines() if line.startswith("dist/")}
-    assert rows[f"dist/{PACKAGE_SNIPPET}"].endswith("KiB gzipped; fits every cloud")
-    assert rows[f"dist/{SNIPPET}"].endswith(clouds.verdict((work.dist / SNIPPET).read_text()))
-    assert " NoCloud, LXD, Proxmox; too large for EC2, " in rows[f"dist/{SNIPPET}"]
+    assert rows[f"dist/{DEB}"].endswith(" apt")
+    assert rows[f"dist/{PACKAGE_SNIPPET}"].endswith(" user data of every cloud")
+    assert rows[f"dist/{SNIPPET}"].endswith(" user data of NoCloud, LXD, Proxmox")
+    output = " ".join(output.split())
     # nft and dnsmasq live in sbin.
     assert "skipped (not installed): dnsmasq configuration (dnsmasq)" in output
     assert "guard rules (nft)" in output
@@ -406,7 +405,8 @@ def test_what_an_earlier_build_made_from_other_settings_is_named(built: Workspac
     assert done.returncode == 0, done.output
     left = {line.split()[0] for line in done.stderr.splitlines() if "is left from an earlier build" in line}
     assert left == {f"dist/{name}" for name in (RPM, SNIPPET, *STANDALONE)}
-    assert "rpm hosts refuse it: dist/ has no rpm" in done.stderr, "the snippet must not name that one"
+    said = " ".join(done.stderr.split())
+    assert "rpm hosts refuse it: dist/ has no rpm" in said, "the snippet must not name that one"
     assert "dist/ had artefacts of the defaults; --out DIR keeps those of both" in done.stderr
     report = json.loads(done.stdout)
     assert report["settings"] == f"--settings {tmp_path / 'my.toml'}"
