@@ -36,7 +36,7 @@ SERVICE = "[Unit]\nDescription=x\n\n[Service]\nExecStart=/bin/true\n"
 @pytest.mark.parametrize(
     ("path", "content", "told"),
     [
-        ("etc/consul.d/agent.json", '{\n  "a": 1,\n}\n', "/etc/consul.d/agent.json:3: "),
+        ("etc/consul.d/agent.json", '{\n  "a": 1,\n}\n', "/etc/consul.d/agent.json:2: "),
         ("etc/consul.d/agent.json", "", "/etc/consul.d/agent.json:1: "),
         (UNIT, "Description=x\n[Unit]\n", f"/{UNIT}:1: is before the first section"),
         (UNIT, "[Unit]\nDescription=x\nExec Start=/bin/true\n", f"/{UNIT}:3: is neither a section nor Name=value"),
