@@ -41,7 +41,7 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
     long: bool = False,
     settings: Given = NOTHING_GIVEN,
 ) -> None:
-    """Run lint, the unit and package tests, and a smoke test in containers; --all runs every suite.
+    """Run lint and the fast tests; --all runs every suite.
 
     As root, missing tools are installed first. With settings, the package that they make is validated, installed,
     deployed and booted; --quick, --suite and --shard select from these tests.
