@@ -30,6 +30,11 @@ REPOSITORY = Path(__file__).parents[2]
 SCRIPTS = "usr/lib/consul-docker-host"
 COMMAND = "usr/bin/consul-docker-host"
 HOST_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+# The guard's rules name bridges, which other suites make and delete on this machine at any time.
+IP_WITHOUT_THIS_MACHINE = f"""#!/bin/sh
+[ "$*" = "-d -o link show" ] && [ /proc/self/ns/net -ef /proc/{os.getpid()}/ns/net ] && exit
+exec "$(PATH={HOST_PATH} command -v ip)" "$@"
+"""
 
 
 def render(target: Path, own: str = "") -> Path:
@@ -154,7 +159,7 @@ class FakeHost(Machine):
 
         It writes down its arguments, one call a line; return that record.
         """
-        return self._put(name, fake_program(name, body))
+        return self.put_program(name, fake_program(name, body))
 
     def replace(self, name: str, body: str) -> Path:
         """Put a program first on PATH that does the same whatever it is asked: it is broken, or becomes the real one.
@@ -163,9 +168,10 @@ class FakeHost(Machine):
         """
         # An argument may have several lines, such as a program for awk.
         record = 'call="$*"\necho "${call%%\n*}" >>"$0.calls"'
-        return self._put(name, f"#!/bin/sh\n{record}\n{body}\n")
+        return self.put_program(name, f"#!/bin/sh\n{record}\n{body}\n")
 
-    def _put(self, name: str, text: str) -> Path:
+    def put_program(self, name: str, text: str) -> Path:
+        """Put a program first on PATH, and return the path at which it may write down its calls."""
         program = self.fakes / name
         program.write_text(text)
         program.chmod(0o755)
@@ -199,6 +205,7 @@ def host(rendered: Path, tmp_path: Path) -> Iterator[FakeHost]:
     copy_tree(rendered, tmp_path / "root")
     (tmp_path / "fakes").mkdir()
     made = FakeHost(root=tmp_path / "root", fakes=tmp_path / "fakes")
+    made.put_program("ip", IP_WITHOUT_THIS_MACHINE)
     yield made
     made.fail_on_unknown_questions()
 

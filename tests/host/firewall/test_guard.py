@@ -386,3 +386,9 @@ def test_names_stand_in_rules_of_their_own_because_old_nft_knows_no_wildcard_in_
     assert 'iifname "cni*" goto connections\n' in text
     assert 'iifname "podman*" goto connections\n' in text
     assert '{ "' not in text
+
+
+@needs_root
+def test_a_fake_host_does_not_see_the_bridges_of_the_machine_that_runs_the_tests(host: FakeHost) -> None:
+    assert "lo:" in host.run(["unshare", "--net", "ip", "-d", "-o", "link", "show"]).stdout
+    assert host.run(["ip", "-d", "-o", "link", "show"]).stdout == ""

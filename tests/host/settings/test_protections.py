@@ -120,9 +120,6 @@ def test_check_calls_it_broken(healthy, monkeypatch, capsys, text, reason, remed
 
 @pytest.mark.needs("root")
 def test_the_guard_keeps_the_last_good_level(host):
-    # The rules name this machine's bridges, which other suites make and delete meanwhile.
-    host.replace("ip", "")
-
     def rules(text):
         host.configure(text)
         host.script("render", "consul", "--now", code=None)
