@@ -55,6 +55,12 @@ def test_the_json_has_the_upgrade(fleet, action):
     assert "ssh a apt-get install -y ./acme_" in report["stopped"]
 
 
+def test_a_rotation_replaces_no_secret_and_prints_the_upgrade(fleet):
+    text = refusal(fleet, Command(action="rotate")).text
+    assert f"refused: {REASON}" in text
+    assert "ssh a apt-get install -y ./acme_" in text
+
+
 def test_the_status_shows_the_upgrade_and_the_other_hosts(fleet):
     rows = {row["host"]: row for row in refusal(fleet, Command(action="status", json=True)).report["hosts"]}
     assert {name: row["health"] for name, row in rows.items()} == {"s1": "ok", "a": "unknown", "b": "ok"}
