@@ -3,7 +3,7 @@
 import secrets
 from collections.abc import Mapping
 
-from consul_docker_host.fleet.outcome import Outcome
+from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning import holders
 from consul_docker_host.fleet.planning.hosts import Fleet
 from consul_docker_host.fleet.planning.next_revision import histories_of
@@ -34,7 +34,9 @@ class NextRecord:
 
     def note_end(self, now: Fleet, outcomes: Mapping[str, Outcome]) -> None:
         """Note where the data is after the last wave. On a host that has failed, an application may have started."""
-        failed = {host for host, outcome in outcomes.items() if outcome.changed and not outcome.is_good}
+        # A server that still waits for its second turn has changed, but has started no application.
+        tried = (each for each in outcomes.values() if each.changed and each.state is not State.WAITING)
+        failed = {each.host for each in tried if not each.is_good}
         running = {
             host: now.running(host) | (now.starting(host) if host in failed else set()) for host in self._running
         }

@@ -196,3 +196,17 @@ def test_no_record_names_an_id_that_its_host_has_not_got(fleet):
     fleet.add_application("queue", "b", has_data=True)
     ends(130, fleet.deploy(interrupt="b write.sh"))
     ends(0, fleet.deploy())
+
+
+def test_a_server_whose_second_turn_never_came_has_not_started_the_database(tmp_path):
+    fleet = SimulatedFleet(tmp_path)
+    ends(0, fleet.deploy())
+    fleet.remove_application("db")
+    fleet.release("shop", fails_on="a")
+    ends(1, fleet.deploy(allow=("db:only-copy-stops",)))
+    fleet.delete_volume("db", "s1")
+    fleet.add_application("db", "s1")
+    ends(1, fleet.deploy(allow=(EMPTY,)))
+    assert "db" not in fleet.hosts["s1"].containers
+    fleet.release("shop")
+    assert refused(fleet) == EMPTY
