@@ -30,10 +30,11 @@ REPOSITORY = Path(__file__).parents[2]
 SCRIPTS = "usr/lib/consul-docker-host"
 COMMAND = "usr/bin/consul-docker-host"
 HOST_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+IP = shutil.which("ip", path=HOST_PATH)
 # The guard's rules name bridges, which other suites make and delete on this machine at any time.
 IP_WITHOUT_THIS_MACHINE = f"""#!/bin/sh
 [ "$*" = "-d -o link show" ] && [ /proc/self/ns/net -ef /proc/{os.getpid()}/ns/net ] && exit
-exec "$(PATH={HOST_PATH} command -v ip)" "$@"
+exec {IP} "$@"
 """
 
 
@@ -205,7 +206,8 @@ def host(rendered: Path, tmp_path: Path) -> Iterator[FakeHost]:
     copy_tree(rendered, tmp_path / "root")
     (tmp_path / "fakes").mkdir()
     made = FakeHost(root=tmp_path / "root", fakes=tmp_path / "fakes")
-    made.put_program("ip", IP_WITHOUT_THIS_MACHINE)
+    if IP:
+        made.put_program("ip", IP_WITHOUT_THIS_MACHINE)
     yield made
     made.fail_on_unknown_questions()
 
