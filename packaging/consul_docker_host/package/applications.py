@@ -182,6 +182,7 @@ def _index_entry(application: Application, project: Project) -> dict[str, object
         "variables": host_variables(project, _values(application)),
         "defaults": list(application.variables),
         "data": _data(application, project),
+        **({"data_per_host": True} if application.data_per_host else {}),
         **({"secret_owners": dict(application.secret_owners)} if application.secret_owners else {}),
     }
 

@@ -39,7 +39,7 @@ IRRELEVANT = frozenset(
     {
         *("package.revision", "package.maintainer", "package.homepage", "consul.image", "registrator.engine"),
         *(f"repository.{key}" for key in ("url", "key_file", "channel", "valid_days")),
-        *("cloud_init.package_url", "cloud_init.install_programs"),
+        *("package.harmless", "cloud_init.package_url", "cloud_init.install_programs"),
         *("docker.applications", "test.files", "test.needs_network", "test.variables"),
         *(f"image.{key}" for key in ("suite", "base", "format", "architecture", "size", "bios", "mirrors")),
         *(f"image.{key}" for key in ("consul", "files", "scripts", "preload")),

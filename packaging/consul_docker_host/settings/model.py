@@ -102,6 +102,7 @@ class Package(Table):
     maintainer: v.Maintainer
     homepage: v.Url
     depends: own_package.Depends = ()
+    harmless: tuple[v.Text, ...] = ()
 
 
 class Overlay(Table):
@@ -399,6 +400,7 @@ class Application(Table):
     directory: v.Text
     images: tuple[v.Text, ...] = ()
     exclude: tuple[Annotated[v.Text, AfterValidator(v.exclude_pattern)], ...] = ()
+    data_per_host: StrictBool = False
     variables: Mapping[VariableName, Annotated[v.Text, BeforeValidator(v.variable_value)]] = {}
     secret_owners: Mapping[Annotated[str, AfterValidator(owned_path)], Annotated[int, BeforeValidator(user_id)]] = {}
 
