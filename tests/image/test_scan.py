@@ -1,4 +1,4 @@
-"""Scenario: Trivy and Grype report the same from the SPDX document of a real image as from its root."""
+"""Scenario: Trivy and Grype find in the SPDX document of a real image what its root has, and its kernel too."""
 
 import hashlib
 import json
@@ -40,7 +40,7 @@ def built(tmp_path_factory, suite):
 
 
 @pytest.mark.parametrize("scanner", [Trivy, Grype])
-def test_every_package_of_the_system_has_the_same_findings_in_both(built, tmp_path, scanner):
+def test_the_document_has_the_findings_of_the_root_and_those_of_signed_programs(built, tmp_path, scanner):
     root, document = built
     system = "debian " + (root / "etc/debian_version").read_text().partition(".")[0]
     line_format = "--showformat=${Package} ${Version} ${source:Package} ${source:Version}\n"
@@ -51,9 +51,14 @@ def test_every_package_of_the_system_has_the_same_findings_in_both(built, tmp_pa
     advisories |= {
         Advisory(f"fixed-{source}-{version}", system, source, version) for _, _, source, version in installed
     }
+    advisories |= {Advisory(f"open-{source}", system, source, "99:1") for source in ("linux", "grub2", "shim")}
     planted = scanner(tmp_path / "scanner", [*advisories, Advisory("consul", GO, CONSUL, "99.0.0")])
     from_root, from_document = planted.scan(root), planted.scan(document)
-    assert from_document.system == from_root.system
+    # In a root, the scanners take the source of a signed program for the one that only adds its signature.
+    signed = {name for name, _, source, _ in installed if "-signed" in source}
+    assert {name for name, _, _ in from_document.system ^ from_root.system} <= signed
+    real = {advisory for name, _, advisory in from_document.system if name in signed}
+    assert {"open-linux", "open-grub2", "open-shim"} <= real
     assert {(name, version, f"open-{source}") for name, version, source, _ in installed} <= from_root.system
     assert from_document.go == {(CONSUL, f"v{VERSION}", "consul")}
 

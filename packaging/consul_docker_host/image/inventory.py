@@ -18,6 +18,7 @@ FIELDS = ("db:Status-Status", "Package", "Version", "Architecture", "source:Pack
 NOT_INSTALLED = ("not-installed", "config-files")
 DISTRIBUTION_ADDRESS = re.compile(r"[@.](debian\.(org|net)|ubuntu\.com)$")
 OTHER_VENDOR_ADDRESS = re.compile(r"^support@docker\.com$|@(containerd\.io|hashicorp\.com)$")
+SIGNED_SOURCE = re.compile(r"(linux|grub|shim).*-signed\b")
 # Linux follows as many in one path.
 MOST_LINKS = 40
 
@@ -113,12 +114,13 @@ def _read_system(tree: Path) -> System | None:
 
 def _read_packages(tree: Path, added: Collection[str]) -> Iterator[Package]:
     # A field may have several lines, so ASCII's separators of units and records divide the output.
-    record_format = "\x1f".join(f"${{{name}}}" for name in (*FIELDS, "Vendor")) + "\x1e"
+    record_format = "\x1f".join(f"${{{name}}}" for name in (*FIELDS, "Vendor", "Built-Using")) + "\x1e"
     argv = ["dpkg-query", f"--admindir={tree / 'var/lib/dpkg'}", "--show", f"--showformat={record_format}"]
     for record in run(argv).stdout.split("\x1e")[:-1]:
-        status, name, version, architecture, source, source_version, contact, vendor = record.split("\x1f")
+        status, name, version, architecture, source, source_version, contact, vendor, built_using = record.split("\x1f")
         if status in NOT_INSTALLED:
             continue
+        source, source_version = _unsigned_source(source, built_using) or (source, source_version)
         maintainer, _, rest = contact.partition("<")
         package = Package(
             name=name,
@@ -130,6 +132,16 @@ def _read_packages(tree: Path, added: Collection[str]) -> Iterator[Package]:
             address=rest.partition(">")[0].strip(),
         )
         yield replace(package, is_third_party=_is_third_party(package, vendor, added))
+
+
+def _unsigned_source(source: str, built_using: str) -> tuple[str, str] | None:
+    """Return the name and the version of the source that has the code of a signed kernel or boot loader.
+
+    Advisories name that source, such as linux, and not linux-signed-amd64, which only adds the signature.
+    """
+    signed = SIGNED_SOURCE.match(source)
+    found = signed and re.search(rf"(?:^|,)\s*({signed[1]}\S*) \(= ([^)]+)\)", built_using)
+    return (found[1], found[2]) if found else None
 
 
 def _is_third_party(package: Package, vendor: str, added: Collection[str]) -> bool:

@@ -15,7 +15,8 @@ CONSUL = "github.com/hashicorp/consul"
 def package(name, version, *, maintainer=DEBIAN, status="install ok installed", **more):
     """Return a package's paragraph in dpkg's database."""
     fields = {"package": name, "status": status, "maintainer": maintainer, "architecture": "amd64", "version": version}
-    return "".join(f"{key.title()}: {value}\n" for key, value in (fields | more | {"description": "made up"}).items())
+    fields |= more | {"description": "made up"}
+    return "".join(f"{key.title().replace('_', '-')}: {value}\n" for key, value in fields.items())
 
 
 def write_file(tree, name, content):

@@ -11,6 +11,7 @@ import tarfile
 from compression import zstd
 
 import pytest
+from packageurl import PackageURL
 
 from consul_docker_host.core.run import run
 from consul_docker_host.testbed.consul_binary import VERSION
@@ -91,6 +92,25 @@ def test_the_system_is_that_of_the_root_and_never_this_machine_s(tmp_path, link)
     packages = packages_of(root)
     assert packages["ubuntu"]["versionInfo"] == "22.04"
     assert url_of(packages["jq"]) == "pkg:deb/ubuntu/jq@1.7-3?arch=amd64&distro=ubuntu-22.04"
+
+
+@pytest.mark.parametrize(
+    ("source", "built_using", "expected"),
+    [
+        ("linux-signed-amd64 (6.1.170+3)", "linux (= 6.1.170-3)", "linux 6.1.170-3"),
+        ("grub-efi-amd64-signed (1+2.12+9)", "grub2 (= 2.12-9)", "grub2 2.12-9"),
+        ("shim-signed (1.51)", "gnu-efi (= 3.0-1), shim (= 16.1-2)", "shim 16.1-2"),
+        ("shim-helpers-arm64-signed (1+16.1+2)", "shim (= 16.1-2)", "shim 16.1-2"),
+        # A metapackage has no code of the kernel, and Docker's field names its libraries.
+        ("linux-signed-amd64 (6.1.170+3)", "", "linux-signed-amd64 6.1.170+3"),
+        ("docker.io (26.1.5-9)", "docker-registry (= 2.8.3-2)", "docker.io 26.1.5-9"),
+    ],
+)
+def test_a_signed_program_has_the_source_that_it_was_built_from(tmp_path, source, built_using, expected):
+    more = {"built_using": built_using} if built_using else {}
+    element = packages_of(write_root(tmp_path / "root", package("program", "7", source=source, **more)))["program"]
+    assert element["sourceInfo"] == f"built package from: {expected}"
+    assert PackageURL.from_string(url_of(element)).qualifiers["upstream"] == expected.replace(" ", "@")
 
 
 @pytest.mark.parametrize("link", ["/usr/lib/os-release", "/etc/os-release"])

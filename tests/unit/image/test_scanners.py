@@ -1,4 +1,4 @@
-"""The real Trivy and Grype report the same from the SPDX document of a root as from that root."""
+"""The real Trivy and Grype find in the SPDX document of a root what they find in that root, and the kernel too."""
 
 import shutil
 import tempfile
@@ -24,8 +24,11 @@ PLANTED = {
     "epoch": ("zlib", "1:1.4-1"),
     "older-epoch": ("zlib", "9.9-1"),
     "binary-epoch": ("util-linux", "2.41-6"),
-    "signed-kernel": ("linux-signed-amd64", "6.12.49+1"),
-    "kernel": ("linux", "6.12.49-1"),
+    # The version of the signed source, 6.12.48+1, sorts above this fix.
+    "kernel": ("linux", "6.12.48-2"),
+    "fixed-kernel": ("linux", "6.12.48-1"),
+    "grub": ("grub2", "2.12-10"),
+    "shim": ("shim", "16.1-3"),
     "removed": ("nano", ""),
     "held": ("jq", ""),
 }
@@ -36,7 +39,6 @@ EXPECTED = {
     ("bash", "5.2.37-2+b5", "rebuilt"),
     ("zlib1g", "1:1.3.dfsg+really1.3.1-1+b1", "epoch"),
     ("bsdutils", "1:2.41-5", "binary-epoch"),
-    ("linux-image-6.12.48-cloud-amd64", "6.12.48-1", "signed-kernel"),
     ("linux-image-6.12.48-amd64-unsigned", "6.12.48-1", "kernel"),
     ("jq", "1.7.1-6", "held"),
 }
@@ -61,7 +63,6 @@ def packages_by(maintainer):
         package("bash", "5.2.37-2+b5", source="bash (5.2.37-2)", maintainer="A Person <person@home.example>"),
         package("zlib1g", "1:1.3.dfsg+really1.3.1-1+b1", source="zlib (1:1.3.dfsg+really1.3.1-1)"),
         package("bsdutils", "1:2.41-5", source="util-linux (2.41-5)", maintainer=maintainer),
-        package("linux-image-6.12.48-cloud-amd64", "6.12.48-1", source="linux-signed-amd64 (6.12.48+1)"),
         package("linux-image-6.12.48-amd64-unsigned", "6.12.48-1", source="linux", maintainer=maintainer),
         package("nano", "8.4-1", status="deinstall ok config-files", maintainer=maintainer),
         package("jq", "1.7.1-6", status="hold ok installed", maintainer=maintainer),
@@ -92,6 +93,21 @@ def test_the_document_has_the_findings_of_the_root(scanner, tree, system):
     from_root = scanner.scan(root).system
     assert from_root == {(name, version, f"{advisory} {system}") for name, version, advisory in expected}
     assert scanner.scan(write_document(root, ADDED)).system == from_root
+
+
+def test_the_document_has_the_advisories_of_a_signed_kernel_and_boot_loader(scanner, tree):
+    kernel = {"source": "linux-signed-amd64 (6.12.48+1)", "built_using": "linux (= 6.12.48-1)"}
+    root = write_root(
+        tree,
+        package("linux-image-6.12.48-cloud-amd64", "6.12.48-1", **kernel),
+        package("grub-efi-amd64-signed", "1+2.12+9", built_using="grub2 (= 2.12-9)"),
+        package("shim-signed", "1.51+16.1-2", source="shim-signed (1.51)", built_using="shim (= 16.1-2)"),
+    )
+    assert scanner.scan(write_document(root)).system == {
+        ("linux-image-6.12.48-cloud-amd64", "6.12.48-1", "kernel debian 13"),
+        ("grub-efi-amd64-signed", "1+2.12+9", "grub debian 13"),
+        ("shim-signed", "1.51+16.1-2", "shim debian 13"),
+    }
 
 
 def test_only_grype_applies_the_system_s_advisories_to_another_vendor_s_package_of_that_name(scanner, tree):
