@@ -141,7 +141,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """Give a cluster without ACLs: "web" reports its health itself, "sick" fails its check, and "plain" has none."""
     folder, world = tmp_path_factory.mktemp("acls"), World()
     variables = {
-        "web": ["SERVICE_CHECK_TTL=1h", f"SERVICE_PASSWORD_DB={SECRET}"],
+        "web": ["SERVICE_CHECK_TTL=1h", f"SERVICE_HMAC={SECRET}"],
         "sick": ["SERVICE_CHECK_TTL=1h"],
         "plain": [],
     }
@@ -167,7 +167,7 @@ def test_a_secret_that_was_published_leaves_the_catalogue(cluster: Cluster) -> N
     cluster.network.wait_until(lambda: SECRET not in str(cluster.api("catalog/service/web")), "it is gone", 15)
     assert cluster.resolves("web")
     for output in (cluster.command("services"), cluster.command("services", "--json")):
-        assert "left out SERVICE_PASSWORD_DB" in output
+        assert "left out SERVICE_HMAC" in output
         assert SECRET not in output
     assert cluster.states() == {"plain": "registered", "sick": "not in DNS", "web": "registered"}
 

@@ -105,7 +105,11 @@ def running(request: pytest.FixtureRequest, registrator: Path, tmp_path: Path) -
     for identity in (f"{HOSTNAME}:ghost:80", f"{HOSTNAME}:own", "other:ghost:80"):
         world.services[identity] = {"ID": identity, "Name": "ghost"}
     with running_world(world, tmp_path) as (socket, consul), (tmp_path / "log").open("wb") as log:
-        argv, variables = engine_command(request.param, registrator, tmp_path, socket=socket, consul=consul)
+        # With this option the package's own program publishes the same metadata as Registrator.
+        options = "-env-meta all" if request.param == NATIVE else ""
+        argv, variables = engine_command(
+            request.param, registrator, tmp_path, socket=socket, consul=consul, options=options
+        )
         process = subprocess.Popen(argv, env=variables, stdout=log, stderr=log)
         try:
             started = Running(world=world, process=process, engine=request.param)

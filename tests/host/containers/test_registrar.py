@@ -624,6 +624,21 @@ def test_the_end_of_an_outage_of_consul_is_noticed_the_sooner_the_shorter_it_was
     assert len(pauses) < most_looks
 
 
+def test_a_variable_that_0_8_0_has_published_leaves_the_metadata_in_place(host, agent, monkeypatch):
+    one = container()
+    one["Config"]["Env"] = ["SERVICE_NAME=shop", "SERVICE_HMAC=made-up", "SERVICE_CHECK_TTL=1h"]
+    Engine(monkeypatch, "web")
+    monkeypatch.setattr(engine, "inspect", lambda *_: {"web": one})
+    look(host)
+    (ident,) = agent.services
+    agent.services[ident]["Meta"] |= {"hmac": "made-up", "check_ttl": "1h"}
+
+    look(host)
+
+    assert sorted(agent.services[ident]["Meta"]) == ["docker-checks", "docker-container"]
+    assert agent.removed == []
+
+
 def test_metadata_that_an_earlier_release_has_published_is_removed_at_the_start(host, agent, monkeypatch):
     Engine(monkeypatch, "web")
     monkeypatch.setattr(engine, "inspect", lambda *_: {"web": container(SERVICE_CHECK_HEADER="login")})

@@ -34,24 +34,42 @@ def meta(published: Published) -> dict[str, str]:
 @pytest.mark.parametrize("kind", FURTHER)
 def test_a_container_becomes_what_registrator_makes_of_it(loaded: Host, kind: str) -> None:
     line, one, expected = FURTHER[kind]
-    host = with_options(loaded, line)
+    host = with_options(loaded, f"-env-meta all {line}")
     services = describe(one, options.read_options(host)).services
     assert summary(service.definition for service in services) == summary(expected)
     assert options.faults(host) == ()
 
 
-@pytest.mark.parametrize(
-    "name",
-    [
-        *("PASSWORD_DB", "KEY", "ROLE_KEY", "APIKEY", "API_KEYS", "SECRET", "TOKEN", "DB_PASS", "DBPASS", "PWD", "PW"),
-        *("80_PASSWORD", "BASE64_64_APP", "CREDENTIALS", "AUTH", "JWT", "DSN", "Password", "KEY2", "PRIVATE_PEM"),
-    ],
-)
-def test_a_variable_that_is_named_like_a_secret_is_named_and_not_published(name: str) -> None:
-    published = describe(container("SERVICE_NAME=site", "SERVICE_REGION=eu", f"SERVICE_{name}={HIDDEN}"), PLAIN)
-    assert meta(published) == {"region": "eu"}
-    assert f"left out SERVICE_{name.upper()}: may be a secret" in published.reasons[0]
+@pytest.mark.parametrize("kind", FURTHER)
+def test_by_default_only_the_metadata_differs_from_registrator_s(loaded: Host, kind: str) -> None:
+    line, one, expected = FURTHER[kind]
+    services = describe(one, options.read_options(with_options(loaded, line))).services
+    assert summary(each.definition | {"Meta": {}} for each in services) == summary(
+        each | {"Meta": {}} for each in expected
+    )
+
+
+@pytest.mark.parametrize("name", ["HMAC", "DATABASE", "REGION", "80_ZONE", "PASSWORD_DB", "Password"])
+def test_an_unknown_variable_is_named_and_not_published(name: str) -> None:
+    variable = f"SERVICE_{name}=shop:{HIDDEN}@tcp(db)/shop"
+    published = describe(container("SERVICE_NAME=site", variable, labels={"SERVICE_TIER": "front"}), PLAIN)
+    assert meta(published) == {"tier": "front"}
+    cause = "a variable is not metadata; to publish it, use a label or SERVICE_META_*"
+    assert published.reasons == (f"left out SERVICE_{name.upper()}: {cause}",)
     assert HIDDEN not in repr(published)
+
+
+def test_a_known_variable_has_its_effect_and_is_no_metadata() -> None:
+    variables = (f"SERVICE_80_CHECK_HTTP=/{HIDDEN}", "SERVICE_ENABLE_TAG_OVERRIDE=true", "SERVICE_TAGS=a")
+    published = describe(container(*variables, labels={"SERVICE_CHECK_HTTP": "/other"}), PLAIN)
+    (service,) = published.services
+    assert (meta(published), published.reasons) == ({}, ())
+    assert service.checks[0]["HTTP"].endswith(f"/{HIDDEN}")
+    assert (service.definition["EnableTagOverride"], service.tags) == (True, ("a",))
+
+
+def test_a_port_s_variable_does_not_override_a_label_in_the_metadata() -> None:
+    assert meta(describe(container(f"SERVICE_80_ZONE={HIDDEN}", labels={"SERVICE_ZONE": "a"}), PLAIN)) == {"zone": "a"}
 
 
 # Each is put together here, so that no scanner takes this file for a leak.
@@ -65,7 +83,6 @@ CREDENTIALS = [
     f"https://{'a1' * 16}@errors.example/7",
     f"https://hooks.slack.com/services/T0/B0/{'a1' * 12}",
     f"$2y$10${'a1' * 12}",
-    "aB3" * 11,
     f"Basic {base64.b64encode(b'me:pw').decode()}",
     f"bearer {'a1' * 8}",
     f"Authorization: Token {'ab' * 8}",
@@ -84,10 +101,16 @@ ORDINARY = [
 ]
 
 
+def tags_from_variable(value: str) -> tuple[str, ...]:
+    """Return the tags of a container whose template prints the length of a variable with this value."""
+    one = container(f"NOTE={value}", labels={"SERVICE_TAGS": "{{index .Config.Env 0 | len}}"})
+    return describe(one, PLAIN).services[0].tags
+
+
 @pytest.mark.parametrize("around", ['{"X": ["%s"]}', "first %s last", "a=b,c=%s"])
 @pytest.mark.parametrize("value", CREDENTIALS)
-def test_a_credential_is_recognised_anywhere_in_a_value(value, around):
-    assert meta(describe(container("SERVICE_NAME=site", f"SERVICE_BILLING={around % value}"), PLAIN)) == {}
+def test_a_template_reads_no_variable_with_a_credential_anywhere_in_it(value, around):
+    assert tags_from_variable(around % value) == ()
 
 
 def test_a_credential_at_the_end_of_a_long_value_becomes_no_tag():
@@ -96,8 +119,8 @@ def test_a_credential_at_the_end_of_a_long_value_becomes_no_tag():
 
 
 @pytest.mark.parametrize("value", ORDINARY)
-def test_a_text_that_resembles_a_credential_is_published(value):
-    assert meta(describe(container("SERVICE_NAME=site", f"SERVICE_NOTE={value}"), PLAIN)) == {"note": value}
+def test_a_text_that_resembles_a_credential_is_read_by_a_template(value):
+    assert tags_from_variable(value) == (str(len(f"NOTE={value}")),)
 
 
 @pytest.mark.parametrize("has_all_variables", [False, True])
@@ -113,60 +136,26 @@ def test_an_unknown_key_of_a_check_is_named_and_never_published(key, has_all_var
 
 @pytest.mark.parametrize("key", ["CHECKOUT", "CHECKER_URL", "SPELL_CHECK", "PAYCHECK", "META_CHECK_HEADER"])
 def test_another_key_with_the_word_check_is_published(key):
-    assert meta(describe(container("SERVICE_NAME=site", f"SERVICE_{key}=a"), PLAIN)) == {key.lower(): "a"}
+    assert meta(describe(container(labels={f"SERVICE_{key}": "a"}), PLAIN)) == {key.lower(): "a"}
 
 
 def test_a_check_with_a_credential_runs_and_is_no_metadata():
-    one = container(f"SERVICE_CHECK_HTTP=/?token={HIDDEN}", f"SERVICE_CHECK_SCRIPT=curl -u me:{HIDDEN} localhost")
+    labels = {"SERVICE_CHECK_HTTP": f"/?token={HIDDEN}", "SERVICE_CHECK_SCRIPT": f"curl -u me:{HIDDEN} localhost"}
+    one = container(labels=labels)
     (service,) = describe(one, PLAIN).services
     assert service.checks[0]["HTTP"].endswith(HIDDEN)
     assert HIDDEN not in repr(service.meta)
 
 
-@pytest.mark.parametrize("value", CREDENTIALS)
-def test_a_variable_with_the_form_of_a_credential_is_not_published(value):
-    published = describe(container("SERVICE_NAME=site", f"SERVICE_BILLING={value}"), PLAIN)
-    assert (meta(published), value in repr(published)) == ({}, False)
-
-
-@pytest.mark.parametrize(
-    "value",
-    ["a1" * 20, "sha256:" + "a1" * 32, "Release-2027-01-01-Build-1234-Production", "sk-eu", "Basic plan", "ASIA"],
-)
-def test_a_commit_or_a_long_name_is_no_credential(value):
-    assert meta(describe(container("SERVICE_NAME=site", f"SERVICE_BUILD={value}"), PLAIN)) == {"build": value}
-
-
 @pytest.mark.parametrize("key", ["CHECK_HTPP", "80_CHECK_PATH", "HEALTHCHECK", "HTTP_CHECK"])
 def test_an_unknown_key_of_a_check_is_reported(key):
-    (reason,) = describe(container("SERVICE_NAME=site", f"SERVICE_{key}=/health"), PLAIN).reasons
+    (reason,) = describe(container(labels={f"SERVICE_{key}": "/health"}), PLAIN).reasons
     assert reason.startswith(f"SERVICE_{key} is not a known key, and adds no check")
 
 
 @pytest.mark.parametrize("key", ["CHECK_HTTP", "80_CHECK_HTTP", "META_CHECK", "CHECKOUT_PATH"])
 def test_no_other_key_with_that_word_is_reported(key):
-    assert describe(container("SERVICE_NAME=site", f"SERVICE_{key}=/health"), PLAIN).reasons == ()
-
-
-@pytest.mark.parametrize("value", ["postgres://app:%s@db/app", "Server=db;Password=%s", "eyJhbGciOiJub25lIn0.%s."])
-def test_a_variable_with_a_password_in_its_value_is_not_published(value: str) -> None:
-    published = describe(container("SERVICE_NAME=site", f"SERVICE_DB={value % HIDDEN}"), PLAIN)
-    assert "left out SERVICE_DB: may be a secret" in published.reasons[0]
-    assert HIDDEN not in repr(published)
-
-
-@pytest.mark.parametrize("name", ["KEYSPACE", "AUTHOR", "PATH", "VERSION", "URL"])
-def test_a_harmless_variable_is_metadata_of_a_container_that_opts_in(name: str) -> None:
-    published = describe(container(f"SERVICE_{name}=https://a.example:8/b", labels={"SERVICE_80_TAGS": "a"}), PLAIN)
-    assert (meta(published), published.reasons) == ({name.lower(): "https://a.example:8/b"}, ())
-
-
-@pytest.mark.parametrize("other", ["SERVICE_NAME_WEB=web", "SERVICE_NAME=", "SERVICE_CHECK_ME=1", "OTHER=1"])
-def test_no_variable_is_metadata_of_a_container_that_does_not_opt_in(other: str) -> None:
-    published = describe(container(other, f"SERVICE_REGION={HIDDEN}"), PLAIN)
-    assert meta(published) == {}
-    assert "SERVICE_REGION: not metadata without a key such as SERVICE_NAME" in published.reasons[0]
-    assert HIDDEN not in repr(published)
+    assert describe(container(labels={f"SERVICE_{key}": "/health"}), PLAIN).reasons == ()
 
 
 def test_labels_and_explicit_variables_are_always_metadata() -> None:

@@ -13,11 +13,13 @@ from typing import Any, NamedTuple, cast
 
 from host_program.containers.registrar.checks import OFF, STATUSES, read_checks
 from host_program.containers.registrar.keys import (
+    bare,
     for_port,
     full_name,
     image_name,
     is_private,
     read_labels,
+    read_public,
     read_settings,
     unknown_checks,
     withhold,
@@ -69,7 +71,7 @@ class Service(NamedTuple):
     """A service as the agent registers it; ``health`` is the status that Docker gives, or empty.
 
     ``is_named``: the container has chosen the name. ``tcp_port`` is the port inside the container, or 0 for UDP, and
-    ``closed`` says why no connection arrives there.
+    ``closed`` says why no connection arrives there. ``is_tagged_by_others``: other programs may change its tags.
     """
 
     ident: str
@@ -83,6 +85,7 @@ class Service(NamedTuple):
     is_named: bool = False
     tcp_port: int = 0
     closed: str = ""
+    is_tagged_by_others: bool = False
 
     @property
     def health_check(self) -> str:
@@ -107,11 +110,6 @@ class Service(NamedTuple):
     def is_carrier(self) -> bool:
         """Whether it only carries Traefik's tags, for a container that has no service at their port."""
         return self.ident.endswith(f":{CARRIER}") and self.name.endswith(f"-{CARRIER}")
-
-    @property
-    def is_tagged_by_others(self) -> bool:
-        """Whether other programs may change its tags in the catalogue."""
-        return self.meta.get("enable_tag_override") == "true"
 
     @property
     def entry(self) -> tuple[object, ...]:
@@ -152,6 +150,8 @@ class Source(NamedTuple):
     publisher: Publisher
     labels: dict[str, str]
     templates: Templates
+    # The keys, without their ports, and the values that may become metadata.
+    public: frozenset[tuple[str, str]]
 
 
 def describe(container: dict[str, Any], publisher: Publisher, owner: dict[str, Any] | None = None) -> Published:
@@ -167,8 +167,10 @@ def describe(container: dict[str, Any], publisher: Publisher, owner: dict[str, A
     if len(settings) > SETTINGS_LIMIT:
         return Published(reasons=(f"is not published: more than {SETTINGS_LIMIT} variables and labels are SERVICE_*",))
     misspelt = unknown_checks(settings)
-    settings, withheld = (settings, []) if publisher.has_all_variables else withhold(container, settings)
-    source = Source(container, publisher, labels, Templates(container, has_all_variables=publisher.has_all_variables))
+    public = settings if publisher.has_all_variables else read_public(container)
+    settings, withheld = withhold(settings, public)
+    templates = Templates(container, has_all_variables=publisher.has_all_variables)
+    source = Source(container, publisher, labels, templates, frozenset((bare(key), public[key]) for key in public))
     ports = find_ports(container, settings, publisher)
     reasons: list[str] = []
     chosen = list(_choose(publisher, ports, settings, reasons))
@@ -322,7 +324,11 @@ def _service(source: Source, port: Port, own: dict[str, str], name: str) -> tupl
     if checks or health:
         meta[CHECKS] = f"{zlib.crc32(json.dumps([checks, bool(health)], sort_keys=True).encode()):08x}"
     service = Service(ident, name, address, port.outside, tuple(tags), meta, tuple(checks), health)
-    return service._replace(is_named=bool(own.get("name")), tcp_port=port.number * (port.protocol == "tcp")), reasons
+    return service._replace(
+        is_named=bool(own.get("name")),
+        tcp_port=port.number * (port.protocol == "tcp"),
+        is_tagged_by_others=own.get("enable_tag_override") == "true",
+    ), reasons
 
 
 def _health(publisher: Publisher, status: str, own: dict[str, str], reasons: list[str]) -> str:
@@ -367,7 +373,8 @@ def _meta(source: Source, own: dict[str, str], reasons: list[str]) -> dict[str, 
     """Return the metadata of a service, with the mark of its container."""
     labels = source.labels
     groups = {key: labels[name] for key, names in GROUPS.items() for name in names if labels.get(name)}
-    public = {key: value for key, value in own.items() if key not in NOT_META and not is_private(key, value)}
+    pairs = (pair for pair in own.items() if pair in source.public)
+    public = {key: value for key, value in pairs if key not in NOT_META and not is_private(key, value)}
     meta = {**groups, **public}
     wrong = {key for key, value in meta.items() if not is_meta(key, value)}
     reasons += [

@@ -38,20 +38,14 @@ SECRET_VALUE = re.compile(
 )
 _BASIC = re.compile(r"\b(?i:basic) +((?:[A-Za-z0-9+/]{4})+(?:[A-Za-z0-9+/]{2,3})?)")
 _LOGIN = re.compile(rb"[!-9;-~]{2,}:[^\x00-\x1f]*|:[!-~]{8,}")
-# A generated key mixes both cases with digits, which a commit or a checksum does not.
-GENERATED = re.compile(r"(?=[^_-]*[a-z])(?=[^_-]*[A-Z])(?=[^_-]*[0-9])[A-Za-z0-9+][A-Za-z0-9+/]{23,}=*")
 OF_CHECK = re.compile("check(?!out|sum|point)")
 # These are surely keys of a health check, which SERVICE_SPELL_CHECK and SERVICE_CHECKER_URL are not.
 _OF_HEALTH_CHECK = re.compile(
     r"(^|health|https?|tcp|grpc|ttl|liveness|readiness)[_-]?checks?(?![a-z])|check[_-]?(header|body|http)"
 )
-_WORD = re.compile(r"[^\s\"',;()\[\]{}]+")
-# These parts have about two characters in a generated key, and more in a name such as OAuth2LoginService.
-_PART = re.compile("[A-Z]?[a-z]+|[A-Z]+|[0-9]+")
 # A value of this length is too long for metadata, so the rest of it need not be searched.
 SEARCHED = 2048
-SECRET = "may be a secret; to publish it, use a label or SERVICE_META_*"  # noqa: S105 - a message
-NOT_ASKED = "not metadata without a key such as SERVICE_NAME; set one, or use a label"
+NOT_PUBLISHED = "a variable is not metadata; to publish it, use a label or SERVICE_META_*"
 IMAGE_ID = re.compile("[0-9a-f]{12,64}")
 NAMES_PER_LINE = 4
 NAMES_LIMIT = 40
@@ -101,13 +95,6 @@ def _has_login(value: str) -> bool:
     return any(_LOGIN.fullmatch(binascii.a2b_base64(f"{each}==")) for each in _BASIC.findall(value))
 
 
-def _has_generated_key(value: str) -> bool:
-    """Return whether a value or one of its words is a generated key; an ID in a URL and ssh's public key are not."""
-    words = [re.sub(r"^[\w-]+[=:](?=\w)", "", word) for word in _WORD.findall(value)]
-    mixed = [word for word in words if GENERATED.fullmatch(word) and not word.startswith("AAAA")]
-    return bool(GENERATED.fullmatch(value)) or any(3 * len(_PART.findall(word)) > len(word) for word in mixed)
-
-
 def is_private(key: str, value: str) -> bool:
     """Return whether a key of a health check must not become metadata, whether it is a variable or a label."""
     return is_secret("", value[:SEARCHED]) if bare(key) in CHECK_KEYS else _is_unknown_check(key)
@@ -117,22 +104,22 @@ def _is_unknown_check(key: str) -> bool:
     return _is_unknown(key) and _OF_HEALTH_CHECK.search(bare(key)) is not None
 
 
-def withhold(container: dict[str, Any], settings: dict[str, str]) -> tuple[dict[str, str], list[str]]:
-    """Return the settings without the variables that must not become metadata, and lines with their names."""
-    has_asked = any(value and bare(key) in KNOWN for key, value in settings.items())
-    labels = _keyed(read_labels(container))
-    unknown = [key for key in settings if _is_unknown(key) and not _is_unknown_check(key)]
-    variables = {key: settings[key][:SEARCHED] for key in unknown if key not in labels}
-    secrets = {key for key, value in variables.items() if is_secret(key, value) or _has_generated_key(value)}
-    causes = {key: SECRET if key in secrets else NOT_ASKED for key in variables if key in secrets or not has_asked}
-    lines = []
-    for cause in (SECRET, NOT_ASKED):
-        names = [full_name(key) for key in sorted(causes) if causes[key] == cause and settings[key]]
-        if len(names) > NAMES_LIMIT:
-            names[NAMES_LIMIT:] = [f"and {len(names) - NAMES_LIMIT} more"]
-        for at in range(0, len(names), NAMES_PER_LINE):
-            lines.append(f"left out {', '.join(names[at : at + NAMES_PER_LINE])}: {cause}")  # noqa: PERF401
-    return {key: value for key, value in settings.items() if key not in causes}, lines
+def read_public(container: dict[str, Any]) -> dict[str, str]:
+    """Return the settings that may become metadata: the labels, and the variables SERVICE_META_*."""
+    variables = _keyed(read_variables(container))
+    explicit = {key: value for key, value in variables.items() if bare(key).startswith(EXPLICIT)}
+    return {**explicit, **_keyed(read_labels(container))}
+
+
+def withhold(settings: dict[str, str], public: dict[str, str]) -> tuple[dict[str, str], list[str]]:
+    """Return the settings without those that have no meaning and are not ``public``, and lines with their names."""
+    withheld = {key for key in settings if key not in public and _is_unknown(key) and not _is_unknown_check(key)}
+    names = [full_name(key) for key in sorted(withheld) if settings[key]]
+    if len(names) > NAMES_LIMIT:
+        names[NAMES_LIMIT:] = [f"and {len(names) - NAMES_LIMIT} more"]
+    groups = (", ".join(names[at : at + NAMES_PER_LINE]) for at in range(0, len(names), NAMES_PER_LINE))
+    lines = [f"left out {group}: {NOT_PUBLISHED}" for group in groups]
+    return {key: value for key, value in settings.items() if key not in withheld}, lines
 
 
 def _is_unknown(key: str) -> bool:
