@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs in the root of an image: installs the packages in /var/tmp/bake without starting anything.
-#   online      fetch their dependencies, and Docker's engine if it is missing, from the image's own
-#               archives
+#   online      fetch their dependencies, unattended-upgrades, and Docker's engine if it is missing,
+#               from the image's own archives
 # Without this argument there is no network, and all dependencies are installed.
 set -eu
 cd /var/tmp/bake
@@ -29,7 +29,7 @@ add_compose() {
 is_new=yes
 if [ "${1:-}" = online ]; then
     apt-get --quiet=2 update
-    set -- apparmor iptables
+    set -- apparmor iptables unattended-upgrades
     if ! command -v dockerd >/dev/null; then
         set -- "$@" docker.io
         # Since Debian 13 the engine's package no longer contains the docker command.

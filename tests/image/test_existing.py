@@ -33,7 +33,7 @@ from tests.support.tested import DIST
 
 EPOCH = 1_700_000_000
 # What no cloud's image has.
-LATER = ("docker.io", "docker-cli", "apparmor", "iptables", "dnsmasq", "nftables", "python3")
+LATER = ("docker.io", "docker-cli", "apparmor", "iptables", "dnsmasq", "nftables", "python3", "unattended-upgrades")
 KILLS = 10
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
@@ -79,7 +79,7 @@ def test_the_user_s_files_and_scripts_are_in_it(filled: Path) -> None:
 def test_all_that_it_lacked_is_in_it_and_nobody_s_identity(filled: Path, made: Made) -> None:
     manifest = Made(work=made.work, image=filled).manifest
     packages = {name.partition(":")[0] for name in manifest.packages}
-    assert {"consul-docker-host", "consul", "docker.io", "dnsmasq", "nftables"} <= packages
+    assert {"consul-docker-host", "consul", "docker.io", "dnsmasq", "nftables", "unattended-upgrades"} <= packages
     assert [path for path in manifest.files if path.startswith(("etc/ssh/ssh_host_", "var/lib/apt/lists/"))] == []
     assert "usr/sbin/policy-rc.d" not in manifest.files
     # What a system under construction has for its programs is none of its files.

@@ -101,7 +101,13 @@ def test_mkosi_enables_no_unit_that_its_package_leaves_disabled(root):
     """By default it enables every unit, also that of nftables, which flushes the rules of Docker and of the guard."""
     enabled = {path.name for path in root.glob("etc/systemd/system/*.wants/*")}
     assert "consul-docker-host.target" in enabled
-    assert enabled & {"nftables.service", "ssh.socket", "apt-daily-upgrade.timer"} == set()
+    assert enabled & {"nftables.service", "ssh.socket"} == set()
+
+
+def test_it_installs_security_updates_except_for_docker_and_consul(root):
+    assert (root / "etc/systemd/system/timers.target.wants/apt-daily-upgrade.timer").is_symlink()
+    assert 'Unattended-Upgrade "1"' in (root / "etc/apt/apt.conf.d/20auto-upgrades").read_text()
+    assert (root / "etc/apt/apt.conf.d/52unattended-upgrades-docker-consul").is_file()
 
 
 def test_two_machines_join_one_cluster_as_two_nodes(image, tmp_path):

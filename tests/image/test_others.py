@@ -107,7 +107,10 @@ def test_mkosi_takes_the_packages_and_the_image_s_own_files() -> None:
     config.read_string((IMAGES / "mkosi" / "mkosi.conf").read_text())
     packages = config["Content"]["Packages"].split()
     assert {"consul-docker-host", "consul", "docker.io", "docker-cli", "cloud-init"} <= set(packages)
-    assert (IMAGES / "mkosi" / config["Content"]["ExtraTrees"]).resolve() == IMAGES / "tree"
+    trees = [
+        (IMAGES / "mkosi" / each.partition(":")[0]).resolve() for each in config["Content"]["ExtraTrees"].split(",")
+    ]
+    assert trees == [IMAGES / "tree", IMAGES / "every/etc/apt"]
 
 
 def test_the_tasks_write_what_they_say(tmp_path: Path) -> None:

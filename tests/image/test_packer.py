@@ -73,6 +73,7 @@ def test_packer_validates_variables_and_provisioners(packer, tmp_path):
     copy = tmp_path / "images" / "packer"
     shutil.copytree(FOLDER, copy, ignore=shutil.ignore_patterns("plugins.*", *(f"{name}.*" for name in OPTIONS)))
     shutil.copy(FOLDER.parent / "seal.sh", copy.parent)
+    shutil.copytree(FOLDER.parent / "every", copy.parent / "every")
     build = re.sub(r'"source\.([\w-]+)\.debian"', r'"source.null.\1"', (copy / "build.pkr.hcl").read_text())
     sources = "".join(f'source "null" "{name}" {{ communicator = "none" }}\n' for name in OPTIONS)
     (copy / "build.pkr.hcl").write_text(build + sources)

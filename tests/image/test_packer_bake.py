@@ -126,6 +126,7 @@ def write_project(project):
     _, examples = examples_of(project)
     (examples / "packer").mkdir(parents=True)
     shutil.copy(TEMPLATE.parent / "seal.sh", examples)
+    shutil.copytree(TEMPLATE.parent / "every", examples / "every")
     for name in ("provision.sh", "variables.pkr.hcl"):
         shutil.copy(TEMPLATE / name, examples / "packer")
     # The options of the source become local values.

@@ -104,6 +104,31 @@ def inside(root, script):
     return run(argv, env={**network_environment(), "DEBIAN_FRONTEND": "noninteractive"}, timeout=1800).stdout
 
 
+def test_a_host_installs_security_updates_except_for_docker_and_consul(usual, root, archive, tmp_path):
+    kept = ("consul", "consul-enterprise", "containerd", "docker-ce", "docker-cli", "docker-compose", "docker.io")
+    updated = ("fixed", "runc", "consul-template", "docker-host")
+    first, second = ([build_deb(tmp_path, name, version) for name in (*kept, *updated)] for version in "12")
+    wanted = {"unattended-upgrades"} & set(usual.packages)
+    inside(root, f"apt-get update; apt-get install --yes systemd {' '.join(wanted)}")
+    scripts = WORK.packaging / "images"
+    copy_over(scripts / "every", root.tree)
+    # This small system has no resolver.
+    inside(root, (scripts / "base.sh").read_text().replace(" systemd-resolved.service", ""))
+    assert inside(root, "systemctl is-enabled apt-daily.timer apt-daily-upgrade.timer || :").split() == ["enabled"] * 2
+
+    security, labels = f"{usual.suite}-security", {"origin": "Debian", "alias": "Debian-Security"}
+    (root.tree / "etc/apt/sources.list").write_text(f"{archive.line(security)}\n")
+    archive.publish(security, "2024-01-01", *first, **labels)
+    inside(root, f"apt-get update; apt-get install {' '.join((*kept, *updated))}")
+    archive.publish(security, "2024-02-02", *second, **labels)
+    # The services of the two timers run these commands.
+    inside(root, "/usr/lib/apt/apt.systemd.daily update; /usr/lib/apt/apt.systemd.daily install")
+    assert versions(root.tree, *updated) == ["2"] * len(updated)
+    assert versions(root.tree, *kept) == ["1"] * len(kept)
+    inside(root, "apt-get upgrade --yes")
+    assert versions(root.tree, "docker.io") == ["2"], "the administrator can still upgrade it"
+
+
 def updates_of(request, *, is_wanted):
     return Updates(request=dataclasses.replace(request, base=Path("cloud.raw")), epoch=EPOCH, is_wanted=is_wanted)
 

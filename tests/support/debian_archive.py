@@ -58,7 +58,7 @@ class Archive:
         """Return the line of sources.list."""
         return f"deb [trusted=yes] {self.url} {suite} main"
 
-    def publish(self, suite, day, *debs, alias="stable", architecture=""):
+    def publish(self, suite, day, *debs, alias="stable", architecture="", origin="test"):
         """Replace the content of a suite, on a day such as 2024-01-31."""
         index = ""
         for deb in debs:
@@ -72,7 +72,7 @@ class Archive:
         (place / name).write_text(index)
         moment = time.strftime("%a, %d %b %Y 12:00:00 UTC", date.fromisoformat(day).timetuple())
         (place / "Release").write_text(
-            f"Origin: test\nLabel: {alias}\nSuite: {alias}\nCodename: {suite}\nDate: {moment}\n"
+            f"Origin: {origin}\nLabel: {alias}\nSuite: {alias}\nCodename: {suite}\nDate: {moment}\n"
             f"Architectures: {architecture}\nComponents: main\n"
             f"SHA256:\n {hashlib.sha256(index.encode()).hexdigest()} {len(index)} {name}\n"
         )

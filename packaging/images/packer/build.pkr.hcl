@@ -27,6 +27,11 @@ build {
   }
 
   provisioner "file" {
+    source      = "${path.root}/../every/etc/apt/apt.conf.d"
+    destination = "/tmp/bake"
+  }
+
+  provisioner "file" {
     source      = "${path.root}/../seal.sh"
     destination = "/tmp/seal.sh"
   }

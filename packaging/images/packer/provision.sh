@@ -23,8 +23,10 @@ sys.exit(not report["ok"] or joined != ["ok"])'
 if has_cloud_init; then
     cloud-init status --wait >/dev/null || :
 fi
+install -m 0644 /tmp/bake/apt.conf.d/* /etc/apt/apt.conf.d/
+apt-get update --quiet
+apt-get install --yes --no-install-recommends unattended-upgrades
 if [ -e /tmp/consul.deb ]; then
-    apt-get update --quiet
     apt-get install --yes /tmp/consul.deb
 fi
 # The build machine must neither join the real cluster nor add to its backups.
