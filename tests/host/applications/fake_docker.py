@@ -56,7 +56,9 @@ class FakeDocker:
         self.events.append(f"drain {' '.join(sorted(services))}")
         self.during_drain()
 
-    def _list(self, _host, _path, **_):
+    def _list(self, _host, path, **_):
+        if path.startswith("/volumes"):
+            return {"Volumes": list(self.volumes.values())}
         return list(self.containers.values())
 
     def _look_up(self, _host, path):

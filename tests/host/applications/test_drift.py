@@ -30,7 +30,7 @@ def shop(release, monkeypatch):
 
 def lines(shop, active="active", sub="exited"):
     seen = probe._inside(shop, probe.Seen("shop", Unit(shop.unit, "loaded", active, sub)))
-    return list(item.check(Mock(host=shop.host, applications=[seen])))
+    return list(item.check(Mock(host=shop.host, applications=[seen], withheld=())))
 
 
 def follow(shop, line):

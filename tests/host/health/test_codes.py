@@ -25,6 +25,6 @@ from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, See
 def test_the_line_of_an_application_has_its_code(monkeypatch, seen, is_running, code):
     monkeypatch.setattr(application.project, "key_problem", lambda _host: None)
     unit = Mock(is_masked=False, is_failing=False, is_running=is_running)
-    (finding,) = application.check(Mock(applications=[Seen("shop", unit, **seen)]))
+    (finding,) = application.check(Mock(applications=[Seen("shop", unit, **seen)], withheld=()))
     (line,) = as_json((Line("application", finding),))["links"]
     assert (line["code"], line["application"]) == (code, "shop")

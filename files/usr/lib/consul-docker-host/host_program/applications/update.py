@@ -17,6 +17,7 @@ from host_program.applications import (
     mounts,
     old_images,
     order,
+    own_data,
     secrets,
     serving,
     traffic,
@@ -56,6 +57,7 @@ class Update:
         self._wait_for_earlier_applications(announce)
         plan = self._plan_copy()
         self._look_at_containers()
+        self._refuse_first_data()
         self._refuse_lost_database()
         disturbed = self._choose_labels(plan)
         self._note_what_is_left_behind()
@@ -97,6 +99,9 @@ class Update:
 
     def _look_at_containers(self) -> None:
         self._containers = serving.containers(self.application)
+
+    def _refuse_first_data(self) -> None:
+        own_data.refuse_first_data(self.application, self._containers, self.mounts)
 
     def _refuse_lost_database(self) -> None:
         left_data.refuse_lost_database(self.application, self._containers, self.mounts)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from host_program.applications import plan as applications
-from host_program.applications.project import Application
+from host_program.applications.project import Application, describe_withheld
 from host_program.consul import own_address
 from host_program.consul.config import effective
 from host_program.consul.restarting.restart import wait_until_ready
@@ -45,6 +45,9 @@ def main(host: Host, arguments: list[str]) -> int:
         is_ok = changes.execute(reconciliation.changes())
     for problem in reconciliation.problems:
         report(problem)
+    if reconciliation.mode in {Mode.ADMINISTRATOR, Mode.PACKAGE}:
+        for sentence in describe_withheld(reconciliation.host):
+            warn(sentence)
     if (reconciliation.is_consul_started or reconciliation.applications) and _is_early_in_boot():
         return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
     # A package manager never waits for Consul.

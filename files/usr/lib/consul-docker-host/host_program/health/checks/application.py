@@ -25,6 +25,9 @@ def check(facts: Facts) -> Iterator[Finding]:
         lines = sorted((_of_difference(each, serves) for each in seen.differences), key=lambda each: each.state != OK)
         for each in lines if lines and serves else (*lines, finding):
             yield coded(each._replace(text=f"{seen.name}: {each.text}"), with_code(each).code, seen.name)
+    # These lines name no application for programs, which would take it for one that serves.
+    for sentence in facts.withheld:
+        yield coded(ok(sentence), codes.APPLICATION_WITHHELD)
 
 
 def _of_difference(difference: Difference, prefix: str) -> Finding:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
-from host_program.applications.project import Difference
+from host_program.applications.project import Difference, describe_withheld
 from host_program.consul import access
 from host_program.consul.config import effective, endpoints
 from host_program.consul.rendering import upstream_fallback
@@ -97,6 +97,7 @@ class Facts(NamedTuple):
     listening: frozenset[int] = frozenset()
     reach: Reach | None = None
     applications: tuple[Seen, ...] = ()
+    withheld: tuple[str, ...] = ()
     failed_units: tuple[Failed, ...] = ()
     outage: Outage | None = None
     cache: Cache = Cache()
@@ -143,6 +144,7 @@ def gather(host: Host) -> Facts:
     published_future = Future(lambda: published.look(host) if is_root else None)
     complaints_future = Future(lambda: journal.look(units_future.get()))
     applications_future = Future(lambda: applications.look(host, is_root=is_root))
+    withheld_future = Future(lambda: tuple(describe_withheld(host)))
     failed_future = Future(lambda: units.look(host))
 
     # Each of these steps needs the result of the previous one.
@@ -214,6 +216,7 @@ def gather(host: Host) -> Facts:
         listening=listening,
         reach=reach.look(host, engine.asked or (), registered.targets) if registered and engine.are_answered else None,
         applications=applications_future.get(),
+        withheld=withheld_future.get(),
         failed_units=failed_future.get(),
         outage=outage_future.get(),
         cache=cache_future.get(),

@@ -1,0 +1,74 @@
+"""Find out whether this host has the data of an application, which lets it run here although no setting names it."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from host_program.applications import left_data, memory, project, serving
+from host_program.applications.compose import StartError
+from host_program.applications.mounts import Mount
+from host_program.applications.project import Application
+from host_program.applications.serving import Container
+from host_program.applications.stored_data import files_below
+from host_program.containers.registrar import UnansweredError, held
+from host_program.system import docker
+from host_program.system.process import timeout_factor
+
+# Sockets, devices and the host's own state, which the build does not count as data either.
+NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|/etc/(localtime|timezone)|.*\.sock(et)?")
+
+
+def is_here(application: Application) -> bool:
+    """Return whether an application that is not started has data here; without Docker, only its directory counts.
+
+    The data is that of a project that was started by hand, or of a package that was removed.
+    """
+    # A setting has taken it off this host, so another host may have newer data.
+    if left_data.of_application(application):
+        return False
+    if _has_own_files(application):
+        return True
+    try:
+        return docker.may_ask() and (_mount_data(serving.containers(application)) or _has_volume(application))
+    except UnansweredError:
+        return False
+
+
+def refuse_first_data(application: Application, containers: list[Container], wanted: list[Mount]) -> None:
+    """Raise StartError if a running application is to keep data for the first time, and no setting names it.
+
+    It may run on every host, and each one would get a database of its own.
+    """
+    host = application.host
+    data = project.data_that_needs_a_setting(host).get(application.name)
+    if not (data and containers and any(each.is_writable and _is_data(each.source) for each in wanted)):
+        return
+    has_written = any(map(_is_data, memory.read(application)._writable or ()))
+    if not (has_written or _mount_data(containers) or _has_own_files(application) or _has_volume(application)):
+        raise StartError(
+            f"the new version keeps data in {', '.join(data)}, and no setting names it for this host",
+            f"take it off the other hosts, and on the one that is to have the data: {project.start_command(host)}",
+        )
+
+
+def _is_data(source: str) -> bool:
+    return not NO_DATA.fullmatch(source)
+
+
+def _mount_data(containers: list[Container]) -> bool:
+    mounts = (mount for container in containers for mount in container.get("Mounts") or () if mount.get("RW"))
+    return any(each["Type"] == "volume" or (each["Type"] == "bind" and _is_data(each["Source"])) for each in mounts)
+
+
+def _has_volume(application: Application) -> bool:
+    path = f'/volumes?filters={{"label":["{held.PROJECT}={application.name}"]}}'
+    listed = docker.ask_socket(application.host, path, seconds=docker.SECONDS * timeout_factor())
+    return isinstance(listed, dict) and bool(listed.get("Volumes"))
+
+
+def _has_own_files(application: Application) -> bool:
+    """Return whether its directory has a file that the package has not put there."""
+    top = application.host.path(application.directory)
+    copied = {".env", *project.read_list(application.host.path(application.copied))}
+    return any(os.path.relpath(path, top) not in copied for path in files_below(top))
