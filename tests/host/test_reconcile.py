@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.host.applications.kit import ship
+from tests.host.applications.kit import WITHHELD, ship, ship_database
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost, needs_root
 from tests.host.inplace import calls_of, run_consul, run_in_place
 
@@ -43,6 +43,13 @@ def test_plan_changes_nothing_and_names_the_files_that_apply_writes(host: FakeHo
     changed = {path for path, content in files_of(host).items() if before.get(path) != content}
     assert {text.removeprefix("write ") for text in texts if text.startswith("write ")} <= changed
     assert planned(host) == []
+
+
+@pytest.mark.parametrize("options", [(), ("--package",), ("--upgrade",)])
+def test_apply_names_a_withheld_application_and_succeeds(host: FakeHost, options: tuple[str, ...]) -> None:
+    ship_database(host)
+    done = host.call(f"{SCRIPTS}/apply", *options)
+    assert (done.returncode, WITHHELD in done.stderr) == (0, True)
 
 
 @pytest.mark.slow

@@ -27,7 +27,7 @@ COMPOSES = ("debian", "newest")
 
 
 @contextmanager
-def host_with_docker(lab, upstream, installer, name, program, setting=""):
+def host_with_docker(lab, upstream, installer, name, program, setting="APPLICATIONS=all"):
     """Give a host without the package, which will be a cluster of one, with the image `app` of this program."""
     image = ready_image(lab, application.engine_image(lab, "docker"), "application-docker", installer)
     with lab.host(image, name=name, resolv_conf=upstream.resolv_conf) as host:

@@ -1,13 +1,14 @@
-"""Accept the settings of version 0.1.0: translate a renamed key, and warn about keys that have lost their effect."""
+"""Accept the settings of earlier versions: translate a key or a value, and warn about keys without an effect."""
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import Any
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import warn
 from consul_docker_host.settings.model import Registrator
 from consul_docker_host.settings.positions import find_lines
-from consul_docker_host.settings.sources import Source, default_of
+from consul_docker_host.settings.sources import Source, default_of, merge
 
 ACCESS = {"containers": "open", "host": "read"}
 IMAGE_ONLY = ("image", "resync", "ttl", "ttl_refresh", "deregister")
@@ -29,6 +30,16 @@ def translate(source: Source) -> Source:
         raise BuildError(f"{where}: {reason}", hint="remove consul.write_access")
     warn(f'{where}: is deprecated; use consul.access = "{access}"')
     return replace(source, tables={**source.tables, "consul": consul})
+
+
+def translate_empty_selection(merged: dict[str, Any], own: Sequence[Source]) -> dict[str, Any]:
+    """Return the tables with "none" for a user's own empty docker.applications, which selects no application."""
+    key = ("docker", "applications")
+    sources = [source for source in own if default_of(source.tables, key) is not None]
+    if not (sources and merged.get("applications") and default_of(merged, key) == []):
+        return merged
+    warn(f'{_position(sources[-1], *key)}: [] selects no application; write ["none"], or remove the key')
+    return merge(merged, {"docker": {"applications": ["none"]}})
 
 
 def warn_without_effect(registrator: Registrator, defaults: Source, own: Sequence[Source]) -> None:

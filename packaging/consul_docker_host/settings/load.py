@@ -15,7 +15,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.settings.deprecated import translate, warn_without_effect
+from consul_docker_host.settings.deprecated import translate, translate_empty_selection, warn_without_effect
 from consul_docker_host.settings.files import missing_files
 from consul_docker_host.settings.mistakes import key_location, mistake_reason
 from consul_docker_host.settings.model import WITHOUT_RULES, Fault, Service, Settings, Table
@@ -51,7 +51,7 @@ def load_settings(defaults: Path, *overrides: Path | Source, check_files: FileCh
     for each in overrides:
         source, merged = _apply(translate(read_toml(each) if isinstance(each, Path) else each), merged)
         own.append(source)
-    settings, mistakes = _validate(merged, base.tables)
+    settings, mistakes = _validate(translate_empty_selection(merged, own), base.tables)
     if settings:
         wrong = [key for mistake in mistakes for key in mistake.keys]
         checks: list[Callable[[], Iterator[Mistake]]] = [functools.partial(_broken_rules, settings)]

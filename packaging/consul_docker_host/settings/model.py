@@ -257,7 +257,7 @@ class Docker(Table):
 
     dns: Literal["per-container", "daemon"]
     dns_if_new: StrictBool = True
-    applications: tuple[ApplicationName, ...] = ("all",)
+    applications: tuple[ApplicationName, ...] = ()
 
     def faults(self) -> Iterator[Fault]:
         """Yield a selection that contradicts itself."""

@@ -11,6 +11,10 @@ COPY = "var/lib/consul-docker-host-applications"
 SHIPPED = f"{project.SHIPPED[1:]}/shop"
 VOLUME = {"type": "volume", "source": "rows", "target": "/rows"}
 DATA = {"type": "bind", "source": "./data", "target": "/data"}
+WITHHELD = (
+    "this host does not run db, which keeps data and starts only where a setting names it;"
+    " to start it here: consul-docker-host set APPLICATIONS=db"
+)
 
 
 def ship(host, files, name="shop"):
@@ -21,6 +25,11 @@ def ship(host, files, name="shop"):
     lines = (f"0644 {hashlib.sha256(text.encode()).hexdigest()} {path}\n" for path, text in files.items())
     host.write(f"{shipped}.files", "".join(lines))
     return Application(load_host(str(host.root)), name)
+
+
+def ship_database(host):
+    ship(host, {"compose.yaml": ""}, "db")
+    host.write(f"{project.SHIPPED[1:]}/index.json", '[{"name": "db", "data": ["volume rows"]}]')
 
 
 def copied(host):

@@ -10,6 +10,7 @@ import pytest
 
 from host_program.cli import status
 from host_program.state import OTHER_AGENT
+from tests.host.applications.kit import WITHHELD, ship_database
 from tests.host.faults_cluster import versions
 from tests.host.healthy import ADDRESS, HealthyHost, in_process, units
 
@@ -120,3 +121,8 @@ def test_a_time_is_shown_in_its_largest_units(seconds: int, text: str) -> None:
 def test_wrong_settings_are_counted(healthy: HealthyHost, rows: Rows) -> None:
     healthy.host.configure("NONSENSE\nHOST_IP=no\n")
     assert rows()["settings"].startswith("2 wrong in /etc/default/consul-docker-host")
+
+
+def test_it_names_a_withheld_application_with_the_command_that_starts_it(healthy: HealthyHost, rows: Rows) -> None:
+    ship_database(healthy.host)
+    assert rows()["application"] == WITHHELD

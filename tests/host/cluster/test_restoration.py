@@ -107,6 +107,12 @@ def test_a_new_server_keeps_what_the_former_one_ran_without_data(host, cas, own,
     assert remaining(write(host, FILE, own), backup_of(cas["first"], former)) == kept
 
 
+def test_a_new_server_keeps_an_application_with_data_per_host(host, cas):
+    index = [{"name": name, "data": DATA[name], "data_per_host": True} for name in DATA]
+    write(host, f"{project.SHIPPED}/index.json", json.dumps(index))
+    assert remaining(host, backup_of(cas["first"])) == list(DATA)
+
+
 def test_a_volume_of_an_image_counts_as_data(host, cas, monkeypatch):
     mounts = {"shop": [{"Type": "volume", "RW": True}], "wiki": [{"Type": "bind", "RW": False}], "db": []}
     monkeypatch.setattr(serving, "containers", lambda application: [{"Mounts": mounts[application.name]}])

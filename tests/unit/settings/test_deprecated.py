@@ -1,4 +1,4 @@
-"""Settings of version 0.1.0 keep their meaning, or say that they have none."""
+"""Settings of earlier versions keep their meaning, or say that they have none."""
 
 import pytest
 
@@ -38,3 +38,12 @@ def test_only_changed_keys_without_effect_cause_a_warning(capsys):
     assert line.startswith("warning: my.toml:3: registrator.deregister: has no effect")
     load(text, "registrator.engine=image")
     assert not capsys.readouterr().err
+
+
+def test_an_empty_selection_still_selects_no_application(capsys):
+    shop = '[[applications]]\nname = "shop"\ndirectory = "docs/examples/shop/db"\n'
+    assert load(shop).docker.applications == ()
+    assert load(f"[docker]\napplications = []\n{shop}").docker.applications == ("none",)
+    assert capsys.readouterr().err == (
+        'warning: my.toml:2: docker.applications: [] selects no application; write ["none"], or remove the key\n'
+    )
