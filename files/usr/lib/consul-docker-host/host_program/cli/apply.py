@@ -43,11 +43,7 @@ def main(host: Host, arguments: list[str]) -> int:
             is_ok = changes.execute(reconciliation.changes())
     else:
         is_ok = changes.execute(reconciliation.changes())
-    for problem in reconciliation.problems:
-        report(problem)
-    if reconciliation.mode in {Mode.ADMINISTRATOR, Mode.PACKAGE}:
-        for sentence in describe_withheld(reconciliation.host):
-            warn(sentence)
+    _report(reconciliation)
     if (reconciliation.is_consul_started or reconciliation.applications) and _is_early_in_boot():
         return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
     # A package manager never waits for Consul.
@@ -62,6 +58,15 @@ def main(host: Host, arguments: list[str]) -> int:
         is_serving = applications.wait(reconciliation.applications, WAIT_SECONDS * timeout_factor())
         is_ok = is_ok and (is_serving or CHECK_FOLLOWS in os.environ)
     return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
+
+
+def _report(reconciliation: Reconciliation) -> None:
+    """Print the wrong settings, and the applications that this host withholds."""
+    for problem in reconciliation.problems:
+        report(problem)
+    if reconciliation.mode is not Mode.RENDER:
+        for sentence in describe_withheld(reconciliation.host):
+            warn(sentence)
 
 
 def _wait_for_consul(host: Host) -> None:

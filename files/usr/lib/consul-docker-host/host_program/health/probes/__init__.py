@@ -144,7 +144,6 @@ def gather(host: Host) -> Facts:
     published_future = Future(lambda: published.look(host) if is_root else None)
     complaints_future = Future(lambda: journal.look(units_future.get()))
     applications_future = Future(lambda: applications.look(host, is_root=is_root))
-    withheld_future = Future(lambda: tuple(describe_withheld(host)))
     failed_future = Future(lambda: units.look(host))
 
     # Each of these steps needs the result of the previous one.
@@ -216,7 +215,7 @@ def gather(host: Host) -> Facts:
         listening=listening,
         reach=reach.look(host, engine.asked or (), registered.targets) if registered and engine.are_answered else None,
         applications=applications_future.get(),
-        withheld=withheld_future.get(),
+        withheld=tuple(describe_withheld(host)),
         failed_units=failed_future.get(),
         outage=outage_future.get(),
         cache=cache_future.get(),
