@@ -72,7 +72,9 @@ def build(project, version, names, settings=""):
     tables = ""
     for name, _, keys in (each.partition("\n") for each in names):
         tables += f'[[applications]]\nname = "{name}"\ndirectory = "{name}"\n{keys}\n'
-    (project / "cdh.toml").write_text(f'[package]\nversion = "{version}"\n{settings}{tables}')
+    # Some scenarios show what a host does with a database that a package ships.
+    databases = json.dumps([str(each.parent.relative_to(project)) for each in project.glob("*/data/PG_VERSION")])
+    (project / "cdh.toml").write_text(f'[package]\nversion = "{version}"\nharmless = {databases}\n{settings}{tables}')
     cdh = [sys.executable, "-c", "from consul_docker_host.commands.cdh import main; main()"]
     run([*cdh, "build.deb", "--backend=nfpm"], cwd=project, env={"PYTHONPATH": f"{ROOT}/packaging:{ROOT}"})
     return project / f"dist/{NAME}_{version}_all.deb"
