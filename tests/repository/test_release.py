@@ -105,7 +105,8 @@ def do_the_owners_part(work: Workspace, origin: Path) -> str:
     for command in re.findall(r"-> (sed .+)", listed):
         filled = command.replace("MAIL", "OWNER@users.noreply.github.com").replace("REPOSITORY", "cdh")
         run(["sh", "-c", filled.replace("OWNER", "owner")], cwd=work.root)
-    settings.write_text(re.sub(r'(?m)^(image = "[^"]+)"', rf'\1@sha256:{"0" * 64}"', settings.read_text()))
+    for file in (settings, work.packaging / "project/cdh.toml"):
+        file.write_text(re.sub(r'(?m)^(image = "[^"@]+)"', rf'\1@sha256:{"0" * 64}"', file.read_text()))
     make_key(work, keys, add=False)
     shutil.copy(keys / KEY_NAME, work.root / KEY_FILE)
     # The runner's user pushes to it too.

@@ -14,27 +14,27 @@ from consul_docker_host.consul_release.release import Archive
 from consul_docker_host.core import proxy
 from consul_docker_host.core.download import CONNECT_SECONDS, check_digest, fetch
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.report import stage, warn
+from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import find_program, run
 from consul_docker_host.core.workspace import cache_path, content_key, replacing
 from consul_docker_host.repository.signing import GPG, short_home
+from consul_docker_host.settings.model import Consul
 
 # The key of the release archives. HashiCorp's apt and rpm repositories have another one.
 FINGERPRINT = "C874011F0AB405110D02105534365D9472D7468F"
 KEY = "https://www.hashicorp.com/.well-known/pgp-key.txt"
 FINGERPRINT_VARIABLE = "CONSUL_DOCKER_HOST_RELEASES_FINGERPRINT"
-DEFAULT_VERSION = "1.22.7"
+# The series of images and of `cdh test` if the settings name none.
+DEFAULT_VERSION = "2.1"
 TAG = re.compile(r":v?([0-9]+\.[0-9]+\.[0-9]+)(@|$)")
 CACHE = "consul-releases"
 WITHOUT = "add --with consul=FILE (the task consul builds one), or --no-proof for machines that get Consul later"
 
 
-def version_of(container_image: str) -> str:
-    """Return the version of Consul in the tag of a container image; the default, with a warning, if it has none."""
-    if match := TAG.search(container_image):
-        return match[1]
-    warn(f"consul.image: {container_image} names no release of Consul, so the image gets {DEFAULT_VERSION}")
-    return DEFAULT_VERSION
+def version_for(consul: Consul) -> str:
+    """Return the series or the release of Consul for a disk image with these settings."""
+    tag = TAG.search(consul.image) if consul.run == "container" else None
+    return consul.version or (tag[1] if tag else DEFAULT_VERSION)
 
 
 def download_release(version: str, architecture: str) -> Archive:

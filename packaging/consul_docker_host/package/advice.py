@@ -7,7 +7,7 @@ from consul_docker_host.settings.model import Settings
 from pyinfra_deploy import host_code
 
 NO_VERSION = (
-    "consul.version is not set: installers take the newest Consul, images and tests that of consul.image;"
+    "consul.version is not set: installers take the newest Consul, images and tests take 2.1;"
     " choose one with --set consul.version=MAJOR.MINOR"
 )
 

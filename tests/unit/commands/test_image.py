@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.commands import build, image
+from consul_docker_host.commands.build import read_settings
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image import Place, hash_tree, place_image
 from consul_docker_host.settings.sources import Given
-from tests.support.release_site import publish, serving
+from tests.support.release_site import publish, serving, write_index
 from tests.unit.kit import copy_checkout
 
 
@@ -147,6 +148,26 @@ def test_the_setting_chooses_the_release_and_refuses_another_one(archive_key, tm
     other = Given(pairs=("consul.version=2.0.1",))
     with pytest.raises(BuildError, match=r'--with: has Consul 2.0.10-1, but consul.version is "2.0.1"'):
         image.make_image(architecture="amd64", with_=f"consul={request.debs[0]}", settings=other)
+
+
+@pytest.mark.parametrize(
+    ("pairs", "release"),
+    [
+        ((), "2.1.3"),
+        (("consul.version=1.22",), "1.22.9"),
+        (("consul.run=container", "consul.image=registry.example:5000/consul:2.0.4"), "2.0.4"),
+        (("consul.run=container", "consul.image=acme/agent:7"), "2.1.3"),
+    ],
+)
+def test_an_image_gets_a_supported_consul_unless_the_settings_name_another(work, tmp_path, monkeypatch, pairs, release):
+    (tmp_path / "site").mkdir()
+    write_index(tmp_path / "site", ["1.22.7", "1.22.9", "2.1.3", "2.2.0"])
+    with serving(tmp_path / "site") as variables:
+        for name, value in variables.items():
+            monkeypatch.setenv(name, value)
+        # The site has only its index, so the error names the release that the build wants.
+        with pytest.raises(BuildError, match=f"cannot download .*/consul_{release}_SHA256SUMS"):
+            image._consul_release(work, read_settings(work, Given(pairs=pairs)), "amd64", tmp_path)
 
 
 def test_both_manifests_of_a_comparison_are_validated(tmp_path: Path) -> None:

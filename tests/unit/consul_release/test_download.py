@@ -6,11 +6,11 @@ import zipfile
 import pytest
 
 from consul_docker_host.consul_release import download
-from consul_docker_host.consul_release.download import download_release, version_of
+from consul_docker_host.consul_release.download import download_release
 from consul_docker_host.consul_release.release import package_of_archive
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import Workspace, cache_path
+from consul_docker_host.core.workspace import cache_path
 from consul_docker_host.settings.load import project_settings
 from tests.support.release_site import publish, serving
 
@@ -73,11 +73,3 @@ def test_a_site_that_does_not_answer_is_reported_with_the_other_ways(tmp_path, m
             match=r"no Consul: .*SHA256SUMS: timed out \(proxy: none\)\n  add --with consul=FILE.*--no-proof",
         ):
             download_release(VERSION, "amd64")
-
-
-def test_the_version_is_that_of_the_settings_or_a_stated_default(capsys):
-    assert version_of("registry.example:5000/consul:2.0.4") == "2.0.4"
-    assert version_of(project_settings(Workspace()).consul.image) == download.DEFAULT_VERSION
-    assert capsys.readouterr().err == ""
-    assert version_of("hashicorp/consul:1.21") == VERSION
-    assert "hashicorp/consul:1.21 names no release of Consul, so the image gets 1.22.7" in capsys.readouterr().err

@@ -23,9 +23,8 @@ def test_a_new_project_has_the_defaults_and_each_example_in_it_is_valid(tmp_path
     work, settings = Workspace(own=tmp_path), tmp_path / "cdh.toml"
     start_project(work, pipeline="")
     assert set(contents(tmp_path)) == WRITTEN
-    assert project_settings(work, settings).consul == project_settings(work).consul.model_copy(
-        update={"version": "2.1"}
-    )
+    consul = project_settings(work, settings).consul
+    assert consul == project_settings(work).consul.model_copy(update={"version": "2.1", "image": consul.image})
     head, table, rest = settings.read_text().partition("[package]")
     settings.write_text(head + table + rest.replace("\n# ", "\n"))
     (tmp_path / "shop").mkdir()

@@ -1,4 +1,4 @@
-"""Pin the container images in packaging/settings.toml: a tag may be moved, the digest behind it names one content."""
+"""Pin the container images of the defaults and of a new project: a tag may be moved, but a digest names one content."""
 
 import json
 import re
@@ -10,6 +10,7 @@ from http.client import HTTPException, HTTPMessage
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace, write_text
 
+FILES = ("packaging/settings.toml", "packaging/project/cdh.toml")
 SECONDS = 20.0
 DIGEST = r"sha256:[0-9a-f]{64}"
 IMAGE = re.compile(rf'^image = "(?P<name>[^"@]+):(?P<tag>[^"@:/]+)(?:@{DIGEST})?"', re.MULTILINE)
@@ -25,7 +26,12 @@ DOCKER_HUB = "registry-1.docker.io"
 
 def pin_images(work: Workspace) -> None:
     """Write the present digest behind the tag of each image; one whose registry does not answer is unchanged."""
-    settings = work.packaging / "settings.toml"
+    for file in FILES:
+        _pin_file(work, file)
+
+
+def _pin_file(work: Workspace, file: str) -> None:
+    settings = work.root / file
 
     def pin(match: re.Match[str]) -> str:
         name, tag = match["name"], match["tag"]
@@ -34,9 +40,9 @@ def pin_images(work: Workspace) -> None:
         except (OSError, HTTPException, ValueError) as error:
             if isinstance(error, urllib.error.HTTPError):
                 error.close()  # it is the answer too, and Python warns of one that nobody closed
-            say(f"packaging/settings.toml: {name}:{tag} is unchanged, its registry gives no digest: {error}")
+            say(f"{file}: {name}:{tag} is unchanged, its registry gives no digest: {error}")
             return match[0]
-        say(f"packaging/settings.toml: {name}:{tag} has {digest}")
+        say(f"{file}: {name}:{tag} has {digest}")
         return f'image = "{name}:{tag}@{digest}"'
 
     text = settings.read_text()

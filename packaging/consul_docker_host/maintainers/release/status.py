@@ -14,7 +14,7 @@ from consul_docker_host.core.report import stage, table
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import Workspace, file_digest
 from consul_docker_host.maintainers.release.addresses import check_addresses
-from consul_docker_host.maintainers.release.image_digests import IMAGE
+from consul_docker_host.maintainers.release.image_digests import FILES, IMAGE
 from consul_docker_host.maintainers.release.notes import count_notes, find_section
 from consul_docker_host.maintainers.runner.suites import EVERYTHING
 from consul_docker_host.maintainers.runner.times import read_run
@@ -191,10 +191,10 @@ def build_copy(work: Workspace, copy: Path, zone: str) -> dict[str, str]:
 
 def check_images(work: Workspace) -> str:
     """Return how many container images the defaults have; BuildError names those whose tag can be moved."""
-    images = list(IMAGE.finditer((work.packaging / "settings.toml").read_text()))
-    if movable := [f"{image['name']}:{image['tag']}" for image in images if "@" not in image[0]]:
+    images = [(file, image) for file in FILES for image in IMAGE.finditer((work.root / file).read_text())]
+    if movable := [f"{each['name']}:{each['tag']} in {file}" for file, each in images if "@" not in each[0]]:
         hint = "./inv lock && ./inv docs && ./inv test.unit --args=--rewrite-golden  # where its registry is in reach"
-        raise BuildError(f"packaging/settings.toml: no digest for {', '.join(movable)}", hint=hint)
+        raise BuildError(f"no digest for {', '.join(movable)}", hint=hint)
     return f"pinned by their digests: {len(images)}"
 
 

@@ -57,10 +57,12 @@ def test_a_tag_gets_the_digest_that_its_registry_gives(
     lost = f"{registry}/team/lost:9@{OLD}"
     text = f'[consul]\nimage = "{registry}/team/consul:1.22.7{before}" # ours\n[registrator]\nimage = "{lost}"\n'
     settings.write_text(text)
+    project = work.packaging / "project/cdh.toml"
+    project.write_text(text)
 
     pin_images(work)
 
-    assert settings.read_text() == text.replace(f"1.22.7{before}", f"1.22.7@{NEW}")
+    assert settings.read_text() == project.read_text() == text.replace(f"1.22.7{before}", f"1.22.7@{NEW}")
     assert (
         f"{lost.partition('@')[0]} is unchanged, its registry gives no digest: HTTP Error 404"
         in capsys.readouterr().out
@@ -70,6 +72,7 @@ def test_a_tag_gets_the_digest_that_its_registry_gives(
 def test_without_a_registry_the_settings_are_unchanged(work: Workspace, capsys: pytest.CaptureFixture[str]) -> None:
     settings = work.packaging / "settings.toml"
     settings.write_text('image = "127.0.0.1:9/consul:1.22.7"\n')
+    (work.packaging / "project/cdh.toml").write_text("")
     pin_images(work)
     assert settings.read_text() == 'image = "127.0.0.1:9/consul:1.22.7"\n'
     assert "Connection refused" in capsys.readouterr().out

@@ -125,10 +125,15 @@ def test_no_address_is_a_placeholder(checkout: Workspace, mail: str, address: st
 def test_each_image_has_a_digest(checkout: Workspace) -> None:
     settings = checkout.packaging / "settings.toml"
     pinned = f'image = "a/one:1@sha256:{"0" * 64}"\n'
+    project = checkout.packaging / "project/cdh.toml"
+    project.parent.mkdir(exist_ok=True)
     settings.write_text(f'{pinned}image = "b/two:v2"\n')
-    assert fault(lambda: status.check_images(checkout)) == "packaging/settings.toml: no digest for b/two:v2"
+    project.write_text('image = "c/three:3"\n')
+    movable = "b/two:v2 in packaging/settings.toml, c/three:3 in packaging/project/cdh.toml"
+    assert fault(lambda: status.check_images(checkout)) == f"no digest for {movable}"
     settings.write_text(pinned)
-    assert status.check_images(checkout) == "pinned by their digests: 1"
+    project.write_text(pinned)
+    assert status.check_images(checkout) == "pinned by their digests: 2"
 
 
 def test_the_table_has_every_condition_and_each_remedy(checkout: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
