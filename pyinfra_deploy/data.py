@@ -58,7 +58,7 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
         "True: a cluster with encrypted gossip, TLS and ACLs, by init on one server and join on all other hosts.",
     ),
     PROTECT: (
-        False,
+        True,
         "True: every risk in the deploy's plan stops the deploy. False: some, such as a downgrade, are only warnings.",
     ),
     FLEET: ("", "The name of the fleet. Hosts adopt it, and are then refused in an inventory with another name."),

@@ -2,6 +2,5 @@
 
 ssh_user = "root"
 cdh_fleet = "example-production"
-cdh_protect = True
 cdh_datacenter = "dc1"
 cdh_join = ["server-1.example", "server-2.example", "server-3.example"]

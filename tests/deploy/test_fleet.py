@@ -133,7 +133,7 @@ def earlier(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def test_the_named_version_is_installed_whether_older_or_newer(fleet: Fleet, earlier: Path) -> None:
     for folder, version in ((earlier, "0.0.9"), (DIST, VERSION)):
-        fleet.write({"cdh_packages": str(folder)})
+        fleet.write({"cdh_packages": str(folder), "cdh_protect": False})
         report = fleet.report("deploy")
         assert report["ok"], trouble(report)
         for host in fleet.hosts:

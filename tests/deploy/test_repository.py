@@ -102,7 +102,7 @@ def test_a_package_of_the_same_version_from_elsewhere_is_replaced(fleet, key, tm
 def test_the_named_version_is_installed_whether_newer_or_older(fleet: Fleet, site: Site, key: Path) -> None:
     serve(fleet, site.trees["new"])
     for version in (NEW_VERSION, OLD_VERSION):
-        fleet.write(wanted(key, version))
+        fleet.write(wanted(key, version, cdh_protect=False))
         report = fleet.report("deploy")
         assert report["ok"], trouble(report)
         assert [each["after"].startswith(version) for each in report["hosts"]] == [True, True]

@@ -5,7 +5,6 @@ SHARED = {
     "cdh_fleet": "shop-fleet",
     "cdh_install_missing": True,  # Docker, Compose and Consul
     "cdh_secure_cluster": True,
-    "cdh_protect": True,
     "cdh_application_secrets": {"db": "secrets/db.env", "shop": "secrets/shop.env"},
 }
 LOGIN = {"registry.example.com": {"username": "deploy", "password_file": "secrets/registry"}}

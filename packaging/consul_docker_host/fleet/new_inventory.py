@@ -26,7 +26,7 @@ QUESTIONS = {
 TEXT = '''"""The hosts of {command} deploy --inventory {name}; {command} deploy.keys lists every key."""
 
 # Hosts remember cdh_fleet, and an inventory with another name cannot change them. Give a copy its own name.
-SHARED = {{"ssh_user": {user}, {sudo}"cdh_fleet": "{fleet}", "cdh_secure_cluster": True, "cdh_protect": True}}
+SHARED = {{"ssh_user": {user}, {sudo}"cdh_fleet": "{fleet}", "cdh_secure_cluster": True}}
 # The deploy installs the Docker, Compose and Consul that a host lacks, if cdh.toml has a consul.version.
 SHARED["cdh_install_missing"] = True
 

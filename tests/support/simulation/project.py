@@ -42,7 +42,6 @@ class Project:
     def data_of(self, host: str) -> dict:
         return {
             "cdh_secure_cluster": True,
-            "cdh_protect": True,
             "cdh_consul": self.consul_file(self.family_of(host)),
             "cdh_applications": list(self.placement[host]),
             "cdh_application_secrets": {name: f"secrets/{name}.env" for name in self.secrets},

@@ -22,7 +22,7 @@ def test_the_answers_make_an_inventory(tmp_path: Path, capsys: pytest.CaptureFix
     exec(path.read_text(), names)  # noqa: S102 - pyinfra does the same
     hosts, data = names["servers"]
     assert hosts == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
-    shared = {"ssh_user": "deploy", "_sudo": True, "cdh_secure_cluster": True, "cdh_protect": True}
+    shared = {"ssh_user": "deploy", "_sudo": True, "cdh_secure_cluster": True}
     shared["cdh_fleet"] = "My-shop-fleet"
     shared["cdh_install_missing"] = True
     assert data == {**shared, "cdh_role": "server"}

@@ -43,7 +43,7 @@ def target_of(data: Mapping[str, Any], *, is_chosen: bool) -> Target:
         datacenter=datacenter_of(data),
         is_server=data.get("cdh_role") == "server",
         is_chosen=is_chosen,
-        is_protected=data.get(PROTECT) is True,
+        is_protected=data.get(PROTECT) is not False,
         needs_leader=bool(must_be_ok(with_defaults(data))),
         applications=applications_of(data),
         order=order_of(data),

@@ -38,7 +38,7 @@ class Code(StrEnum):
     OUTDATED_SECRET = "outdated-secret"  # noqa: S105 - a name
 
 
-# No script relies on these by intent, so they stop a deploy also without cdh_protect.
+# No script relies on these by intent, so they stop a deploy also if cdh_protect is False.
 ALWAYS_REFUSED = (
     Code.DATA_LEFT_BEHIND,
     Code.OUTDATED_DATA,

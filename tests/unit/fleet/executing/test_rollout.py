@@ -310,7 +310,8 @@ def test_a_failing_instance_is_repaired_before_one_that_serves(monkeypatch, shop
 
 def test_a_failing_client_gets_a_new_consul_only_after_its_servers(monkeypatch):
     shop = {"s2": "ok", "c19": "broken"}
-    _, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING, shop=shop, step="Install Consul")
+    hosts = {name: data | {"cdh_protect": False} for name, data in (SERVERS | CLIENTS).items()}
+    _, waves = rolled(monkeypatch, hosts, {}, EXISTING, shop=shop, step="Install Consul")
     assert waves[:4] == [["s2"], ["s3"], ["s1"], ["c19"]]
 
 

@@ -141,7 +141,7 @@ def test_data_that_stays_behind_is_refused_unless_it_is_allowed(host, limit):
     hosts = {"a": host(["db"], cdh_applications=["shop"]), "b": host(["shop"], cdh_applications=["db"])}
     text = "db would start on b without its data, which stays on a (volume db_data)"
     assert planned(hosts, limit)[0].stopped.endswith("that you have not allowed")
-    rollout, lines = planned(hosts, limit, allowed=["db"])
+    rollout, lines = planned(hosts, limit, allowed=["db", "shop:last-instance"])
     assert (rollout.stopped, f"allowed: {text}" in lines) == ("", True)
 
 

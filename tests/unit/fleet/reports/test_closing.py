@@ -74,10 +74,10 @@ def test_an_interrupted_deploy_does_so_too(tmp_path):
 @pytest.mark.slow
 def test_a_risk_is_a_warning_at_both_ends_or_with_protection_a_refusal_with_its_command(tmp_path):
     risk = "consul-docker-host 0.1.0 is older than 0.2.0, which is on @fake/a, @fake/b"
-    lines = deploy(tmp_path, NEWER)
+    lines = deploy(tmp_path, NEWER, cdh_protect=False)
     assert lines[lines.index(f"warning: {risk}") + 1].startswith("== wave 1")
     assert (lines[-4], lines[-1]) == (f"warning: {risk}", "0")
-    lines = deploy(tmp_path, NEWER, cdh_protect=True)
+    lines = deploy(tmp_path, NEWER)
     assert [line for line in lines if line.startswith("==") or risk in line] == [f"refused: {risk}"]
     assert lines[-2:] == [
         f"next: correct the cause; or to accept the risk, run: {AGAIN} --allow consul-docker-host:downgrade",
