@@ -201,7 +201,7 @@ def test_a_host_with_the_data_of_another_cluster_is_refused_by_its_own_command(f
 
 
 def test_a_removal_works_under_the_acls(fleet):
-    result = fleet.inv("deploy.remove")
+    result = fleet.inv("deploy.remove", "--allow=consul:quorum-lost")
     assert result.returncode == 0, result.output
     assert "without the lock" not in result.output
     assert [host.name for host in fleet.hosts if host.file(f"/usr/bin/{NAME}").exists] == []

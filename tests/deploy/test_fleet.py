@@ -175,7 +175,7 @@ def test_plain_pyinfra_keeps_a_generated_gossip_key_on_the_hosts(fleet: Fleet) -
 
 def test_a_removal_leaves_consul_and_nothing_of_ours(fleet: Fleet) -> None:
     fleet.write({"cdh_purge": True})
-    report = fleet.report("deploy.remove")
+    report = fleet.report("deploy.remove", "--allow=consul:quorum-lost")
     assert report["ok"], trouble(report)
     for host in fleet.hosts:
         assert of(report, host)["after"] == ""

@@ -104,7 +104,7 @@ def test_a_host_with_zypper_alone_is_deployed_from_a_file_and_from_a_repository(
         missing = deploy("7.7.7")
         assert "cdh_version" in missing["hosts"][0]["remedy"], trouble(missing)
 
-        assert "Remove the package" in changes(fleet, "deploy.remove")[0]
+        assert "Remove the package" in changes(fleet, "deploy.remove", "--allow=consul:quorum-lost")[0]
         for path in (f"/usr/bin/{NAME}", f"/etc/zypp/repos.d/{NAME}.repo", KEY_FILES["rpm"]):
             assert not host.file(path).exists, path
         host.run("rpm --query consul dnsmasq")

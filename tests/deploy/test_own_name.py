@@ -27,6 +27,6 @@ def test_a_renamed_package_replaces_the_default_one_and_is_removed(lab, tmp_path
         assert fleet.clients[0].run("rpm -q consul-docker-host", check=False).returncode == 1
         # A removal finds the package without its name.
         fleet.write()
-        changes(fleet, "deploy.remove")
+        changes(fleet, "deploy.remove", "--allow=consul:quorum-lost")
         for host in fleet.hosts:
             assert host.run("test -e /usr/bin/consul-docker-host", check=False).returncode == 1

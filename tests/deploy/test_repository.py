@@ -134,7 +134,7 @@ def test_a_version_that_is_not_there_is_reported_and_the_host_stays_as_it_is(fle
 
 def test_a_removal_deletes_the_repositorys_source_files(fleet: Fleet, key: Path) -> None:
     fleet.write(wanted(key, NEW_VERSION, cdh_purge=True))
-    report = fleet.report("deploy.remove")
+    report = fleet.report("deploy.remove", "--allow=consul:quorum-lost")
     assert report["ok"], trouble(report)
     for host in fleet.hosts:
         family = FAMILIES[host.name].value

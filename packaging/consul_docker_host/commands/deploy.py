@@ -53,10 +53,18 @@ def deploy_rollback(
 
 
 def deploy_remove(
-    *, inventory: str = "", limit: str = "", waves: str = "1,10%", dry: bool = False, json: bool = False
+    *,
+    inventory: str = "",
+    limit: str = "",
+    waves: str = "1,10%",
+    dry: bool = False,
+    json: bool = False,
+    allow: Sequence[str] | str | None = None,
 ) -> None:
     """Remove the package from the hosts of an inventory; keep Consul, Docker and their data."""
-    fleet.start(_project(), "remove", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json)
+    work = _project()
+    allowed = _names(allow)
+    fleet.start(work, "remove", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, allow=allowed)
 
 
 def deploy_rotate(*, inventory: str = "", expel: str = "", force: bool = False) -> None:

@@ -59,8 +59,8 @@ def drive(asked: Asked) -> int:
             add_entries(hosts, everyone)
         if asked.action == "status":
             return report_status(hosts, as_json=asked.json, everyone=everyone)
-        if asked.action == "remove":
-            confirm_removal(asked, hosts, sizes, everyone)
+        if asked.action == "remove" and (refused := confirm_removal(asked, hosts, sizes, everyone)):
+            return report(asked, refused, (), (), has_former=False)
         return deploy(asked, hosts, sizes, everyone)
     except BuildError as error:
         if asked.json:

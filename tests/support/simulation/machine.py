@@ -156,7 +156,7 @@ class FleetLife(RuleBasedStateMachine):
             self._happen("remove", dry=True)
             return
         if self._chance(0.7):
-            self._happen("remove", limit=host)
+            self._happen("remove", limit=host, allow=tuple(self.project.build.by_name))
         if self._chance(0.5):
             self._delete(host)
         self._command("deploy")
@@ -167,7 +167,7 @@ class FleetLife(RuleBasedStateMachine):
         # The deploy cannot tell where a copy comes from, so the team copies only from the right host.
         for source in [host.name for host in self.fleet.past.database.holders[:1]]:
             if source not in self.project.servers and self._chance(0.3):
-                self._happen("remove", limit=source)
+                self._happen("remove", limit=source, allow=(DATABASE, CACHE, "shop"))
             elif self._chance(0.5):
                 self._happen("move_application", DATABASE, "")
                 self._happen("deploy", allow=(f"{DATABASE}:only-copy-stops",))
@@ -183,7 +183,7 @@ class FleetLife(RuleBasedStateMachine):
         for action in ("deploy", self.random.choice(("deploy", "rollback", "remove"))):
             slip = self.random.choice(("t1", "x")), self._hosts(1)
             limit = self._chance(0.4) and self.random.choice(("t1", "x"))
-            allow = action != "remove" and self._chance(0.5) and (DATABASE, "shop")
+            allow = (DATABASE, "shop", "consul") if action == "remove" else self._chance(0.5) and (DATABASE, "shop")
             self._happen("staging_slips", action, *slip, limit=limit, allow=allow)
 
     def _delete(self, host: str) -> None:

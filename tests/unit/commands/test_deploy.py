@@ -14,7 +14,7 @@ from consul_docker_host.core.invocation import Invocation, started_as
     ("task", "action", "given", "passed"),
     [
         (deploy.deploy, "deploy", {"allow": ["db, shop", "acme"]}, {"allow": ["db", "shop", "acme"]}),
-        (deploy.deploy_remove, "remove", {}, {}),
+        (deploy.deploy_remove, "remove", {"allow": "db,consul"}, {"allow": ["db", "consul"]}),
     ],
 )
 def test_every_option_reaches_the_fleet(monkeypatch: pytest.MonkeyPatch, task: Any, action: str, given, passed) -> None:

@@ -236,7 +236,7 @@ def test_a_damaged_file_is_like_a_missing_one_and_an_unchanged_deploy_writes_non
 
 def test_the_file_outlasts_a_removal_as_the_secrets_do(fleet):
     deploy_quietly(fleet, "new")
-    assert fleet.remove(limit="a,b").code == 0
+    assert fleet.remove(limit="a,b", allow=("shop",)).code == 0
     refused(fleet, "secret-0")
 
 

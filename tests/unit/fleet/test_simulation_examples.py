@@ -80,7 +80,7 @@ def test_an_interrupted_deploy_without_a_leader_continues_once_the_server_is_bac
     fleet = JudgedFleet(tmp_path)
     fleet.deploy()
     fleet.host_down("s1")
-    fleet.remove()
+    fleet.remove(allow=("shop",))
     assert fleet.deploy(limit="a", interrupt=10).code == 130
     refused = fleet.follow_advice(0)
     assert "the cluster has no leader" in refused.report["stopped"]
@@ -148,7 +148,7 @@ def test_a_server_of_another_inventory_is_refused_although_the_own_client_has_no
     fleet = JudgedFleet(tmp_path)
     fleet.deploy()
     fleet.add_staging()
-    fleet.staging.remove(limit="x")
+    fleet.staging.remove(limit="x", allow=("shop",))
     assert "refused: t1 (" in fleet.staging_slips("deploy", "t1", "s1", limit="t1").report["stopped"]
 
 

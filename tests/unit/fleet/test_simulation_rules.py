@@ -41,7 +41,7 @@ def replace_cache(fleet):
 def remove_by_slip(fleet):
     fleet.deploy()
     fleet.add_staging()
-    return fleet.staging_slips("remove", "x", "a")
+    return fleet.staging_slips("remove", "x", "a", allow=("db", "shop", "consul"))
 
 
 def upgrade_consul_without_a_server(fleet):

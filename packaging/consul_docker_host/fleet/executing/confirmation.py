@@ -17,34 +17,42 @@ from pyinfra_deploy.host import consul_docker_host_removed
 lazy from consul_docker_host.fleet.inventory import Asked
 
 
-def confirm_removal(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) -> None:
-    """Show the plan, and raise BuildError unless the user agrees. Meanwhile, no lock is held."""
+def confirm_removal(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) -> Rollout | None:
+    """Show the plan, and raise BuildError unless the user agrees. Meanwhile, no lock is held.
+
+    If the plan is refused, nobody is asked, and the result is the dry run that has found that.
+    """
     terminal = os.environ.get(TERMINAL)
     names = ", ".join(sorted({str(data[FLEET]) for data in hosts.values() if data.get(FLEET)}))
     if not terminal or not names or asked.dry or asked.json or hosts.keys() != everyone.keys():
-        return
+        return None
     if refusal := Admission(asked, hosts, everyone, say).refusal():
         raise BuildError(refusal.reason, hint=refusal.remedy)
-    _show_plan(hosts, sizes)
+    if (preview := _show_plan(asked, hosts, sizes)).stopped:
+        return preview
     with question(f'This removes the package from all hosts of the fleet {names}. Type "yes" to continue:') as text:
         say(text)
         answer = _typed_on(terminal)
     if answer != "yes":
         raise BuildError("the removal is cancelled, and no host was changed", hint="--limit chooses single hosts")
+    return None
 
 
-def _show_plan(hosts: Hosts, sizes: tuple[str, ...]) -> None:
+def _show_plan(asked: Asked, hosts: Hosts, sizes: tuple[str, ...]) -> Rollout:
     with shown(list(hosts), quiet=None) as (show_step, show_line):
-        Rollout(
+        preview = Rollout(
             hosts=hosts,
             steps=consul_docker_host_removed,
             sizes=sizes,
+            allowed=asked.allow,
             dry=True,
             is_removal=True,
             tell=show_step,
             say=show_line,
             show_plan=show_line,
-        ).run()
+        )
+        preview.run()
+    return preview
 
 
 def _typed_on(terminal: str) -> str:

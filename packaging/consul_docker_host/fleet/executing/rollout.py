@@ -194,7 +194,7 @@ class Rollout:
         """Make the plan, and show it."""
         if self.is_removal:
             found = with_other_hosts(to_observe(self.fleet), self.all_hosts)
-            self.plan = plan_with_risks(self.fleet, found.observed, self.sizes)
+            self.plan = plan_with_risks(self.fleet, found.observed, self.sizes, self.allowed)
         else:
             plan = make_plan(self.fleet, self.sizes, self.allowed)
             warnings = (*inventory_warnings(self.fleet, self.all_hosts), *drift.drift_warnings(self.fleet))

@@ -1,12 +1,12 @@
-"""Say what the removal of the package stops, and at what risk. Nothing refuses it, and no host is asked here."""
+"""Say what the removal of the package stops, and at what risk. No host is asked here."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from consul_docker_host.fleet.planning.fleet_warnings import FleetWarning
 from consul_docker_host.fleet.planning.hosts import Fleet, Observed
 from consul_docker_host.fleet.planning.plan import Plan, removal_plan, unknown_things
-from consul_docker_host.fleet.planning.risks import Code, Risk, Verdict, listed, only_copy_stops
+from consul_docker_host.fleet.planning.risks import Code, Risk, listed, only_copy_stops
 from consul_docker_host.fleet.planning.schedule import count_of
 from pyinfra_deploy.repository import NAME
 
@@ -21,15 +21,19 @@ def to_observe(fleet: Fleet) -> Fleet:
     return Fleet(targets=targets, observed=down)
 
 
-def plan_with_risks(fleet: Fleet, found: Mapping[str, Observed], sizes: Sequence[str]) -> Plan:
-    """Return the plan of a removal, with warnings of what it stops; ``found`` is what the hosts run."""
+def plan_with_risks(
+    fleet: Fleet, found: Mapping[str, Observed], sizes: Sequence[str], allowed: Collection[str]
+) -> Plan:
+    """Return the plan of a removal with these names of --allow; ``found`` is what the hosts run."""
     chosen = {name: _merged(seen, found[name]) for name, seen in fleet.observed.items()}
     fleet = replace(fleet, observed={**found, **chosen})
     unread = [name for name in fleet.changing if not fleet.observed[name].is_known]
+    of_servers = list(_removed_servers(fleet))
+    risks = (*_application_risks(fleet), *(each for each in of_servers if isinstance(each, Risk)))
     return replace(
         removal_plan(fleet, sizes),
-        risks=dict.fromkeys(_application_risks(fleet), Verdict.WARNING),
-        warnings=(*_server_warnings(fleet), *_kept_packages(fleet)),
+        risks={risk: risk.verdict(fleet, allowed) for risk in risks},
+        warnings=(*(each for each in of_servers if isinstance(each, FleetWarning)), *_kept_packages(fleet)),
         unknown=tuple(unknown_things(fleet)) or tuple(f"which applications stop on {name}" for name in unread),
     )
 
@@ -55,24 +59,29 @@ def _application_risks(fleet: Fleet) -> Iterator[Risk]:
                 )
 
 
-def _server_warnings(fleet: Fleet) -> Iterator[FleetWarning]:
-    for datacenter in fleet.datacenters:
-        # After `leave`, the agent is a client.
-        servers = [name for name in fleet.all_servers(datacenter) if fleet.agent(name).get("role") != "client"]
+def _removed_servers(fleet: Fleet) -> Iterator[Risk | FleetWarning]:
+    """Yield a risk for each cluster that loses its quorum, and a warning for each other one that loses servers."""
+    for hosts in fleet.datacenters.values():
+        servers = [name for name in hosts if _is_server(fleet, name)]
         running = [name for name in servers if fleet.agent(name)]
         removed = tuple(name for name in running if name in fleet.changing)
         if not removed:
             continue
-        has_quorum = len(running) - len(removed) > len(servers) // 2
-        result = "a stopped server still counts as a voter" if has_quorum else "the cluster would have no quorum"
-        share = f"{len(removed)} of {count_of(len(servers), 'server')}"
-        yield FleetWarning(
-            code="servers-removed" if has_quorum else "quorum-lost",
-            subject="consul",
-            hosts=removed,
-            text=f"the removal takes away {share} ({listed(removed)}), and {result}",
-            remedy=f"if the cluster is to go on, first run on each of them: {NAME} leave",
-        )
+        text = f"the removal takes away {len(removed)} of {count_of(len(servers), 'server')} ({listed(removed)}), and"
+        remedy = f"if the cluster is to go on, first run on each of them: {NAME} leave"
+        if len(running) - len(removed) > len(servers) // 2:
+            text += " a stopped server still counts as a voter"
+            yield FleetWarning(code="servers-removed", subject="consul", hosts=removed, text=text, remedy=remedy)
+        else:
+            text += " the cluster would have no quorum"
+            remedy = "name only hosts with --limit that the cluster can spare, or first add other servers"
+            yield Risk(code=Code.QUORUM_LOST, subject="consul", hosts=removed, text=text, remedy=remedy)
+
+
+def _is_server(fleet: Fleet, host: str) -> bool:
+    """Return whether a host is a server by its agent, which is a client after `leave`, or else by the inventory."""
+    role = fleet.agent(host).get("role")
+    return role == "server" if role else fleet.targets[host].is_server
 
 
 def _kept_packages(fleet: Fleet) -> Iterator[FleetWarning]:

@@ -14,6 +14,7 @@ from tests.support.simulation.builds import PACKAGE
 from tests.support.simulation.fleet import SimulatedFleet
 
 LEFT = 3
+EVERYTHING = ("db", "shop", "consul")
 
 
 def warnings(result, code=0):
@@ -111,8 +112,8 @@ def test_a_node_name_survives_both_shells():
         ("", ["only-copy-stops", "last-instance", "quorum-lost"]),
     ],
 )
-def test_a_removal_names_its_risks_and_goes_on(fleet, limit, expected):
-    result = fleet.remove(limit=limit, json=True)
+def test_a_removal_names_its_risks_and_goes_on_if_they_are_allowed(fleet, limit, expected):
+    result = fleet.remove(limit=limit, json=True, allow=EVERYTHING)
     found = [*result.report["plan"]["risks"], *warnings(result)]
     assert [each["code"] for each in found] == [*expected, "kept-packages"]
 
@@ -135,7 +136,7 @@ def test_only_the_removal_of_a_whole_named_fleet_asks(tmp_path, monkeypatch, nam
     if typed:
         (tmp_path / "terminal").write_text(typed)
         monkeypatch.setenv(TERMINAL, str(tmp_path / "terminal"))
-    result = fleet.remove(limit=limit)
+    result = fleet.remove(limit=limit, allow=EVERYTHING)
     before, question, _ = result.stdout.partition('Type "yes"')
     assert "shop stops" in before
     assert bool(question) == asks

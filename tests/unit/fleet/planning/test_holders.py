@@ -116,7 +116,7 @@ def test_a_holder_whose_volume_is_gone_does_not_start_empty(fleet):
 
 
 def test_a_holder_is_the_same_after_a_removal(fleet):
-    ends(0, fleet.remove(limit="a"))
+    ends(0, fleet.remove(limit="a", allow=("db",)))
     ends(0, fleet.deploy())
 
 
@@ -144,7 +144,7 @@ def test_the_first_files_in_a_volume_are_no_reason_for_an_unchanged_deploy_to_wr
 
 
 def test_a_new_volume_counts_as_filled_until_a_deploy_has_seen_it(fleet):
-    ends(0, fleet.remove(limit="a"))
+    ends(0, fleet.remove(limit="a", allow=("db",)))
     fleet.delete_volume("db", "a")
     assert refused(fleet) == EMPTY
 
@@ -165,7 +165,7 @@ def stop_while_b_is_down(fleet):
     fleet.host_up("b")
 
 
-@pytest.mark.parametrize("event", [stop_while_b_is_down, lambda fleet: fleet.remove(limit="a")])
+@pytest.mark.parametrize("event", [stop_while_b_is_down, lambda fleet: fleet.remove(limit="a", allow=("db",))])
 def test_a_copy_that_may_be_from_before_the_stop_is_outdated(fleet, event):
     fleet.copy_volume("db", "a", "b")
     event(fleet)
