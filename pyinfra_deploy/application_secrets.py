@@ -27,7 +27,8 @@ from pyinfra_deploy.data import (
     secret_text,
 )
 from pyinfra_deploy.facts import HostSettings, OtherLogins, OtherSecrets, UnsetVariables
-from pyinfra_deploy.index import applications_index
+from pyinfra_deploy.index import applications_index, unnamed_data
+from pyinfra_deploy.plan_facts import StoredApplications
 from pyinfra_deploy.secret_owners import ENV_FILE
 from pyinfra_deploy.steps import LOG_IN, WRITE
 
@@ -52,7 +53,10 @@ def selection(data: Mapping[str, Any], settings: str) -> Any:
 
 def runs(name: str, data: Mapping[str, Any], settings: str) -> bool:
     """Return whether a host may run an application: by the inventory, its own ``settings``, or else the project."""
-    names = applications_of({**data, APPLICATIONS: selection(data, settings)})
+    chosen = selection(data, settings)
+    if name in unnamed_data(data, chosen):
+        return name in known(StoredApplications, _stdin="{}").present
+    names = applications_of({**data, APPLICATIONS: chosen})
     return names is None or name in names
 
 

@@ -198,7 +198,7 @@ def key_of(line: str) -> str:
 def with_defaults(given: Mapping[str, Any]) -> dict[str, Any]:
     """Return a host's data with our defaults for keys that are missing or None."""
     data = DEFAULTS | {name: value for name, value in given.items() if value is not None}
-    # For other keys an empty list stands for the package's value, which here would start every application.
+    # For other keys an empty list stands for the package's value, which here would start applications.
     return data | {APPLICATIONS: "none"} if data[APPLICATIONS] in ((), []) else data
 
 
@@ -211,9 +211,12 @@ def project_of(data: Mapping[str, Any]) -> Project | None:
 
 
 def applications_of(data: Mapping[str, Any]) -> tuple[str, ...] | None:
-    """Return the applications that a host is to run; None if only its package knows them."""
+    """Return the applications that a host may run; None if only its package knows them.
+
+    If nothing names them, that includes those of index.unnamed_data, which the host runs only if it has their data.
+    """
     project = project_of(data)
-    text = text_of(with_defaults(data)[APPLICATIONS]) or (project.selection if project else "all")
+    text = text_of(with_defaults(data)[APPLICATIONS]) or (project and project.selection) or "all"
     words = text.lower().replace(",", " ").split()
     if "all" in words:
         return project.applications if project else None

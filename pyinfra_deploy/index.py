@@ -3,17 +3,18 @@
 import contextlib
 import functools
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from pyinfra_deploy.content import package_files
-from pyinfra_deploy.data import with_defaults
+from pyinfra_deploy.data import NOT_SET, with_defaults
 from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.versions import version_key
 
 INDEX = f"/usr/share/{NAME}/applications/index.json"
+BUILT_IN = f"/usr/lib/{NAME}/defaults.json"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -25,6 +26,12 @@ class Indexed:
     defaults: tuple[str, ...] = ()  # the package sets these
     data: tuple[str, ...] = ()  # empty unless the application keeps data
     secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the host, each with its user ID
+    data_per_host: bool = False
+
+    @property
+    def needs_host(self) -> bool:
+        """Whether a host starts it only if APPLICATIONS names it, or if the host already has its data."""
+        return bool(self.data) and not self.data_per_host
 
 
 def package_version(path: Path, family: str, package_name: str = NAME) -> str:
@@ -54,26 +61,54 @@ def applications_index(data: Mapping[str, Any]) -> tuple[Indexed, ...] | None:
     None if the package has no index, cannot be read, or comes from a repository. Without cdh_manager, the deb is read
     if there is one: both formats of a build have the same index.
     """
+    return _parsed(_local_files(data).get(INDEX))
+
+
+def _local_files(data: Mapping[str, Any]) -> Mapping[str, bytes]:
     data = with_defaults(data)
     if data["cdh_repository_url"]:
-        return None
+        return {}
     for family in (data["cdh_manager"],) if data["cdh_manager"] else ("deb", "rpm"):
         if packages := local_packages(data["cdh_packages"], family, data["cdh_package_name"] or NAME):
             # The steps of a host refuse a package that cannot be read.
             with contextlib.suppress(ValueError):
-                return _parsed(package_files(packages[-1], family).get(INDEX))
-    return None
+                return package_files(packages[-1], family)
+    return {}
+
+
+def built_in_selection(built_in: Mapping[str, Any]) -> str:
+    """Return the value of APPLICATIONS in a package's built-in settings."""
+    return str(built_in.get("keys", {}).get("APPLICATIONS", {}).get("value", "all"))
+
+
+def unnamed_data(data: Mapping[str, Any], selection: object) -> tuple[str, ...]:
+    """Return the applications of a host's local package that the host runs only if it already has their data.
+
+    ``selection`` is the APPLICATIONS of the inventory or the host. If it or the package's has a value, there is none.
+    """
+    if selection not in NOT_SET:
+        return ()
+    names = tuple(each.name for each in applications_index(data) or () if each.needs_host)
+    return () if not names or built_in_selection(json.loads(_local_files(data).get(BUILT_IN, b"{}"))) else names
+
+
+def withheld(index: Iterable[Mapping[str, Any]], present: Collection[str]) -> tuple[str, ...]:
+    """Return the applications of an index that a host with an empty APPLICATIONS does not start.
+
+    ``present`` are those that have containers or data on that host.
+    """
+    return tuple(each.name for each in map(_indexed, index) if each.needs_host and each.name not in present)
 
 
 @functools.cache
 def _parsed(text: bytes | None) -> tuple[Indexed, ...] | None:
-    if text is None:
-        return None
-    return tuple(
-        Indexed(
-            name=each["name"],
-            secret_owners=tuple(each.get("secret_owners", {}).items()),
-            **{key: tuple(each[key]) for key in ("variables", "defaults", "data")},
-        )
-        for each in json.loads(text)
+    return None if text is None else tuple(map(_indexed, json.loads(text)))
+
+
+def _indexed(entry: Mapping[str, Any]) -> Indexed:
+    return Indexed(
+        name=entry["name"],
+        secret_owners=tuple(entry.get("secret_owners", {}).items()),
+        data_per_host=entry.get("data_per_host", False),
+        **{key: tuple(entry.get(key, ())) for key in ("variables", "defaults", "data")},
     )

@@ -23,6 +23,11 @@ class Stored:
     built_in: dict[str, Any] = field(default_factory=dict)  # the settings that the installed package was built with
     past: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)  # its secrets, as salted digests
 
+    @property
+    def present(self) -> set[str]:
+        """The applications that have containers or data on the host."""
+        return {*self.started, *self.data}
+
 
 class StoredApplications(FactBase[Stored]):
     """The answer of scripts/applications.py."""

@@ -25,7 +25,7 @@ class Project:
     datacenter: str
     consul_version: str = ""  # empty also if the agent runs in a container, whose image has the version
     applications: tuple[str, ...] | None = None  # None without a cdh.toml: the package may have any
-    selection: str = "all"  # the applications that a host runs by default
+    selection: str = ""  # docker.applications
     secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the hosts, each with its user ID
     consul_mirror: str = ""
     consul_keys: tuple[str, ...] = ()  # the fingerprints of the keys that may sign Consul's repository

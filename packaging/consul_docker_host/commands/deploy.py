@@ -96,8 +96,9 @@ def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str 
     """Write an inventory from the addresses of servers and clients."""
     work = Workspace()
     settings = load_settings(work.packaging / "settings.toml", *Given(found=project_file()).sources)
-    chosen = [each for each in settings.applications if {each.name, "all"} & set(settings.docker.applications)]
-    applications = {each.name: bool(needs_of(each, settings, work).data) for each in chosen}
+    selection = set(settings.docker.applications or ["all"])
+    chosen = [each for each in settings.applications if {each.name, "all"} & selection]
+    applications = {each.name: bool(needs_of(each, settings, work).data) and not each.data_per_host for each in chosen}
     path = Path(inventory)
     make_inventory(path, servers=servers, clients=clients, user=user, applications=applications)
     is_in_project = path.resolve().is_relative_to(work.project.resolve())

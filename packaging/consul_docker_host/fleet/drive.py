@@ -22,7 +22,6 @@ from consul_docker_host.fleet.executing.rollback import Rollback
 from consul_docker_host.fleet.executing.rollout import Rollout
 from consul_docker_host.fleet.inventory import Asked, read_request
 from consul_docker_host.fleet.outcome import as_json, summary
-from consul_docker_host.fleet.planning.placement import multiplied_data
 from consul_docker_host.fleet.planning.plan import NO_LEADER, Plan
 from consul_docker_host.fleet.planning.risks import Verdict
 from consul_docker_host.fleet.reports import inventory_keys
@@ -79,8 +78,6 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
         if NO_LEADER in asked.allow:
             show_line("warning: while the cluster has no leader, the deploy has no lock, and cannot drain a container")
             do_without_leader(hosts)
-        for line in multiplied_data(everyone) if is_deploy else ():
-            show_line(line)
         keys = GossipKeys(hosts=hosts, everyone=everyone, asked=asked, tell=show_step, say=show_line)
         rollout = _kind_of(asked)(
             hosts=hosts,
@@ -141,7 +138,7 @@ def run_rollout(rollout: Rollout, asked: Asked, recorder: Recorder) -> None:
     is_unchanged = may_be_unchanged and rollout.is_up_to_date()
     # The comparison does not fail for a host outside of --limit.
     has_old_package = any(TOO_OLD in each.compared.reason for each in rollout.fleet.observed.values())
-    if is_unchanged and not has_old_package and not recorder.is_due(rollout):
+    if is_unchanged and not has_old_package and (rollout.stopped or not recorder.is_due(rollout)):
         return
     rollout.tell("", "ask all hosts for their fleet")
     refusal = admission.refusal()

@@ -30,7 +30,7 @@ SHARED = {{"ssh_user": {user}, {sudo}"cdh_fleet": "{fleet}", "cdh_secure_cluster
 # The deploy installs the Docker, Compose and Consul that a host lacks, if cdh.toml has a consul.version.
 SHARED["cdh_install_missing"] = True
 
-# cdh_applications names the applications of cdh.toml that a group runs; without the key, its hosts run all of them.
+# cdh_applications names the applications of cdh.toml that a group runs. One that keeps data needs that key.
 # For one host, write ("ADDRESS", {{"cdh_applications": ["db", "shop"]}}) in place of its address.
 servers = ({servers}, {{**SHARED, "cdh_role": "server"{on_servers}}})
 clients = ({clients}, {on_clients})
@@ -78,7 +78,7 @@ def inventory_text(
 ) -> str:
     """Return the inventory; BuildError has every mistake in the answers.
 
-    ``applications`` says of each one whether it keeps data.
+    ``applications`` says of each one whether it keeps data that only one host may have.
     """
     chosen, others, mistakes = names_in(servers), names_in(clients), Mistakes()
     user = user or "root"

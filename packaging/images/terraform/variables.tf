@@ -49,12 +49,12 @@ variable "max_size" {
 
 variable "applications" {
   type        = list(string)
-  description = "The package's applications that the group runs; null: those of its settings, by default all. Servers run none"
+  description = "The package's applications that the group runs; null: those of its settings, by default all that keep no data or have data_per_host. Servers run none"
   default     = null
 
   validation {
     condition     = try(alltrue([for name in var.applications : can(regex("^[a-z0-9][a-z0-9_-]*$", name)) && !contains(["all", "none"], name)]), true)
-    error_message = "Give the names of [[applications]] in cdh.toml, such as [\"shop\"]. For none give [], and for all leave the input out."
+    error_message = "Give the names of [[applications]] in cdh.toml, such as [\"shop\"]. For none give []."
   }
 }
 

@@ -22,6 +22,7 @@ class Application:
     tag: str
     variables: tuple[str, ...] = ()
     has_data: bool = False
+    data_per_host: bool = False
     fails_on: tuple[str, ...] = ()
 
     @property
@@ -37,7 +38,8 @@ class Application:
 
     def index_entry(self) -> dict:
         data = ["volume data"] if self.has_data else []
-        return {"name": self.name, "variables": self.variables, "defaults": [], "data": data}
+        entry = {"name": self.name, "variables": self.variables, "defaults": [], "data": data}
+        return entry | {"data_per_host": True} if self.data_per_host else entry
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,6 +49,7 @@ class Build:
     version: str
     applications: tuple[Application, ...]
     revision: str = "1"  # only the rpm has it
+    selection: str = ""  # the built-in APPLICATIONS; builds of 0.8.0 have "all"
 
     @cached_property
     def by_name(self) -> dict[str, Application]:
@@ -58,7 +61,7 @@ class Build:
 
     @property
     def built_in(self) -> dict:
-        return {"version": self.version, "keys": {"APPLICATIONS": {"value": "all"}}}
+        return {"version": self.version, "keys": {"APPLICATIONS": {"value": self.selection}}}
 
     @cached_property
     def files(self) -> dict[str, str]:

@@ -103,7 +103,11 @@ class Host:
         return dict(re.findall(r'^(\w+)="?(.*?)"?$', self.read(path), re.MULTILINE))
 
     def selection(self) -> list[str]:
-        return self.variables(SETTINGS).get("APPLICATIONS", "all").replace(",", " ").split()
+        built_in = self.build.selection if self.build else ""
+        return self.variables(SETTINGS).get("APPLICATIONS", built_in).replace(",", " ").split()
+
+    def _runs_unnamed(self, each: Application) -> bool:
+        return not each.has_data or each.data_per_host or each.name in {*self.volumes, *self.containers}
 
     def key_problem(self) -> str:
         unknown = " or ".join(word for word in self.selection() if word not in {"all", "none", *self.shipped})
@@ -111,6 +115,8 @@ class Host:
 
     def selected(self) -> list[str]:
         """Return the applications that it is to run. A name that the package lacks stops no other application."""
+        if not self.selection():
+            return sorted(name for name, each in self.shipped.items() if self._runs_unnamed(each))
         words = [*self.selection(), *(self.containers if self.key_problem() else ())]
         return sorted(name for name in self.shipped if words == ["all"] or name in words)
 

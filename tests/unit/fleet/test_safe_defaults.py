@@ -6,6 +6,7 @@ import pytest
 
 from consul_docker_host.fleet import TERMINAL
 from tests.support.simulation.fleet import SimulatedFleet
+from tests.support.simulation.host import SECRETS, SETTINGS
 from tests.support.simulation.judged import JudgedFleet
 
 
@@ -68,3 +69,60 @@ def test_a_refused_removal_asks_for_no_confirmation(tmp_path, monkeypatch):
     text = ends(1, fleet.remove()).text
     assert 'Type "yes"' not in text
     assert "run: cdh deploy.remove --inventory fleet.py --allow db:only-copy-stops --allow" in text
+
+
+def unplaced_fleet(directory, built_in="", **db):
+    """Return a fleet whose inventory names no application, and whose package has this value of APPLICATIONS."""
+    fleet = SimulatedFleet(directory)
+    first, shop = fleet.project.build.applications
+    fleet.project.build = replace(fleet.project.build, selection=built_in, applications=(replace(first, **db), shop))
+    set_keys(fleet, cdh_applications=None)
+    return fleet
+
+
+def hosts_of_db(fleet):
+    return [host for host, names in fleet.serving().items() if "db" in names]
+
+
+def starts_of_db(result):
+    turns = (turn for wave in ends(0, result).report["plan"]["waves"] for turn in wave["hosts"])
+    changes = ((turn["host"], each) for turn in turns for each in turn["applications"])
+    return sorted(host for host, each in changes if (each["name"], each["action"]) == ("db", "starts"))
+
+
+def test_a_database_without_a_host_is_refused_and_the_printed_entry_gives_it_one(tmp_path):
+    fleet = unplaced_fleet(tmp_path, variables=("PASSWORD",))
+    assert '("a", {"cdh_applications": ["db", "shop"]})' in ends(1, fleet.deploy()).text
+    assert set(fleet.versions().values()) == {""}
+    fleet.project.more_data["a"] = {"cdh_applications": ["db", "shop"]}
+    fleet.project.secrets["db"] = {"PASSWORD": "example"}
+    assert starts_of_db(fleet.deploy(json=True)) == hosts_of_db(fleet) == ["a"]
+    assert [name for name, host in fleet.hosts.items() if host.read(f"{SECRETS}db.env")] == ["a"]
+
+
+def test_a_database_without_a_host_is_refused_also_if_no_host_has_to_change(tmp_path):
+    fleet = unplaced_fleet(tmp_path)
+    ends(0, fleet.deploy(allow=("db:no-host",)))
+    assert refused(fleet.deploy(json=True)) == ["db:no-host"]
+
+
+@pytest.mark.parametrize(("built_in", "db"), [("all", {}), ("", {"data_per_host": True})])
+def test_all_and_data_per_host_start_it_everywhere_without_a_warning(tmp_path, built_in, db):
+    fleet = unplaced_fleet(tmp_path, built_in, **db)
+    result = fleet.deploy(json=True)
+    assert starts_of_db(result) == sorted(hosts_of_db(fleet)) == ["a", "b", "s1"]
+    assert "warning" not in str(result.report["messages"])
+
+
+def test_a_database_stays_with_its_data_through_a_release_and_its_rollback(tmp_path):
+    fleet = unplaced_fleet(tmp_path, variables=("PASSWORD",))
+    fleet.project.secrets["db"] = {"PASSWORD": "first"}
+    fleet.project.more_data["b"] = {"cdh_applications": "all"}
+    ends(0, fleet.deploy())
+    set_keys(fleet, cdh_applications=None)
+    fleet.project.secrets["db"] = {"PASSWORD": "second"}
+    fleet.project.build = replace(fleet.project.build, version="1.1.0")
+    for task in (fleet.deploy, fleet.rollback):
+        assert (starts_of_db(task(json=True)), hosts_of_db(fleet)) == ([], ["b"])
+        assert [name for name, host in fleet.hosts.items() if "APPLICATIONS" in host.read(SETTINGS)] == []
+    assert fleet.hosts["b"].containers["db"].secrets == "PASSWORD=second\n"

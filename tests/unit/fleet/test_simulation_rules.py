@@ -83,7 +83,7 @@ def test_allowing_another_risk_does_not_ask_for_the_start(tmp_path, monkeypatch,
 
 def test_a_needless_warning_breaks_the_rule(tmp_path, monkeypatch):
     current_deploy()  # imports the deploy without the patches of gevent
-    monkeypatch.setattr("consul_docker_host.fleet.drive.multiplied_data", lambda _: ["warning: needless"])
+    monkeypatch.setattr("consul_docker_host.fleet.executing.rollout.warning_lines", lambda _: ["warning: needless"])
     with pytest.raises(BrokenRuleError, match="ordinary_deploy_passes_without_warning"):
         JudgedFleet(tmp_path).deploy()
 

@@ -15,6 +15,7 @@ from consul_docker_host.fleet.executing.rollout import HaltError, Rollout
 from consul_docker_host.fleet.observing.host_removals import with_rollback_removals
 from consul_docker_host.fleet.observing.host_state import HostState, chosen_applications
 from consul_docker_host.fleet.observing.kept_package import add_kept_packages
+from consul_docker_host.fleet.observing.new_package import NewPackage
 from consul_docker_host.fleet.outcome import NOT_KEPT, Outcome, State
 from consul_docker_host.fleet.planning import former_release
 from consul_docker_host.fleet.planning.choice import Choice, CommandFor, require_served
@@ -32,7 +33,9 @@ from pyinfra_deploy.data import APPLICATIONS, Hosts
 from pyinfra_deploy.facts import HostSettings, UnsetVariables
 from pyinfra_deploy.history import History, Release
 from pyinfra_deploy.host import host_data
+from pyinfra_deploy.index import withheld
 from pyinfra_deploy.instructions import Instructions, instructions_in, with_instructions
+from pyinfra_deploy.plan_facts import StoredApplications
 from pyinfra_deploy.releases import read_history
 from pyinfra_deploy.rollback import deployed_selection
 from pyinfra_deploy.secret_owners import ENV_FILE
@@ -142,16 +145,19 @@ class Rollback(Rollout):
 
     def _way_back(self, goal: Goal, hosts: Hosts) -> WayBack | None:
         """Return what decides these hosts' applications; None if it is unknown which applications the build has."""
-        packages = (instructions_in(data).kept_package for data in hosts.values())
-        required = next((each.required for each in packages if each), goal.entry.required)
+        kept = next(filter(None, (instructions_in(data).kept_package for data in hosts.values())), None)
+        required = kept.required if kept else goal.entry.required
         if required is None:
             return None
         own = {name: application_secrets.selection({APPLICATIONS: ""}, self._settings[name]) for name in hosts}
-        built_in = goal.release().selection
+        built_in = kept.selection if kept else goal.release().selection
+        unnamed = (
+            {} if built_in else _run_unnamed({name: hosts[name] for name in hosts if not own[name]}, required, kept)
+        )
         return WayBack(
             goal=goal,
             required=required,
-            selections={name: own[name] or built_in for name in hosts},
+            selections={name: own[name] or built_in or unnamed.get(name, "") for name in hosts},
             inventory={name: self.fleet.targets[name].applications or () for name in hosts},
         )
 
@@ -258,6 +264,20 @@ def without_local_package(data: Mapping[str, Any]) -> dict[str, Any]:
     """Return a host's data with cdh_packages pointing nowhere, so that a rollback never uses a package of dist/."""
     source = instructions_in(data).source or data.get("cdh_packages")
     return with_instructions({**data, "cdh_packages": os.devnull}, Instructions(source=source))
+
+
+def _run_unnamed(hosts: Hosts, shipped: Iterable[str], kept: NewPackage | None) -> dict[str, str]:
+    """Return the names of the ``shipped`` applications that each host runs with an empty APPLICATIONS.
+
+    Without the former build's ``kept`` package, the installed one tells which applications keep data.
+    """
+
+    def question(_opened: Session, _host: Host) -> str:
+        stored = known(StoredApplications, _stdin="{}")
+        left_out = withheld(kept.index if kept else stored.index, stored.present)
+        return " ".join(name for name in shipped if name not in left_out)
+
+    return ask(hosts, question, silent)[0] if hosts else {}
 
 
 def _unset_variables(application: str, required: tuple[str, ...]) -> Iterator[str]:

@@ -30,6 +30,7 @@ from consul_docker_host.fleet.planning.fleet_warnings import (
 )
 from consul_docker_host.fleet.planning.hosts import Fleet, Observed, target_of
 from consul_docker_host.fleet.planning.instances import Instances
+from consul_docker_host.fleet.planning.no_host import require_hosts
 from consul_docker_host.fleet.planning.placement import names_on
 from consul_docker_host.fleet.planning.plan import Plan, fallback_of, make_plan, set_up_refusal
 from consul_docker_host.fleet.planning.quorum import View
@@ -130,7 +131,10 @@ class Rollout:
         with self._servers() as watch:
             watch.ask_left_out()
         self.make_plan()
-        self.check_plan()
+        try:
+            self.check_plan()
+        except HaltError as halt:
+            self.stop(str(halt))
         self._note_versions()
         return True
 
@@ -198,7 +202,7 @@ class Rollout:
         else:
             plan = make_plan(self.fleet, self.sizes, self.allowed)
             warnings = (*inventory_warnings(self.fleet, self.all_hosts), *drift.drift_warnings(self.fleet))
-            self.plan = replace(plan, warnings=warnings)
+            self.plan = require_hosts(replace(plan, warnings=warnings), self.fleet, self.allowed)
         self.pending = list(self.plan.waves)
         for line in plan_lines(self.plan):
             self.show_plan(line)
@@ -443,7 +447,10 @@ class Rollout:
 
     def applications(self, name: str) -> tuple[str, ...]:
         """Return the applications that a host is to run."""
-        return () if self.is_removal else names_on(self.hosts[name])
+        if self.is_removal:
+            return ()
+        with_data = self.fleet.wanted(name).intersection(self.fleet.targets[name].unnamed)
+        return (*sorted(with_data), *names_on(self.hosts[name]))
 
 
 def _may_spread(fleet: Fleet, failed: Outcome) -> bool:

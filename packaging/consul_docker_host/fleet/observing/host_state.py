@@ -17,11 +17,20 @@ from pyinfra_deploy.additions import SUBJECTS, Addition, Kind, Needs
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import APPLICATIONS as KEY
-from pyinfra_deploy.data import SETTINGS, applications_of, key_of, must_be_ok, package_name, secret_text, text_of
+from pyinfra_deploy.data import (
+    SETTINGS,
+    applications_of,
+    key_of,
+    must_be_ok,
+    package_name,
+    project_of,
+    secret_text,
+    text_of,
+)
 from pyinfra_deploy.drift import drift_of
 from pyinfra_deploy.facts import SETTINGS_FILE, Check, Installed, IsApplied, Itself, RunsServer
 from pyinfra_deploy.host import applied_paths, host_data
-from pyinfra_deploy.index import applications_index, package_version
+from pyinfra_deploy.index import applications_index, built_in_selection, package_version, withheld
 from pyinfra_deploy.plan_facts import FileDigests, Stored, StoredApplications
 from pyinfra_deploy.program_facts import needs_of
 from pyinfra_deploy.releases import read_history
@@ -117,8 +126,18 @@ class HostState:
         """Return the applications that the host is to run, as it will choose them itself."""
         chosen = application_secrets.selection(self.data, application_secrets.own_settings())
         if self.package is None:
-            return applications_of({**self.data, KEY: chosen})
-        return chosen_applications(chosen or self.package.selection, self.package.applications, self.stored.started)
+            names = applications_of({**self.data, KEY: chosen})
+            # With a repository, the installed version is all that can tell which applications keep data.
+            project = project_of(self.data)
+            selection = chosen or (project and project.selection) or built_in_selection(self.stored.built_in)
+            index = self.stored.index
+        else:
+            selection = chosen or self.package.selection
+            names = chosen_applications(selection, self.package.applications, self.stored.started)
+            index = self.package.index
+        if selection or names is None:
+            return names
+        return tuple(name for name in names if name not in withheld(index, self.stored.present))
 
     def changed_files(self) -> set[str] | None:
         """Return the paths that differ between the installed and the new package; None if that is unknown."""
@@ -236,8 +255,8 @@ def belongs_to_applications(path: str) -> bool:
 
 
 def chosen_applications(selection: object, shipped: Names, started: Collection[str]) -> Names:
-    """Return those of a package's applications that a host with this value of APPLICATIONS runs."""
-    words = text_of(selection).lower().replace(",", " ").split()
+    """Return those of a package's applications that a host with this value of APPLICATIONS may run."""
+    words = text_of(selection).lower().replace(",", " ").split() or ["all"]
     # A name that the package lacks stops no application.
     kept = started if set(words).difference(shipped, ("all", "none")) else ()
     return tuple(name for name in shipped if "all" in words or name in words or name in kept)

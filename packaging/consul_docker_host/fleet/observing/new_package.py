@@ -10,11 +10,10 @@ from typing import Any
 
 from pyinfra_deploy.content import package_files
 from pyinfra_deploy.data import package_name
-from pyinfra_deploy.index import INDEX, local_packages
+from pyinfra_deploy.index import BUILT_IN, INDEX, built_in_selection, local_packages
 from pyinfra_deploy.repository import NAME
 
 APPLICATIONS = f"/usr/share/{NAME}/applications/"
-BUILT_IN = f"/usr/lib/{NAME}/defaults.json"
 # These differ between any two versions. The built-in settings are compared without the version instead.
 VERSIONED = ("/usr/share/doc/", "/usr/share/man/", f"/usr/lib/{NAME}/defaults")
 MD5_DIGITS = 32
@@ -39,15 +38,20 @@ class NewPackage:
         return dict(json.loads(self.files.get(BUILT_IN, b"{}")))
 
     @functools.cached_property
+    def index(self) -> list[dict[str, Any]]:
+        """The entries of its index of applications."""
+        return list(json.loads(self.files.get(INDEX, b"[]")))
+
+    @functools.cached_property
     def required(self) -> dict[str, tuple[str, ...]]:
         """The variables that a host must set for each application, in the order of cdh.toml."""
-        indexed = {each["name"]: tuple(each["variables"]) for each in json.loads(self.files.get(INDEX, b"[]"))}
+        indexed = {each["name"]: tuple(each["variables"]) for each in self.index}
         return indexed or dict.fromkeys(self.applications, ())
 
     @property
     def selection(self) -> str:
-        """The applications that a host runs unless it chooses others."""
-        return str(self.built_in.get("keys", {}).get("APPLICATIONS", {}).get("value", "all"))
+        """The value of APPLICATIONS on a host that does not set it."""
+        return built_in_selection(self.built_in)
 
     def files_of(self, application: str) -> dict[str, bytes]:
         """Return the files of an application by their paths in its directory."""

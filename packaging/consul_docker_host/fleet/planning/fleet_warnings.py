@@ -12,6 +12,8 @@ from pyinfra_deploy.numbers import number_of
 from pyinfra_deploy.script import printable
 from pyinfra_deploy.versions import version_key
 
+RUNS_NOWHERE = "runs-nowhere"
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FleetWarning:
@@ -47,7 +49,7 @@ def running_nowhere(fleet: Fleet, elsewhere: Collection[str]) -> Iterator[FleetW
         hosts = tuple(host for host in fleet.targets if name in fleet.running(host))
         reason = f"the inventory takes it off {listed(hosts)}" if hosts else "the inventory gives it to no host"
         yield FleetWarning(
-            code="runs-nowhere",
+            code=RUNS_NOWHERE,
             subject=name,
             hosts=hosts,
             text=f"{name} would run nowhere, because {reason}",
@@ -57,8 +59,8 @@ def running_nowhere(fleet: Fleet, elsewhere: Collection[str]) -> Iterator[FleetW
 
 def _placed_on(fleet: Fleet, host: str) -> set[str]:
     target = fleet.targets[host]
-    if target.applications is None and not is_known(fleet, host):
-        return set(target.order)
+    if not is_known(fleet, host):
+        return set(target.order if target.applications is None else (*fleet.wanted(host), *target.unnamed))
     return fleet.wanted(host) if target.is_chosen else fleet.wanted(host) | fleet.running(host)
 
 

@@ -6,16 +6,16 @@ from functools import cached_property
 from typing import Any
 
 from consul_docker_host.fleet.outcome import Outcome, State
-from consul_docker_host.fleet.planning.placement import Application, order_of
+from consul_docker_host.fleet.planning.placement import Application, order_of, placed_on
 from consul_docker_host.fleet.planning.quorum import View
 from consul_docker_host.fleet.planning.secret_values import Secrets
 from consul_docker_host.fleet.planning.waves import datacenter_of
 from pyinfra_deploy.additions import COMPOSE, DOCKER, Needs
 from pyinfra_deploy.check_report import FINE
-from pyinfra_deploy.data import PROTECT, applications_of, must_be_ok, with_defaults
+from pyinfra_deploy.data import APPLICATIONS, PROTECT, must_be_ok, with_defaults
 from pyinfra_deploy.drift import Drift
 from pyinfra_deploy.history import History
-from pyinfra_deploy.index import applications_index
+from pyinfra_deploy.index import applications_index, unnamed_data
 from pyinfra_deploy.steps import CHOOSE, WAIT
 
 Names = tuple[str, ...]
@@ -33,21 +33,26 @@ class Target:
     applications: Names | None = ()  # None if only its package knows them
     order: Names = ()  # the applications of its package, as cdh.toml lists them
     with_data: Names = ()  # those of them that keep data
+    needing_host: Names = ()  # those of them without data_per_host
+    unnamed: Names = ()  # those of them that it runs only if it already has their data
     bootstrap_expect: int = 0
 
 
 def target_of(data: Mapping[str, Any], *, is_chosen: bool) -> Target:
     """Return what the inventory's keys of a host say about it."""
     expected = str(data.get("cdh_bootstrap_expect"))
+    index = applications_index(data) or ()
     return Target(
         datacenter=datacenter_of(data),
         is_server=data.get("cdh_role") == "server",
         is_chosen=is_chosen,
         is_protected=data.get(PROTECT) is not False,
         needs_leader=bool(must_be_ok(with_defaults(data))),
-        applications=applications_of(data),
+        applications=placed_on(data),
         order=order_of(data),
-        with_data=tuple(each.name for each in applications_index(data) or () if each.data),
+        with_data=tuple(each.name for each in index if each.data),
+        needing_host=tuple(each.name for each in index if each.needs_host),
+        unnamed=unnamed_data(data, with_defaults(data)[APPLICATIONS]),
         bootstrap_expect=int(expected) if expected.isdecimal() else 0,
     )
 

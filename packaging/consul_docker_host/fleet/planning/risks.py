@@ -35,6 +35,7 @@ class Code(StrEnum):
     STAYS_STOPPED = "stays-stopped"
     OTHER_PACKAGE = "other-package"
     PROGRAM_REMOVED = "program-removed"
+    NO_HOST = "no-host"
     QUORUM_LOST = "quorum-lost"
     OUTDATED_SECRET = "outdated-secret"  # noqa: S105 - a name
 

@@ -6,7 +6,6 @@ from consul_docker_host.fleet.executing import rollout
 from consul_docker_host.fleet.executing.rollout import Rollout, View
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning import placement
-from consul_docker_host.fleet.planning.placement import multiplied_data
 from pyinfra_deploy.data import applications_of
 from pyinfra_deploy.host import INSTALL
 from pyinfra_deploy.index import Indexed
@@ -144,12 +143,3 @@ def _index(monkeypatch):
 @pytest.mark.usefixtures("_index")
 def test_the_order_is_that_of_the_package(deploy):
     assert deploy({"a": "shop", "b": "db"}, order="shop db")[1] == ["b:db", "a:shop"]
-
-
-@pytest.mark.usefixtures("_index")
-def test_data_on_several_hosts_gets_a_warning_unless_all_of_them_name_it():
-    assert multiplied_data(inventory({"a": "db", "b": "db shop", "c": "shop"})) == []
-    assert multiplied_data(inventory({"a": None, "b": "shop"})) == []
-    warning, remedy = multiplied_data(inventory({"a": "db", "b": None, "c": "all"}))
-    assert warning == "warning: db keeps data (volume rows), and each of 3 hosts gets its own: a, b, c"
-    assert "cdh_applications" in remedy
