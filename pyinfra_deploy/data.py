@@ -54,8 +54,12 @@ _FLEET_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 # The keys that only a deploy has, each with its default and its meaning.
 DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
     SECURE: (
-        False,
-        "True: a cluster with encrypted gossip, TLS and ACLs, by init on one server and join on all other hosts.",
+        None,
+        (
+            "True: a cluster with encrypted gossip, TLS, ACLs and backups, by init on one server and join on all other"
+            " hosts. False: a manually configured cluster. None: True, unless the inventory, cdh.toml or the hosts"
+            " already have a manually configured cluster."
+        ),
     ),
     PROTECT: (
         True,
@@ -297,7 +301,7 @@ def type_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     if isinstance(data["cdh_consul"], float):
         yield "cdh_consul", f"{data['cdh_consul']!r} is a number, which drops the 0 of 1.20; write it in quotes"
     for name in SWITCHES:
-        if not isinstance(data[name], bool):
+        if not isinstance(data[name], bool | None):
             yield name, f"{data[name]!r} is not True or False"
     patience = data["cdh_patience"]
     if not isinstance(patience, int) or isinstance(patience, bool) or patience < 1:

@@ -11,6 +11,8 @@ from pyinfra_deploy.sources import ROOT, command
 
 FILE = "cdh.toml"
 HASHICORP = {"deb": "https://apt.releases.hashicorp.com", "rpm": "https://rpm.releases.hashicorp.com"}
+# Any of these settings in [consul] describes a manually configured cluster.
+_OF_MANUAL_CLUSTER = ("retry_join", "bootstrap_expect", "gossip_key_file", "ca_file", "open_gossip")
 
 
 class ProjectError(ValueError):
@@ -27,6 +29,7 @@ class Project:
     applications: tuple[str, ...] | None = None  # None without a cdh.toml: the package may have any
     selection: str = ""  # docker.applications
     secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the hosts, each with its user ID
+    describes_cluster: bool = False  # its settings configure a cluster manually
     consul_mirror: str = ""
     consul_keys: tuple[str, ...] = ()  # the fingerprints of the keys that may sign Consul's repository
 
@@ -61,6 +64,7 @@ def read_project(directory: Path | None) -> Project:
         applications=applications,
         secret_owners=tuple(owners.items()),
         selection=" ".join(map(str, selection)) if isinstance(selection, list) else str(selection),
+        describes_cluster=any(map(consul.get, _OF_MANUAL_CLUSTER)) or str(consul["acl"]).lower() != "off",
         consul_mirror=str(cloud_init["consul_mirror"]).partition("#")[0].rstrip("/"),
         consul_keys=_fingerprints(cloud_init["consul_key_fingerprint"]),
     )

@@ -3,4 +3,4 @@
 ssh_user = "root"
 cdh_fleet = "example-production"
 cdh_datacenter = "dc1"
-cdh_join = ["server-1.example", "server-2.example", "server-3.example"]
+cdh_secure_cluster = True

@@ -11,6 +11,7 @@ from typing import Any
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.fleet.clusters.cluster import add_entries, secure_servers
+from consul_docker_host.fleet.clusters.default_kind import secure_by_default
 from consul_docker_host.fleet.clusters.gossip import change_keys, names_all_keys
 from consul_docker_host.fleet.clusters.lock import lock_clusters
 from consul_docker_host.fleet.clusters.new_key import make_keys
@@ -51,10 +52,13 @@ def drive(asked: Asked) -> int:
     """Run the action and return the exit code: 0 if every host is as the inventory describes it."""
     try:
         hosts, sizes, everyone = read_request(asked)
+        compares = asked.action in {"deploy", "status"}
+        if compares:
+            begin_logins(hosts)
+        secure_by_default(hosts, everyone)
         if asked.action == "rotate":
             return rotate(asked, hosts)
-        if asked.action in {"deploy", "status"}:
-            begin_logins(hosts)
+        if compares:
             add_entries(hosts, everyone)
         if asked.action == "status":
             return report_status(hosts, as_json=asked.json, everyone=everyone)

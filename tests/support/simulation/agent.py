@@ -34,6 +34,13 @@ class Agent:
         identity = {"node": host.name, "address": host.address, "datacenter": "dc1", "role": host.role or "client"}
         return json.dumps({**identity, "consul": host.consul.partition("-")[0], "joined": self.has_leader})
 
+    def gossip_look(self, _key_file):
+        """Answer for an inventory without a key; `init` and `join` encrypt the gossip."""
+        return "closed" if self.host.role else ""
+
+    def membership(self):
+        return "member" if self.host.role else "alone"
+
     def seen(self, _seconds, *nodes):
         states = {host.name: "alive" if host.is_up else "has failed" for host in self.cluster.members}
         names = [node.partition("@")[0] for node in nodes if self.has_leader]

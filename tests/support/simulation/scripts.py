@@ -243,6 +243,9 @@ class Scripts:
         record = json.dumps({"role": self.host.role, "datacenter": "dc1"})
         return ["asked", self.cluster.ca_digest, "complete", record] if self.host.role else "asked"
 
+    def signs_sh(self):
+        return ["asked", *(["runs Consul"] if self.host.role or (self.host.build and self.host.consul) else [])]
+
     def server_sh(self):
         return ["asked", "server" if self.host.role == "server" else ""]
 

@@ -8,6 +8,7 @@ from consul_docker_host.fleet import TERMINAL
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import SECRETS, SETTINGS
 from tests.support.simulation.judged import JudgedFleet
+from tests.support.simulation.scripts import Scripts
 
 
 def ends(code, result):
@@ -126,3 +127,45 @@ def test_a_database_stays_with_its_data_through_a_release_and_its_rollback(tmp_p
         assert (starts_of_db(task(json=True)), hosts_of_db(fleet)) == ([], ["b"])
         assert [name for name, host in fleet.hosts.items() if "APPLICATIONS" in host.read(SETTINGS)] == []
     assert fleet.hosts["b"].containers["db"].secrets == "PASSWORD=second\n"
+
+
+def test_the_shortest_inventory_starts_a_secure_cluster_and_later_hosts_join_it(tmp_path):
+    fleet = SimulatedFleet(tmp_path)
+    set_keys(fleet, cdh_secure_cluster=None)
+    assert "first server of a new cluster" in ends(0, fleet.deploy()).text
+    assert "plan: change nothing" in ends(0, fleet.deploy()).text
+    fleet.add_host("c")
+    set_keys(fleet, cdh_secure_cluster=None)
+    ends(0, fleet.deploy(limit="c"))
+    assert {host.cluster for host in fleet.hosts.values()} == {fleet.world.cluster.ca_digest}
+    ends(0, fleet.status())
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [{"cdh_secure_cluster": False}, {"cdh_bootstrap_expect": 1}, {"cdh_join": ["s1"]}, {"cdh_open_gossip": True}],
+)
+def test_an_inventory_that_describes_a_cluster_gets_that_one(tmp_path, keys):
+    fleet = SimulatedFleet(tmp_path)
+    set_keys(fleet, **{"cdh_secure_cluster": None, **keys})
+    assert 'ROLE="server"' in ends(0, fleet.deploy(dry=True)).text
+
+
+@pytest.mark.parametrize("sign", ["setting", "data"])
+@pytest.mark.parametrize("host", ["s1", "b"])
+def test_a_host_of_a_manually_configured_cluster_prevents_a_new_one(tmp_path, monkeypatch, host, sign):
+    fleet = SimulatedFleet(tmp_path)
+    set_keys(fleet, cdh_secure_cluster=None)
+    if sign == "setting":
+        fleet.hosts[host].write(SETTINGS, b"RETRY_JOIN=192.0.2.1\n")
+    else:
+        signs = {host: ["has data of Consul in /opt/consul"]}
+        monkeypatch.setattr(Scripts, "signs_sh", lambda self: ["asked", *signs.get(self.host.name, ())])
+    assert 'ROLE="server"' in ends(0, fleet.deploy(dry=True, limit="s1")).text
+
+
+def test_no_cluster_is_started_while_a_server_may_have_one(tmp_path):
+    fleet = SimulatedFleet(tmp_path, servers=3)
+    set_keys(fleet, cdh_secure_cluster=None)
+    fleet.host_down("s3")
+    assert "server s3 does not answer, and may have one" in ends(1, fleet.deploy(limit="s1,s2")).text
