@@ -30,7 +30,6 @@ __all__ = ["aws", "plugins", "requests"]  # pytest finds fixtures here
 SCRIPTS, SETTINGS = "/usr/local/lib/consul-ec2", "etc/default/consul-docker-host"
 PARAMETERS = f"arn:aws:ssm:{REGION}:{ACCOUNT}:parameter/consul"
 TOKENS = {"token_path": "/consul/tokens"}
-WARNING = "neither TLS nor ACLs"
 OWN = f"""#cloud-config
 packages: [htop]
 write_files:
@@ -48,6 +47,12 @@ def test_the_hook_abandons_by_default_and_outlasts_the_loading_of_images():
     unit = (FOLDER.parent / "every/etc/systemd/system/consul-docker-host-preload.service").read_text()
     (minutes,) = re.findall(r"^TimeoutStartSec=(\d+)min$", unit, re.MULTILINE)
     assert hook["heartbeat_timeout"] >= (int(minutes) + 5) * 60
+
+
+def test_token_path_is_required_and_may_be_null():
+    found = hcl2.loads((FOLDER / "variables.tf").read_text())["variable"]
+    (variable,) = [each['"token_path"'] for each in found if '"token_path"' in each]
+    assert {"default", "nullable"}.isdisjoint(variable)
 
 
 @pytest.fixture
@@ -87,10 +92,10 @@ def test_clusters_stay_apart_and_a_new_image_keeps_the_servers_and_the_capacity(
     shop |= {"cloud_config": OWN, "server_cloud_config": OWN, "backup_bucket": "kept"}
     shop |= {"server_ami": of_servers, "server_instance_type": "t3.small"}
     # Its name begins with the other's. The parameter with its key does not exist, so Terraform cannot have read it.
-    plain = {"name": "shop-2", "size": 3, "encrypted": False, "applications": []}
+    plain = {"name": "shop-2", "size": 3, "encrypted": False, "applications": [], "token_path": None}
     project.declare(default=TOKENS, shop=shop, plain=plain)
     project.run("fmt", "-check", "-diff", "-recursive", "module")
-    assert WARNING in project.run("apply").stdout
+    project.run("apply")
     outputs = {name: project.outputs(name) for name in ("default", "shop", "plain")}
 
     group = outputs["shop"]["group"]
@@ -161,7 +166,7 @@ def test_a_state_of_0_3_keeps_its_servers_and_new_hosts_find_them(project, tmp_p
     clusters = {"tokens": TOKENS | {"servers": 3, "size": 2}, "plain": {}}
     project.declare(former, **clusters)
     project.run("apply")
-    project.declare(**clusters)
+    project.declare(**clusters | {"plain": {"token_path": None}})
     project.run("plan", "-out=plan")
     plan = json.loads(project.run("show", "-json", "plan").stdout)
 
@@ -170,11 +175,6 @@ def test_a_state_of_0_3_keeps_its_servers_and_new_hosts_find_them(project, tmp_p
         (kind, "update") for kind in ("aws_launch_template", "aws_autoscaling_group", "aws_iam_role_policy")
     }
     assert sum(each["type"] == "aws_instance" for each in plan["resource_changes"]) == len(instances("server")) == 4
-    checks = [each for found in plan["checks"] if found["address"]["kind"] == "check" for each in found["instances"]]
-    assert {each["address"]["module"]: each["status"] for each in checks} == {
-        "module.tokens": "pass",
-        "module.plain": "fail",
-    }
     for cluster, start in (
         ("tokens", ["python3", f"{SCRIPTS}/member.py", "/consul/tokens", "client"]),
         ("plain", ["python3", f"{SCRIPTS}/join.py", "/consul/gossip-key"]),

@@ -31,13 +31,6 @@ locals {
   max_size = coalesce(var.max_size, local.min_size + 1)
 }
 
-check "tls_and_acls" {
-  assert {
-    condition     = var.token_path != null
-    error_message = "This cluster has neither TLS nor ACLs, and cannot get them later. For a new cluster, set token_path = \"/consul/tokens\"."
-  }
-}
-
 resource "aws_launch_template" "host" {
   for_each = local.roles
 

@@ -128,8 +128,7 @@ variable "backup_bucket" {
 
 variable "token_path" {
   type        = string
-  description = "Where the first server stores the join tokens in Parameter Store, followed by /NAME; null: no TLS or ACLs, only gossip_key_parameter"
-  default     = null
+  description = "Where the first server stores the join tokens in Parameter Store, followed by /NAME, such as /consul/tokens. Give null only for a running cluster that was created without it, and so has no TLS or ACLs"
 
   validation {
     condition     = var.token_path == null || can(regex("^(/[A-Za-z0-9_.-]+)+$", var.token_path))
@@ -139,7 +138,7 @@ variable "token_path" {
 
 variable "gossip_key_parameter" {
   type        = string
-  description = "Without token_path: the name of the SecureString with the gossip key in Parameter Store; null: /consul/gossip-key, or /consul/NAME/gossip-key"
+  description = "If token_path is null: the name of the SecureString with the gossip key in Parameter Store; null: /consul/gossip-key, or /consul/NAME/gossip-key"
   default     = null
 
   validation {
