@@ -48,7 +48,8 @@ def own_settings() -> str:
 def selection(data: Mapping[str, Any], settings: str) -> Any:
     """Return the value of cdh_applications, or else that in the host's own ``settings``; None if neither has one."""
     lines = map(host_code.parser.parse_line, settings.splitlines())
-    return data[APPLICATIONS] or {line.key: line.value for line in lines}.get(SETTINGS[APPLICATIONS])
+    # On a host, a line without a value chooses no application.
+    return data[APPLICATIONS] or {line.key: line.value or "none" for line in lines}.get(SETTINGS[APPLICATIONS])
 
 
 def runs(name: str, data: Mapping[str, Any], settings: str) -> bool:

@@ -16,6 +16,7 @@ class Stored:
 
     started: list[str] = field(default_factory=list)  # the applications that have containers
     data: dict[str, list[str]] = field(default_factory=dict)  # the volumes and paths that hold its data
+    resumable: list[str] = field(default_factory=list)  # those with data here that no setting has taken off the host
     secrets: dict[str, dict[str, list[str]]] = field(default_factory=dict)  # the "changed" and the "filled" variables
     watched: dict[str, list[str]] = field(default_factory=dict)  # the host's files that its containers are made of
     variables: dict[str, str] = field(default_factory=dict)  # the installed package's variables, as an env file
@@ -25,8 +26,8 @@ class Stored:
 
     @property
     def present(self) -> set[str]:
-        """The applications that have containers or data on the host."""
-        return {*self.started, *self.data}
+        """The applications that the host may run although they keep data, and no setting names them."""
+        return {*self.started, *self.resumable}
 
 
 class StoredApplications(FactBase[Stored]):

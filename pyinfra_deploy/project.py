@@ -46,6 +46,9 @@ def read_project(directory: Path | None) -> Project:
             own = tomllib.loads(path.read_text(encoding="utf-8-sig"), parse_float=str)
             package, consul = {**package, **own.get("package", {})}, {**consul, **own.get("consul", {})}
             docker = {**docker, **own.get("docker", {})}
+            # The default is an empty list too, but a user's own one selects no application.
+            if dict(own.get("docker", {})).get("applications") == []:
+                docker["applications"] = ["none"]
             cloud_init = {**cloud_init, **own.get("cloud_init", {})}
             applications = tuple(str(each["name"]) for each in own.get("applications", ()))
             for each in own.get("applications", ()):

@@ -77,6 +77,12 @@ class Storage:
         """Return the applications that have run here, and other projects that have a volume."""
         return {path.stem for path in STATE.glob("*.files")} | set(filter(None, map(project_of, self.volumes.values())))
 
+    def resumable(self) -> list[str]:
+        """Return the projects that have a volume or data here, unless a setting has taken them off this host."""
+        with_volume = set(map(project_of, self.volumes.values()))
+        names = self.projects().difference(each[0] for each in self.left.values())
+        return sorted(name for name in names if name in with_volume or self.data_of(name))
+
     def data_of(self, name: str) -> list[str]:
         """Return what holds data of a project, as messages call it."""
         if not self.is_known:
@@ -168,6 +174,7 @@ def main(source: str) -> None:
     answer = {
         "started": sorted(path.stem for path in STATE.glob("*.started")),
         "data": {name: data for name in sorted(storage.projects()) if (data := storage.data_of(name))},
+        "resumable": storage.resumable(),
         "secrets": {name: compare_secrets(env_file, name, digests) for name, digests in wanted.items()},
         "watched": {path.stem: read(path).splitlines() for path in STATE.glob("*.watched")},
         "variables": {path.stem: read(path) for path in SHIPPED.glob("*.variables")},

@@ -53,6 +53,7 @@ class Host:
     containers: dict[str, Container] = field(default_factory=dict)
     errors: dict[str, str] = field(default_factory=dict)  # why the unit has not replaced the containers
     volumes: dict[str, int] = field(default_factory=dict)  # the generation of the data; a copy has the same
+    left: set[str] = field(default_factory=set)  # the applications with data that a setting has taken off it
     written: dict[str, int] = field(default_factory=dict)  # the last generation that was written here
     # Other installed packages, each with a part of the target that removes it, and then its guarded programs.
     conflicting: dict[str, tuple[str, ...]] = field(default_factory=dict)
@@ -104,10 +105,14 @@ class Host:
 
     def selection(self) -> list[str]:
         built_in = self.build.selection if self.build else ""
-        return self.variables(SETTINGS).get("APPLICATIONS", built_in).replace(",", " ").split()
+        own = self.variables(SETTINGS).get("APPLICATIONS")
+        return (built_in if own is None else own or "none").replace(",", " ").split()
+
+    def resumable(self) -> list[str]:
+        return sorted(self.volumes.keys() - self.left)
 
     def _runs_unnamed(self, each: Application) -> bool:
-        return not each.has_data or each.data_per_host or each.name in {*self.volumes, *self.containers}
+        return not each.has_data or each.data_per_host or each.name in {*self.resumable(), *self.containers}
 
     def key_problem(self) -> str:
         unknown = " or ".join(word for word in self.selection() if word not in {"all", "none", *self.shipped})
@@ -153,11 +158,13 @@ class Host:
         former = self.containers.get(name)
         self.errors.pop(name, None)
         if name not in self.selected():
-            self.containers.pop(name, None)
+            if self.containers.pop(name, None) and self.build and name in self.volumes:
+                self.left.add(name)
         elif error := self._start_error(self.shipped[name]):
             self.errors[name] = error
         else:
             self.containers[name] = self.wanted(name)
+            self.left.discard(name)
             if self.shipped[name].has_data:
                 self.volumes.setdefault(name, EMPTY)
         if self.containers.get(name) != former:

@@ -302,6 +302,7 @@ class Scripts:
     def applications_py(self, _source):
         host = self.host
         answer = {
+            "resumable": self.host.resumable(),
             "started": sorted(host.containers),
             "data": {name: [f"volume {name}_data"] for name in sorted(host.volumes)},
             "secrets": {name: self._compare_secrets(name, each) for name, each in json.loads(self.stdin).items()},

@@ -129,6 +129,21 @@ def test_a_database_stays_with_its_data_through_a_release_and_its_rollback(tmp_p
     assert fleet.hosts["b"].containers["db"].secrets == "PASSWORD=second\n"
 
 
+def test_a_database_does_not_return_to_the_host_from_which_it_was_taken(tmp_path):
+    fleet = unplaced_fleet(tmp_path)
+    fleet.project.more_data["b"] = {"cdh_applications": "all"}
+    ends(0, fleet.deploy())
+    for names in (["shop"], None):
+        fleet.project.more_data["b"] = {"cdh_applications": names}
+        assert (starts_of_db(fleet.deploy(json=True, allow=("db:only-copy-stops",))), hosts_of_db(fleet)) == ([], [])
+
+
+def test_a_host_with_an_empty_line_for_its_applications_is_no_host_for_them(tmp_path):
+    fleet = unplaced_fleet(tmp_path, "all")
+    fleet.hosts["a"].write(SETTINGS, b"APPLICATIONS=\n")
+    assert starts_of_db(fleet.deploy(json=True)) == sorted(hosts_of_db(fleet)) == ["b", "s1"]
+
+
 def test_the_shortest_inventory_starts_a_secure_cluster_and_later_hosts_join_it(tmp_path):
     fleet = SimulatedFleet(tmp_path)
     set_keys(fleet, cdh_secure_cluster=None)

@@ -51,6 +51,12 @@ def test_the_inventory_chooses_a_host_s_applications(project, value, lines, name
     assert applications_of(data) == names
 
 
+@pytest.mark.parametrize(("setting", "names"), [("", ("shop",)), ("applications = []", ())])
+def test_a_project_s_own_empty_list_selects_no_application(tmp_path, setting, names):
+    (tmp_path / "cdh.toml").write_text(f'[docker]\n{setting}\n[[applications]]\nname = "shop"\n')
+    assert applications_of({KEY: Instructions(project=read_project(tmp_path))}) == names
+
+
 def test_a_name_is_refused_only_if_the_package_s_project_is_known_to_lack_it(project):
     data = {"cdh_applications": ["shpo"]}
     assert mistakes("a", project | data) == [
