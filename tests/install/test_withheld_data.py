@@ -1,5 +1,7 @@
 """A host without a setting starts a database only if it has its data."""
 
+import re
+
 import pytest
 
 from tests.install import compose_kit
@@ -12,6 +14,10 @@ WEB = "services: {web: {image: app, restart: always}}\n"
 DATABASE = "services: {db: {image: app, restart: always, volumes: [rows:/rows]}}\nvolumes: {rows: {}}\n"
 FILES = {"web/compose.yaml": WEB} | {f"{name}/compose.yaml": DATABASE for name in ("cache", "db", "own")}
 START = f"{NAME} set APPLICATIONS=web,cache,db,own"
+
+
+def offered(output):
+    return re.findall(r"to start it here: (.*\S)", output)
 
 
 def running(host):
@@ -27,14 +33,14 @@ def test_a_database_waits_for_the_printed_command_and_then_needs_no_setting(lab,
         host.run("cd /root/own && docker compose up --detach && docker exec own-db-1 sh -c 'echo order >/rows/1'")
         host.run("docker compose --project-name own down")
 
-        assert f"{START}\n" in compose_kit.install(host, package)
+        assert offered(compose_kit.install(host, package)) == [START]
         wait_for_consul(host)
         host.wait_until(lambda: [each["state"] for each in lines_of(host)] == ["ok"] * 4, 90)
         before = running(host)
         assert [each.split()[0] for each in before] == ["cache-db-1", "own-db-1", "web-web-1"]
         assert host.output("docker exec own-db-1 cat /rows/1") == "order"
         for command in ("apply", "status", "check"):
-            assert f"{START}\n" in host.run([NAME, command], seconds=120).output
+            assert offered(host.run([NAME, command], seconds=120).output) == [START]
 
         host.run(START, seconds=180)
         after = running(host)
