@@ -69,8 +69,7 @@ def wanted_by(table: Mapping[str, Any]) -> Wanted:
         return Wanted(version=of_image, key="consul.image")
     if table["version"]:
         return Wanted(version=table["version"], key="consul.version")
-    key = "consul.image" if of_image else "the defaults"
-    return Wanted(version=of_image or download.DEFAULT_VERSION, key=key, is_binding=False)
+    return Wanted(version=download.DEFAULT_VERSION, key="the defaults", is_binding=False)
 
 
 def choose(table: Mapping[str, Any], *, file: str, is_strict: bool, folder: Path) -> Consul:

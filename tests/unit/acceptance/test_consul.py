@@ -82,7 +82,8 @@ def scripts_count(monkeypatch):
 @pytest.mark.parametrize(
     ("pairs", "version"),
     [
-        ((), "1.22.7"),
+        ((), "2.1.10"),
+        (("run=container",), "1.22.7"),
         (("version=2.1",), "2.1.10"),
         (("version=2.1.9",), "2.1.9"),
         (("version=2.1", "run=container", "image=hashicorp/consul:2.1.9"), "2.1.9"),
@@ -118,8 +119,8 @@ def test_an_image_whose_tag_is_a_date_names_no_version_of_consul():
 
 
 def test_without_a_version_a_strict_run_still_needs_no_site(choose, capsys):
-    assert str(choose(strict=True)) == "Consul 1.14.11, not 1.22.7 of consul.image"
-    assert "runs Consul 1.14.11, which can be built from source, not 1.22.7" in capsys.readouterr().err
+    assert str(choose(strict=True)) == "Consul 1.14.11, not 2.1 of the defaults"
+    assert "runs Consul 1.14.11, which can be built from source, not 2.1" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("version", ["1.14", "1.14.11"])
