@@ -1,6 +1,8 @@
 """What the test host changes of the settings."""
 
-from consul_docker_host.acceptance.provision import GATEWAY, host_keys, secret_files
+from unittest.mock import Mock
+
+from consul_docker_host.acceptance.provision import GATEWAY, host_keys, keys_of, secret_files
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.load import project_settings
 
@@ -37,3 +39,10 @@ def test_the_agent_s_image_has_the_true_version_as_its_tag(tmp_path):
     (tmp_path / "site.toml").write_text('[consul]\nrun = "container"\n')
     settings = project_settings(Workspace(), tmp_path / "site.toml").model_dump(mode="json")
     assert host_keys(settings, "1.14.11+ent")["CONSUL_IMAGE"] == "localhost/cdh-test-consul:1.14.11"
+
+
+def test_the_test_host_names_its_applications_so_that_a_database_starts():
+    host = Mock(role="server", settings=project_settings(Workspace()).model_dump(mode="json"))
+    host.subject.consul = host.settings["consul"]
+    host.run.return_value.stdout = "all"
+    assert keys_of(host)["APPLICATIONS"] == "all"

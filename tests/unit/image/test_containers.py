@@ -128,6 +128,12 @@ def test_each_application_gets_a_round_and_those_with_one_port_get_different_one
     assert (file["permissions"], base64.b64decode(file["content"]).splitlines()[1]) == ("0600", b'X="$$1"')
 
 
+def test_the_boot_test_names_a_database_that_the_image_does_not_start(work):
+    settings = project_settings(work, source_of(work, db='image: x, volumes: ["./data:/data"]'))
+    config = first_boot(work, dataclasses.replace(REQUEST, trial=plan_trial(work, settings)))
+    assert (settings.docker.applications, config["runcmd"][0][-1].split()[-1]) == ((), "db")
+
+
 def test_an_image_without_applications_boots_once(work):
     trial = plan_trial(work, project_settings(work))
     config = first_boot(work, dataclasses.replace(REQUEST, trial=trial))
