@@ -117,6 +117,8 @@ def configure_package(host, setup):
     wait_for_consul(host)
     if setup == INIT:
         host.run(members.MAKE_FRESH, seconds=members.SECONDS)
+        # Vault, Connect and several commands register services.
+        host.run([NAME, "set", "CONSUL_ACCESS=open"], seconds=members.SECONDS)
         members.init(host)
         # A container may read intentions, but not create this one.
         members.as_root(host, "consul intention create app-container db")

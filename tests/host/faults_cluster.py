@@ -50,7 +50,7 @@ def membership(role: str, **own: str) -> tuple[tuple[str, str], ...]:
     """Return the files of a member; a keyword replaces NAME.pem."""
     key = "-----BEGIN EC PRIVATE KEY-----\nAAAA\n-----END EC PRIVATE KEY-----\n"
     files = {"member.json": json.dumps({"format": 1, "role": role, "datacenter": "dc1"}), "gossip.key": "A" * 43 + "="}
-    files |= {f"{name}.token": "b1946ac9" for name in ("agent", "dns", "services", "registrator", "management")}
+    files |= {f"{name}.token": "b1946ac9" for name in ("agent", "dns", "services", "registrator", "keys", "management")}
     files |= {"ca.pem": own.get("ca", pem(days=7299.5)), "server.pem": own.get("server", pem(days=364.5)) + key}
     return BACKUP, *((f"{DIRECTORY}/{name}", text) for name, text in files.items())
 

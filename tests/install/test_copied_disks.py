@@ -18,7 +18,7 @@ NODE_ID = "/opt/consul/node-id"
 def cluster(lab, settled, upstream):
     with members.fresh_hosts(lab, settled, upstream, "server", "original", "template") as hosts:
         members.form(hosts[:1], hosts[1:2])
-        hosts[1].run("consul services register -name shop -port 80")
+        hosts[1].run(f"consul services register -token-file {members.DIRECTORY}/open.token -name shop -port 80")
         hosts[0].wait_until(f"{DIG} shop.service.consul | grep .", 30)
         yield hosts
 

@@ -12,6 +12,8 @@ pytestmark = [pytest.mark.long, pytest.mark.only_on("debian-13")]
 def test_a_service_of_a_file_resolves_after_init(lab, settled, upstream):
     with members.fresh_hosts(lab, settled, upstream, "first") as (host,):
         host.put("/etc/consul.d/own.hcl", 'service {\n  name = "own"\n  port = 22\n}\n')
+        # Consul 1.14 registers the services of files with the default token.
+        host.run([NAME, "set", "CONSUL_ACCESS=open"], seconds=members.SECONDS)
         # A busy host creates its tokens after the agent's first sync.
         kill(host, "manage, 'call'", "init")
         host.wait_until("journalctl -u consul | grep 'Service registration blocked by ACLs'", 60)

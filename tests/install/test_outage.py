@@ -41,6 +41,9 @@ class Pair:
 def hosts(lab, settled, upstream):
     with fresh_hosts(lab, settled, upstream, "server", "member", "own-server", "by-hand") as made:
         server, member, own_server, by_hand = made
+        # The tests register services without a token.
+        for host in (server, member):
+            run(host, "set CONSUL_ACCESS=open")
         form([server], [member])
         run(own_server, "set ROLE=server BOOTSTRAP_EXPECT=1")
         point_name(by_hand, own_server)

@@ -25,7 +25,7 @@ pytestmark = [
 
 # After that, Consul's pauses between requests for a certificate are longer than the grace before a restart.
 OUTAGE_SECONDS = 40
-FILES = "ca.pem gossip.key agent.token dns.token services.token registrator.token open.token read.token"
+FILES = "ca.pem gossip.key agent.token dns.token services.token registrator.token open.token keys.token read.token"
 CLOSE = """nft 'table inet closed {{ chain in {{
     type filter hook input priority -10; ip saddr != {{ {} }} tcp dport 8300 reject with tcp reset; }}; }}'"""
 START = f"""

@@ -238,7 +238,7 @@ def test_a_stale_cache_is_named_with_what_it_gets_wrong(hosts):
     find = f"{DIG} gone.service.consul | grep '^[0-9]'"
     client.run(f"systemctl stop {WATCH} {NAME}-upkeep; rm -f /run/{NAME}/consul.d/transient-cache.json")
     client.run("systemctl restart consul")
-    server.run("consul services register -name=gone -port=1")
+    server.run(f"consul services register -token-file={members.DIRECTORY}/open.token -name=gone -port=1")
     client.wait_until(f"{find} && {FIND_WEB}", SECONDS)
     with refused(client, 8300):
         assert remedy_for(client, "servers, but none answers") == "start the servers, or open TCP port 8300 to them"

@@ -104,6 +104,9 @@ def own_key(host):
 
 def test_a_cluster_is_backed_up(hosts):
     first, _, third, client, stolen = hosts
+    # These two register services without a token, and the others stay at the level "keys".
+    for host in (third, client):
+        host.run([NAME, "set", "CONSUL_ACCESS=open"], seconds=120)
     form(hosts.each[:3], [client, stolen])
     write_keys(client)
     third.run(f"""curl -sf -X PUT -d '{{"Name": "web", "Port": 80}}' {API}/agent/service/register""")

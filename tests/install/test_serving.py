@@ -236,7 +236,7 @@ def test_a_drained_host_stays_out_of_dns_over_a_reboot(hosts, consumer):
     wait_for(consumer, own)
 
 
-@pytest.mark.parametrize("level", ["dns", "read", "open"])
+@pytest.mark.parametrize("level", ["dns", "read", "keys", "open"])
 def test_a_container_is_drained_at_every_level_of_access(hosts, consumer, level):
     client = hosts["client"]
     client.run([NAME, "set", f"CONSUL_ACCESS={level}"], seconds=120)

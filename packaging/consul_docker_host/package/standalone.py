@@ -182,7 +182,8 @@ def _host_settings(settings: Settings) -> Iterator[tuple[str, object]]:
     yield "addresses", {"grpc": "127.0.0.1", "grpc_tls": "127.0.0.1"}
     access = host_code.access
     http = {"block_endpoints": list(access.BLOCKED_UNDER_ACLS if consul.acl == "deny" else access.BLOCKED)}
-    if consul.access == "read":
+    # The level "keys" needs the ACLs of a cluster of `init`.
+    if consul.access in {"keys", "read"}:
         http["allow_write_http_from"] = ["127.0.0.0/8", "::1/128", f"{settings.link.address}/32"]
     yield "http_config", http
 

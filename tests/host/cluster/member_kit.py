@@ -38,7 +38,7 @@ def new_host(rendered, root, settings=""):
 
 def as_member(host, role, more=None):
     """Return the host as a member in the datacenter "east"; each token is the name of its file."""
-    tokens = (*acl.MEMBER_FILES, *([membership.MANAGEMENT_TOKEN] if role == "server" else []))
+    tokens = (*acl.MEMBER_FILES, membership.KEYS_TOKEN, *([membership.MANAGEMENT_TOKEN] if role == "server" else []))
     files = {
         membership.RECORD: Member(role, "east").record,
         membership.SERVERS: "192.0.2.1\n192.0.2.2\n",

@@ -60,6 +60,9 @@ UPSTREAM_FALLBACK = _stored("site-names", "package")  # marker: the site's serve
 DNSMASQ_EVERYWHERE = _stored("dnsmasq-everywhere", "package")  # marker: dnsmasq served this host before the package
 DNSMASQ_OFF = _stored("dnsmasq-off", "package")  # marker: dnsmasq was switched off, and would serve DHCP
 
+# For a key of the settings: the default of an earlier release, which this host keeps (settings/former.py).
+FORMER_CHOICE = _named(_stored("former-choices", "settings"), "")
+
 # Steps of the package manager and of an image build.
 CONFFILES_BEFORE = _stored("before", "package")  # directory: the administrator's files in the place of ours
 KEPT_AT_SYMLINKS = _stored("kept-at-symlinks", "package")  # during an installation: the host's files to put back

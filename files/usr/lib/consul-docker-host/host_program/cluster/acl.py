@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import uuid
 from collections.abc import Collection, Mapping
 from typing import Any
 
@@ -23,6 +24,7 @@ MEMBER_FILES = tuple(f"{name}.token" for name in membership.POLICIES)
 SERVER_FILES = (membership.MANAGEMENT_TOKEN, membership.CA_KEY)
 # The descriptions of a server's management token: ours, and Consul's for the one in its configuration.
 MANAGEMENT = (f"{PROGRAM}: management", "Initial Management Token")
+KEYS = f"{PROGRAM}: keys"
 RETIRED = f"{PROGRAM}: retired by a rotation"
 RIGHTS = ("Policies", "Roles", "ServiceIdentities", "NodeIdentities", "TemplatedPolicies")
 # For each policy whose file has changed: the SHA-256 of each released form of it, and what the change allows.
@@ -64,12 +66,33 @@ def create_tokens(host: Host, files: Mapping[str, str] | None = None) -> None:
     secrets = files or _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN))
     create_management(host, secrets[membership.MANAGEMENT_TOKEN].strip())
     for name in membership.POLICIES:
-        secret = secrets[f"{name}.token"].strip()
-        if not _describe(host, secret).is_ok:
-            present = _describe(host, store.read(host, f"{name}.token").strip())
-            rights = {key: present.pick(key) for key in RIGHTS if present.pick(key)}
-            token = {"SecretID": secret, "Description": f"{PROGRAM}: {name}"}
-            manage.call(host, "PUT", "acl/token", token | (rights or {"Policies": [policy(host, name)]}))
+        _create_token(host, name, secrets[f"{name}.token"].strip(), store.read(host, f"{name}.token").strip())
+    create_keys_token(host, secrets[membership.OPEN_TOKEN])
+
+
+def keys_secret(open_token: str) -> str:
+    """Return the secret of the level "keys". It is a hash of that of "open", which it does not reveal."""
+    digest = hashlib.sha256(f"{KEYS}: {open_token.strip()}".encode()).digest()
+    return str(uuid.UUID(bytes=digest[:16], version=4))
+
+
+def create_keys_token(host: Host, open_token: str = "") -> None:
+    """Create the token of the level "keys" that belongs to a token of "open", by default to this server's."""
+    secret = keys_secret(open_token or store.read(host, membership.OPEN_TOKEN))
+    _create_token(host, "keys", secret, _stored_keys_secret(host) or secret)
+
+
+def _stored_keys_secret(host: Host) -> str:
+    return read_text(host.path(membership.path(membership.KEYS_TOKEN))).strip()
+
+
+def _create_token(host: Host, name: str, secret: str, present_secret: str) -> None:
+    """Create a token unless it exists, with the rights of the present one, or else with the policy of its name."""
+    if not _describe(host, secret).is_ok:
+        present = _describe(host, present_secret)
+        rights = {key: present.pick(key) for key in RIGHTS if present.pick(key)}
+        token = {"SecretID": secret, "Description": f"{PROGRAM}: {name}"}
+        manage.call(host, "PUT", "acl/token", token | (rights or {"Policies": [policy(host, name)]}))
 
 
 def create_management(host: Host, secret: str, *, by: str = "") -> None:
@@ -86,8 +109,12 @@ def _describe(host: Host, secret: str) -> api.Answer:
 
 def own_accessors(host: Host) -> list[str]:
     """Return the accessors of the valid tokens in this server's files."""
-    secrets = _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN)).values()
-    return [accessor for secret in secrets if (accessor := _describe(host, secret.strip()).text("AccessorID"))]
+    return [accessor for secret in _own_secrets(host) if (accessor := _describe(host, secret).text("AccessorID"))]
+
+
+def _own_secrets(host: Host) -> list[str]:
+    files = _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN))
+    return [*(secret.strip() for secret in files.values()), keys_secret(files[membership.OPEN_TOKEN])]
 
 
 def retire_others(host: Host, former: Collection[str] = (), *, kept: Collection[str] = ()) -> None:
@@ -95,8 +122,8 @@ def retire_others(host: Host, former: Collection[str] = (), *, kept: Collection[
 
     Tokens with one of the ``kept`` descriptions stay.
     """
-    own = {secret.strip() for secret in _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN)).values()}
-    ours = {*MANAGEMENT, *(f"{PROGRAM}: {name}" for name in membership.POLICIES)}
+    own = _own_secrets(host)
+    ours = {*MANAGEMENT, KEYS, *(f"{PROGRAM}: {name}" for name in membership.POLICIES)}
     for token in manage.call(host, "GET", "acl/tokens"):
         is_ours = token["Description"] in ours or token["AccessorID"] in former
         is_management = any(link["Name"] == "global-management" for link in token.get("Policies") or ())
@@ -126,7 +153,9 @@ def publish(host: Host, *, for_servers: bool, new: Mapping[str, str] | None = No
     def files(names: tuple[str, ...]) -> dict[str, str]:
         return {name: (new or {}).get(name) or store.read(host, name) for name in names}
 
-    manage.call(host, "PUT", f"kv/{MEMBER_SECRETS}", files(MEMBER_FILES))
+    for_members = files(MEMBER_FILES)
+    create_keys_token(host, for_members[membership.OPEN_TOKEN])
+    manage.call(host, "PUT", f"kv/{MEMBER_SECRETS}", for_members)
     if for_servers:
         store_query(host, SERVER_SECRETS, files(SERVER_FILES))
 

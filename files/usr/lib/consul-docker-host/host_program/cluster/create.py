@@ -31,6 +31,7 @@ def create(host: Host) -> Host:
         membership.CLIENT_CA: pki.client_ca(host, member_settings.cluster_id(ca)),
         **{name: f"{uuid.uuid4()}\n" for name in (*acl.MEMBER_FILES, membership.MANAGEMENT_TOKEN)},
     }
+    files[membership.KEYS_TOKEN] = f"{acl.keys_secret(files[membership.OPEN_TOKEN])}\n"
     activate.discard_node_id(host)
     host = store.create(host, files)
     activate.start_consul(host)

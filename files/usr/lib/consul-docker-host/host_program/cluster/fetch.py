@@ -18,7 +18,7 @@ from host_program.consul import admin_agent, advertise, api
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.rendering import render
-from host_program.settings import SET, Host
+from host_program.settings import SET, Host, membership
 from host_program.system import certificates
 from host_program.system.files import read_text, write_private
 from host_program.system.http import with_port
@@ -150,18 +150,21 @@ def _require_name(host: Host, members: list[Any]) -> None:
 def read_files(host: Host, token: JoinToken, at: str | None = None) -> dict[str, str]:
     """Return the files that a token may read, from the agent at a socket, or else from this host's."""
 
-    def read(path: str) -> Any:
-        answer = api.ask(host, path, token=token.secret, at=at, seconds=SECONDS)
+    def ask(path: str, secret: str = token.secret) -> api.Answer:
+        answer = api.ask(host, path, token=secret, at=at, seconds=SECONDS)
         if not answer.status or answer.status >= api.FAILING:
             raise Failure("the servers have stopped answering; they may be overloaded, so repeat the command")
-        return answer.value
+        return answer
 
     try:
-        tokens = read(f"kv/{acl.MEMBER_SECRETS}?raw")
+        tokens = ask(f"kv/{acl.MEMBER_SECRETS}?raw").value
         files = {name: tokens[name] for name in acl.MEMBER_FILES}
         if token.role == "server":
-            secrets = json.loads(acl.find_query(read("query"), acl.SERVER_SECRETS)["Token"])
+            secrets = json.loads(acl.find_query(ask("query").value, acl.SERVER_SECRETS)["Token"])
             files.update({name: secrets[name] for name in acl.SERVER_FILES})
     except (KeyError, TypeError, ValueError):
         raise Failure(f"the cluster no longer has the secrets for this token; {token.new_one}") from None
+    keys = acl.keys_secret(files[membership.OPEN_TOKEN])
+    if ask("acl/token/self", keys).is_ok:
+        files[membership.KEYS_TOKEN] = f"{keys}\n"
     return files

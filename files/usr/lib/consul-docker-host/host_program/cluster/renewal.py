@@ -42,7 +42,9 @@ def follow(host: Host, token: JoinToken | None) -> None:
 def take(host: Host, files: Mapping[str, str]) -> None:
     """Use these files of the membership from now on."""
     if files[membership.GOSSIP_KEY].strip() != _own(host, membership.GOSSIP_KEY):
-        _store(host, files)
+        # A server of an earlier release may have begun the rotation, which then lacks this token.
+        acl.create_keys_token(host, files[membership.OPEN_TOKEN])
+        _store(host, {**files, membership.KEYS_TOKEN: f"{acl.keys_secret(files[membership.OPEN_TOKEN])}\n"})
     _activate(host)
 
 

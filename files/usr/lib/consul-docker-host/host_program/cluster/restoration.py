@@ -24,7 +24,7 @@ from host_program.cluster import (
     store,
 )
 from host_program.cluster.archive import Backup
-from host_program.consul import api, quorum, redundancy, releases
+from host_program.consul import access, api, quorum, redundancy, releases
 from host_program.consul.admin import subcommands
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
@@ -109,6 +109,9 @@ def _install_membership(host: Host, backup: Backup) -> Host:
     files[membership.CA] = expired_ca.extend_if_expired(host, files[membership.CA], files[membership.CA_KEY])
     certificate = pki.server_certificate(host, member.datacenter, files[membership.CA], files[membership.CA_KEY])
     own = {membership.RECORD: f"{member.record}\n", membership.FORMING: "", membership.CERTIFICATE: certificate}
+    # Without this token the host keeps the level "open", on which the containers of the backup's cluster may rely.
+    if backup.manifest.settings.get("CONSUL_ACCESS") not in access.REGISTERING:
+        own[membership.KEYS_TOKEN] = f"{acl.keys_secret(files[membership.OPEN_TOKEN])}\n"
     host = new_server.limit_applications(host, backup)
     return store.create(host, files | own)
 
@@ -162,6 +165,7 @@ def _rebuild(host: Host, backup: Backup) -> None:
     activate.start_consul(host)
     _wait_for_leader(host)
     if host.member:
+        acl.create_keys_token(host)
         redundancy.note_count(host, len(backup.manifest.servers))
     _report(host, backup)
 

@@ -1,7 +1,7 @@
 """The command of consul-docker-host-upkeep.service.
 
-A member's timer starts it to renew a server's certificate and policies, and to note the servers. The watch starts it to
-bring any client back after an outage.
+A member's timer starts it to renew a server's certificate and policies, to fetch the token of the level "keys", and to
+note the servers. The watch starts it to bring any client back after an outage.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 
 from host_program import state
-from host_program.cluster import acl, activate, peers, pki, reconnect, store
+from host_program.cluster import acl, activate, keys_token, peers, pki, reconnect, store
 from host_program.consul import secret_files
 from host_program.consul.credentials import CERTIFICATES
 from host_program.consul.restarting import restart
@@ -40,9 +40,10 @@ def _maintain_membership(host: Host) -> int:
             if is_due(current):
                 renew(current)
             acl.update_policies(current)
+        has_new_token = keys_token.refresh(current)
         # A rendering would also put an administrator's unfinished edits into effect, so there is none without need.
         # The files are compared, because the last run may have been killed after its renewal.
-        if peers.refresh(current) or _is_unrendered(current):
+        if peers.refresh(current) or has_new_token or _is_unrendered(current):
             return 0 if activate.reload_consul(current) else 1
         return 0 if changes.execute(restart.reload_if_stale(current)) else 1
 

@@ -18,11 +18,12 @@ from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, endpoints
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.config.effective import Effective
-from host_program.settings import Host
+from host_program.settings import SET, Host, membership
 
-FULL, OPEN, READ, NAMES_ONLY = "full", "open", "read", "dns"
-# The levels at which a container may change things.
-WRITING = (FULL, OPEN)
+FULL, OPEN, KEYS, READ, NAMES_ONLY = "full", "open", "keys", "read", "dns"
+# The levels at which a container may register services and update checks, and those at which it may change anything.
+REGISTERING = (FULL, OPEN)
+WRITING = (*REGISTERING, KEYS)
 LIST = "http_config.block_endpoints"
 # The keys that decide whether ACLs deny by default.
 ENABLED, POLICY = "acl.enabled", "acl.default_policy"
@@ -68,7 +69,24 @@ def level(host: Host) -> str:
 
 def level_for(host: Host, *, is_closed: bool) -> str:
     """Return the level; without a line, a pre-existing Consul that no container could reach stays closed to them."""
-    return NAMES_ONLY if is_closed and "CONSUL_ACCESS" not in host.lines else host.values["CONSUL_ACCESS"]
+    if is_closed and "CONSUL_ACCESS" not in host.lines:
+        return NAMES_ONLY
+    chosen = host.values["CONSUL_ACCESS"]
+    # Only our ACLs can allow keys and refuse services: Consul's endpoint txn writes both.
+    return READ if chosen == KEYS and not host.has_our_acls else chosen
+
+
+def ttl_fault(host: Host) -> str:
+    """Return why a container cannot pass its TTL check, with the remedy; empty if it can."""
+    if (chosen := level(host)) in REGISTERING:
+        return ""
+    remedy = f"use a HEALTHCHECK, or run: {SET} CONSUL_ACCESS=open"
+    return f"at the level {chosen}, the container cannot pass it without a token; {remedy}"
+
+
+def has_keys_token(host: Host) -> bool:
+    """Return whether this member has the token of the level "keys"; servers of earlier releases create none."""
+    return os.path.exists(host.path(membership.path(membership.KEYS_TOKEN)))
 
 
 def is_found_closed(host: Host, theirs: AgentConfig) -> bool:

@@ -13,7 +13,7 @@ import os
 from typing import NamedTuple
 
 from host_program import state
-from host_program.settings import membership, protections
+from host_program.settings import former, membership, protections
 from host_program.settings.membership import Member
 from host_program.settings.parser import Line, decode, parse_line, split_lines
 from host_program.settings.values import PORT_LIMIT as PORT_LIMIT
@@ -104,6 +104,11 @@ class Host(NamedTuple):
         """The address in HOST_IP; empty if that has a network, or nothing."""
         return "" if "/" in self.values["HOST_IP"] else self.values["HOST_IP"]
 
+    @property
+    def has_our_acls(self) -> bool:
+        """Whether the host is a member, and no line has weakened its ACLs."""
+        return self.member is not None and self.values["ACL"] == "deny"
+
     def path(self, place: str) -> str:
         """Return the path with the host's prefix."""
         return self.root + place
@@ -134,6 +139,7 @@ def load_host(root: str) -> Host:
     if os.path.exists(f"{root}{ON_LOOPBACK}"):
         built_in = built_in._replace(interface="lo")
     host = Host(root, built_in, {name: key.value for name, key in built_in.keys.items()}, (), {})
+    host = _with_default_access(host)
     place = membership.path(membership.RECORD)
     try:
         host = with_settings(host._replace(member=membership.read(host)), "")
@@ -193,7 +199,16 @@ def with_settings(host: Host, text: str) -> Host:
             unprotected.pop(key, None)
         if len(problems) > PROBLEM_LIMIT:
             raise ValueError(f"has more than {PROBLEM_LIMIT} wrong lines; the first is {problems[0]}")
-    return host._replace(values=values, problems=tuple(problems), lines=lines, unprotected=tuple(unprotected.items()))
+    host = host._replace(values=values, problems=tuple(problems), lines=lines, unprotected=tuple(unprotected.items()))
+    return _with_default_access(host)
+
+
+def _with_default_access(host: Host) -> Host:
+    """Return the host with a level of access; if nobody has chosen one, it depends on the cluster."""
+    if host.values["CONSUL_ACCESS"]:
+        return host
+    level = former.choice(host, "CONSUL_ACCESS") or ("keys" if host.has_our_acls else "open")
+    return host._replace(values={**host.values, "CONSUL_ACCESS": level})
 
 
 def embedded_key(written: str, host: Host) -> str:

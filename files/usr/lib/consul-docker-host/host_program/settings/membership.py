@@ -23,6 +23,8 @@ PUBLIC = (RECORD, SERVERS, CA, FORMING)
 GOSSIP_KEY = "gossip.key"
 # Every member has a file NAME.token for each of these policies.
 POLICIES = ("agent", "dns", "services", "registrator", "open", "read")
+# The token of the level "keys" follows from that of "open". A member lacks it until its cluster has it.
+OPEN_TOKEN, KEYS_TOKEN = "open.token", "keys.token"
 # Only servers have these. A certificate and its key share a file, so that one rename renews both.
 MANAGEMENT_TOKEN, CA_KEY, CERTIFICATE = "management.token", "ca-key.pem", "server.pem"
 # The CA of the clients' certificates with its key, until the new cluster has stored it.

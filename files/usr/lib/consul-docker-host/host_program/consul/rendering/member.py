@@ -27,7 +27,13 @@ DEFAULT_TOKEN, MANAGEMENT_TOKEN = f"{ABOVE}/token-default.json", f"{ABOVE}/token
 SECRETS = f"{ABOVE}/token-id.json"
 SECRETS_META, CHANGING = "docker-host-secrets", "changing"
 # No client has a token with more rights than those of "open".
-POLICIES = {access.FULL: "open", access.OPEN: "open", access.READ: "read", access.NAMES_ONLY: "dns"}
+POLICIES = {
+    access.FULL: "open",
+    access.OPEN: "open",
+    access.KEYS: "keys",
+    access.READ: "read",
+    access.NAMES_ONLY: "dns",
+}
 PATHS = (MEMBER, TRANSIENT, DEFAULT_TOKEN, MANAGEMENT_TOKEN, SECRETS)
 KEY_BEGINS = "-----BEGIN EC PRIVATE KEY-----"
 
@@ -56,13 +62,19 @@ def observe(host: Host, words: Mapping[str, str]) -> Documents:
     documents[TRANSIENT] = _bootstrap(host) if host.member.is_forming else _servers(host.member)
     if host.member.is_server and MANAGEMENT in words:
         documents[MANAGEMENT_TOKEN] = _token("initial_management", words[MANAGEMENT])
-    path = membership.path(f"{POLICIES[access.level(host)]}.token")
+    path = membership.path(f"{_policy(host)}.token")
     try:
         token = secrets.normalise("token-file", read_bytes(host.path(path)) or b"").decode()
     except ValueError:
         del documents[DEFAULT_TOKEN]
         return Documents(documents, (f"{path}: is missing or damaged; copy it from another host; {KEPT}",))
     return Documents({**documents, DEFAULT_TOKEN: _token("default", token)})
+
+
+def _policy(host: Host) -> str:
+    """Return the policy of requests without a token; while the level's token is missing, one with fewer rights."""
+    level = access.level(host)
+    return POLICIES[access.READ if level == access.KEYS and not access.has_keys_token(host) else level]
 
 
 def secrets_id(agent_token: str) -> str:

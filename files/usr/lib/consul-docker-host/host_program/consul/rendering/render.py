@@ -12,13 +12,13 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import account, credentials, private_api, releases, version
+from host_program.consul import access, account, credentials, private_api, releases, version
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import ABOVE, BELOW, LAYERS
 from host_program.consul.credentials import CERTIFICATES, TOKEN_KEYS, TOKENS, Credentials
 from host_program.consul.rendering import autojoin, domains, layers, member, storage, upstream_fallback
-from host_program.settings import Host, membership
-from host_program.system.changes import Change
+from host_program.settings import Host, former, membership
+from host_program.system.changes import Change, optional
 from host_program.system.json_files import find_fault
 from host_program.system.output import PROGRAM
 
@@ -83,7 +83,7 @@ def plan(host: Host, *, mode: str) -> Plan:
         changes.append(storage.overwrite(host, state.CONSUL_SERVERS, servers))
     if secrets.is_complete:
         # The guard keeps this level while the line is mistyped.
-        level = f"{host.values['CONSUL_ACCESS']}\n" if "CONSUL_ACCESS" in host.lines else None
+        level = f"{access.level(host)}\n" if "CONSUL_ACCESS" in host.lines else None
         last = [*storage.mark_complete(host), *storage.note(host, state.LAST_ACCESS, level)]
         last += storage.save(host, wanted, group) if mode != "render" else ()
         changes += (storage.if_written(host, wanted, change) for change in last)
@@ -185,6 +185,9 @@ def _notes(host: Host, facts: Facts) -> Iterator[Change]:
         yield from storage.note(host, path, f"{address}\n")
     if facts.host.is_closed and not state.CLOSED_BEFORE.exists(host):
         yield from storage.note(host, state.CLOSED_BEFORE, "")
+    # A mistyped line is no choice yet.
+    if not host.unprotected:
+        yield from optional(former.record(host))
     reason = private_api.why_moved(host, facts.host.theirs)
     yield from storage.note(host, state.API_MOVED, f"{reason}\n" if reason else None)
     if facts.version:

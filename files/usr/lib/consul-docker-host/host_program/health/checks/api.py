@@ -11,8 +11,9 @@ from host_program.consul.config import endpoints
 from host_program.health.checks import consul
 from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
 from host_program.health.probes import Facts
-from host_program.settings import FILE, OTHER_REGISTRAR, SET, WRONG
+from host_program.settings import FILE, OTHER_REGISTRAR, SET, UNSET, WRONG, Host, former
 from host_program.system import systemd
+from host_program.system.output import PROGRAM
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -61,6 +62,8 @@ def _answering(facts: Facts, at: str) -> Finding:
             return ok(f"{text}; containers get names only")
         reason = "no container could reach it before the package"
         return ok(f"{text}; containers get names only, because {reason}: CONSUL_ACCESS=open in {FILE} lets them use it")
+    if other := _other_level(host, text):
+        return other
     given_away = access.given_away(agent.itself)
     if not given_away:
         return ok(text)
@@ -72,6 +75,30 @@ def _answering(facts: Facts, at: str) -> Finding:
     elif "CONSUL_ACCESS" not in host.lines:
         settings = f"{SET} CONSUL_ACCESS=open; that blocks these, and the level dns allows names only"
     return warn(f"{text}; containers can {', '.join(given_away)}", settings)
+
+
+def _other_level(host: Host, text: str) -> Finding | None:
+    """Return the finding that containers lack the level "keys", although it is the default or was chosen."""
+    if host.has_our_acls and former.choice(host, "CONSUL_ACCESS"):
+        # It is no warning, because an upgrade must not make a healthy host fail its monitoring.
+        first = "" if access.has_keys_token(host) else f"upgrade {PROGRAM} on the servers, wait 5 minutes, and "
+        return ok(
+            f"{text}; any container can redirect or hide any service, because this host has kept the former level open;"
+            f" unless containers register themselves or have TTL checks, {first}run: {SET} CONSUL_ACCESS=keys"
+        )
+    if host.values["CONSUL_ACCESS"] != access.KEYS:
+        return None
+    if not host.has_our_acls:
+        return warn(
+            f"{text}; containers can only read, because the level keys needs the ACLs of a cluster of init",
+            f"{UNSET} ACL" if host.member else f"run {PROGRAM} init or join, or: {SET} CONSUL_ACCESS=read",
+        )
+    if not access.has_keys_token(host):
+        return warn(
+            f"{text}; containers can only read, because the cluster has no token for the level keys",
+            f"upgrade {PROGRAM} on the servers; this host then gets their token within 5 minutes",
+        )
+    return None
 
 
 def _elsewhere(facts: Facts, at: str) -> Finding:

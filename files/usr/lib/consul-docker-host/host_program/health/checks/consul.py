@@ -180,7 +180,7 @@ def _lost_by_version(facts: Facts) -> Finding | None:
     if releases.has(facts.consul.agent.version, releases.SERVICES_TOKEN) or not config.get(access.ENABLED):
         return None
     # What an administrator's default token may do is unknown.
-    may_register = access.level(host) in access.WRITING if host.member else config.get("acl.tokens.default")
+    may_register = access.level(host) in access.REGISTERING if host.member else config.get("acl.tokens.default")
     services = [each for each in config.get("services") or () if isinstance(each, dict) and not each.get("token")]
     if may_register or not services or config.get(access.POLICY) != "deny":
         return None
