@@ -18,7 +18,7 @@ def write(folder, files):
 
 def test_files_follow_the_rules_of_the_overlay_and_the_later_directory_counts(work, tmp_path):
     one = write(tmp_path / "one", {"etc/a.j2": "{{ consul.datacenter }}\n", "etc/b": "1", "etc/b~": "", "bin/c": "c"})
-    (one / "bin/c").chmod(0o700)
+    (one / "bin/c").chmod(0o740)
     files = read_files(work, project_settings(work), [one, write(tmp_path / "two", {"etc/b": "2"})])
     assert {file.path: (file.content, file.mode) for file in files} == {
         "etc/a": (b"dc1\n", 0o644),

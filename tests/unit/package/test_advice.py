@@ -35,7 +35,7 @@ def test_the_lines_follow_the_settings(shared_work, tmp_path, text, has_standalo
 
 @pytest.mark.slow
 def test_the_build_prints_them_also_for_a_host_key(work):
-    keys = ("--host=ACL=deny", "--host=DNS_TOKEN_FILE=/etc/dns")
+    keys = ("--from=standalone", "--host=ACL=deny", "--host=DNS_TOKEN_FILE=/etc/dns")
     unset = inv(work, "build.cloud-init", *keys)
     assert (unset.stdout.count("consul.version is not set"), unset.stdout.count(LOST)) == (1, 0), unset.output
     old = inv(work, "build.cloud-init", *keys, "--set=consul.version=1.14")
