@@ -2,6 +2,7 @@
 
 import contextlib
 import hashlib
+import os
 import shutil
 import tempfile
 import time
@@ -45,10 +46,20 @@ def open_place(work: Workspace, request: Request, *, has_boot_test: bool, is_emu
     """Yield the place for one image, after all checks of this machine; the options are those below."""
     folder = work.dist / "images"
     has_boot_test = has_boot_test and request.format is not ImageFormat.TAR
-    with scratch_folder(folder) as scratch:
+    with _usual_umask(), scratch_folder(folder) as scratch:
         check_machine(request, folder, has_boot_test=has_boot_test, is_emulated=is_emulated)
         with emulating(request.architecture, scratch / "emulation") as emulated:
             yield Place(scratch=scratch, emulated=emulated)
+
+
+@contextlib.contextmanager
+def _usual_umask() -> Iterator[None]:
+    """Give the files that the builder writes into a root the same modes for every caller."""
+    former = os.umask(0o022)
+    try:
+        yield
+    finally:
+        os.umask(former)
 
 
 def make_image(  # noqa: PLR0913 - one for each option

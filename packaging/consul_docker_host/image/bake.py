@@ -6,6 +6,7 @@ its updates and what our packages depend on, and the user's scripts get it.
 """
 
 import shutil
+import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -102,7 +103,8 @@ def fill_root(
     for path in request.debs:
         shutil.copyfile(path, place / path.name)
     for path in request.preload:
-        shutil.copyfile(path, place / "preload" / path.name)
+        # A container image may have secrets, so only root reads it.
+        shutil.copyfile(path, place / "preload" / path.name).chmod(0o600)
     is_online, seconds = request.base is not None, STEP_SECONDS * timeout_factor(request)
     if request.consul_version:
         # The pin comes first, because a dependency may fetch Consul from the sources of an existing image.
@@ -178,8 +180,12 @@ def _run_script(work: Workspace, request: Request, root: Root, script: Path, *, 
 
 
 def copy_over(folder: Path, tree: Path) -> None:
-    """Copy the files of a directory into a root, under the same paths."""
-    run([*WITH_US, "cp", "-a", "--no-preserve=ownership,timestamps", f"{folder}/.", str(tree)])
+    """Copy the files of a directory into a root, under the same paths, with modes that no checkout's umask changes."""
+    with tempfile.TemporaryDirectory(prefix="image-files-") as copy:
+        shutil.copytree(folder, copy, dirs_exist_ok=True)
+        for path in (Path(copy), *Path(copy).rglob("*")):
+            path.chmod(0o755 if path.stat().st_mode & 0o100 else 0o644)
+        run([*WITH_US, "cp", "-a", "--no-preserve=ownership,timestamps", f"{copy}/.", str(tree)])
 
 
 def clamp_times(tree: Path, epoch: int) -> None:

@@ -1,5 +1,6 @@
 """Steps in an image's root: isolated by default, on this machine's network alone where they ask for it."""
 
+import contextlib
 import dataclasses
 import os
 import re
@@ -11,7 +12,9 @@ import pytest
 
 from consul_docker_host.core.run import run as run_program
 from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.image import open_place
 from consul_docker_host.image.bake import BAKE, ISOLATED, Root, clamp_times, fill_root
+from consul_docker_host.image.grub import prepare_upgrades
 from host_program.settings import STATE
 from tests.unit.image.test_disk import REQUEST
 
@@ -83,6 +86,28 @@ def test_an_existing_system_is_filled_online_and_only_that_step_is(
     assert filled.env["https_proxy"] == "http://proxy.example:3128"
     assert ("--net" in sealed.argv, "https_proxy" in sealed.env) == (True, False)
     assert not (tree / "etc/cloud").exists(), "a cloud's image has its own"
+
+
+def test_a_checkout_with_umask_077_gives_the_root_the_usual_modes(
+    work: Workspace, tmp_path: Path, steps: list[Step], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("consul_docker_host.image.check_machine", lambda *_, **__: None)
+    monkeypatch.setattr("consul_docker_host.image.emulating", lambda *_: contextlib.nullcontext(()))
+    run_program(["chmod", "-R", "go=", str(work.packaging / "images")])
+    request = dataclasses.replace(REQUEST, debs=(), preload=(given(tmp_path, "app.tar"),))
+    former = os.umask(0o077)
+    try:
+        with open_place(work, request, has_boot_test=False, is_emulated=True) as place:
+            tree = place.scratch / "root"
+            tree.mkdir()
+            fill_root(work, request, Root(tree=tree, inside=tree), epoch=EPOCH)
+            prepare_upgrades(work, request, tree)
+            modes = {path.name: path.stat().st_mode & 0o777 for path in (tree, *tree.rglob("*"))}
+    finally:
+        restored = os.umask(former)
+    assert restored == 0o077
+    assert modes.pop("app.tar") == 0o600, "only root may read a container image, as in Docker's own directory"
+    assert (modes["etc"], modes["80-image.network"], set(modes.values())) == (0o755, 0o644, {0o644, 0o755})
 
 
 def test_only_what_is_younger_than_the_image_s_day_gets_that_day(tmp_path: Path) -> None:
