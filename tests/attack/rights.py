@@ -19,11 +19,11 @@ def query(name: str) -> str:
 
 RIGHTS = {
     # What the levels mean.
-    "GET /v1/kv/article ": {"open", "read"},
-    "GET /v1/agent/self ": {"open", "read", "agent"},
-    "PUT /v1/kv/article 1": {"open"},
-    txn("set", "other"): {"open"},
-    "PUT /v1/session/create {}": {"open"},
+    "GET /v1/kv/article ": {"open", "keys", "read"},
+    "GET /v1/agent/self ": {"open", "keys", "read", "agent"},
+    "PUT /v1/kv/article 1": {"open", "keys"},
+    txn("set", "other"): {"open", "keys"},
+    "PUT /v1/session/create {}": {"open", "keys"},
     "PUT /v1/event/fire/deploy ": {"open"},
     f"POST /v1/query {query('UNIQUE')}": {"open"},
     'PUT /v1/agent/service/register {"Name": "web"}': REGISTRARS,

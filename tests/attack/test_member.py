@@ -25,6 +25,7 @@ pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
 API = f"http://{AT}/v1"
 AS_USER = "setpriv --reuid=nobody --regid=nogroup --clear-groups"
+OF_MEMBERS = (*POLICIES, "keys")
 OF_SERVERS = {"management", "ca-key.pem", "server.pem", "the clients' CA"}
 EVERYTHING = [*(each.line for each in ENDPOINTS if each.path not in STREAMS), *LISTS, *DETOURS]
 # A server that refuses a snapshot closes the connection, at times before the client has read why.
@@ -61,8 +62,8 @@ def cluster(lab, settled, server, app):
         # A snapshot also leaves a copy of the cluster's state in Consul's data directory.
         as_root(server, "consul kv put article 1 && consul snapshot save /root/a.snap")
         for host in (server, client):
-            host.run("consul services register -name=web")
-        secrets = {name: server.file(f"{DIRECTORY}/{name}.token").text.strip() for name in (*POLICIES, "management")}
+            host.run(f"consul services register -token-file={DIRECTORY}/open.token -name=web")
+        secrets = {name: server.file(f"{DIRECTORY}/{name}.token").text.strip() for name in (*OF_MEMBERS, "management")}
         keys = {name: server.file(f"{DIRECTORY}/{name}").text for name in ("ca-key.pem", "server.pem")}
         keys["the clients' CA"] = manage(server, "connect/ca/configuration")["Config"]["PrivateKey"]
         secrets |= {name: re.findall(r"PRIVATE KEY-----\n(.{64})", pem)[0] for name, pem in keys.items()}
@@ -113,14 +114,14 @@ def test_no_message_says_that_an_endpoint_is_blocked(cluster):
             assert ("dc1" in status, "blocks" in status) == (True, False), status
 
 
-@pytest.mark.parametrize("policy", [*POLICIES, "join"])
+@pytest.mark.parametrize("policy", [*OF_MEMBERS, "join"])
 def test_no_token_of_a_client_has_more_than_its_policy(cluster, policy):
     assert_rights(cluster, cluster.client, "", policy, cluster.secrets[policy])
     assert voters(cluster.server) == {"victim"}
 
 
 def test_a_client_has_no_secret_of_servers_and_a_local_user_has_none_at_all(cluster):
-    assert readable(cluster, cluster.client, "") == {*POLICIES, "gossip"}
+    assert readable(cluster, cluster.client, "") == {*OF_MEMBERS, "gossip"}
     assert readable(cluster, cluster.server, "") >= OF_SERVERS
     for host in (cluster.server, cluster.client):
         assert readable(cluster, host, AS_USER) == set()
@@ -170,7 +171,8 @@ def test_a_clients_certificate_is_valid_unless_it_has_the_name_of_servers(cluste
 
 
 def test_a_certificate_of_the_service_mesh_is_valid(cluster):
-    leaf = json.loads(cluster.client.output(f"curl -fsS {API}/agent/connect/ca/leaf/web"))
+    request = ["GET /v1/agent/connect/ca/leaf/web "]
+    leaf = json.loads(ask(cluster.client, "", AT, request, token=cluster.secrets["open"])[0][1])
     cluster.client.put("/root/leaf.pem", leaf["CertPEM"])
     assert cluster.client.output("openssl verify -CAfile /root/roots.pem /root/leaf.pem") == "/root/leaf.pem: OK"
 
@@ -193,6 +195,9 @@ WEB["Config"]["Labels"] = {"SERVICE_CHECK_TTL": "1h", "SERVICE_CHECK_INITIAL_STA
     client.run(f"systemctl start {UNIT}")
     client.wait_until(lambda: state() == [("nginx", "registered", "passing")], 20)
     assert len(manage(cluster.server, "health/checks/nginx")) == 2
+    assert "web: nginx has a TTL check, and at the level keys, the container cannot" in client.output(
+        f"{NAME} services"
+    )
     assert cluster.server.output(f"{DIG} nginx.service.consul") == client.address()
     for option in ("", "-service=client:web:80"):
         client.run(f"{NAME} consul maint -enable {option}")
@@ -206,6 +211,9 @@ WEB["Config"]["Labels"] = {"SERVICE_CHECK_TTL": "1h", "SERVICE_CHECK_INITIAL_STA
 
 def test_root_on_a_client_controls_its_agent_and_not_the_cluster(cluster):
     client = cluster.client
+    # Consul 1.14 registers the services of files with the default token.
+    client.run([NAME, "set", "CONSUL_ACCESS=open"], seconds=SECONDS)
+    wait_for_consul(client)
     client.put("/etc/consul.d/db.json", '{"service": {"name": "db"}}')
     client.run(f"{NAME} consul reload")
     client.wait_until(f"{DIG} db.service.consul | grep -qFx {client.address()}", 20)
@@ -241,7 +249,9 @@ def test_the_log_and_the_metrics_have_shown_no_secret(cluster):
 
 
 # At the first level the agent still has the configuration of its first start, with the key of the clients' CA.
-@pytest.mark.parametrize(("level", "policy"), [("", "open"), ("full", "open"), ("read", "read"), ("dns", "dns")])
+@pytest.mark.parametrize(
+    ("level", "policy"), [("", "keys"), ("open", "open"), ("full", "open"), ("read", "read"), ("dns", "dns")]
+)
 def test_a_container_and_a_local_user_have_the_rights_of_the_level(cluster, app, level, policy):
     server = cluster.server
     if level:

@@ -49,6 +49,12 @@ REQUESTS = (
 
 def promised(request: Request, *, level: str, acl: str, has_token: bool, is_init: bool = False) -> Answer:
     """Return what docs/concepts/security.md promises; ``has_token``: the container sends the management token."""
+    level = level or ("keys" if is_init else "open")
+    if level == "keys":
+        if is_init and not has_token:
+            return Answer.ALLOWED if request.path == KEY else Answer.REFUSED
+        # Only the ACLs of `init` can enforce it.
+        level = "open" if is_init else "read"
     if level == "dns":
         return Answer.UNREACHABLE
     if is_init and not has_token:

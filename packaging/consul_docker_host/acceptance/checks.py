@@ -66,6 +66,8 @@ def expected_warnings(host: InstalledHost) -> dict[str, str]:
     reasons = {} if host.subject.is_deb else {"docker": "this host has none, and a network namespace is the container"}
     if reason := host.subject.limits.unregistered:
         reasons["consul"] = reason
+    if host.subject.consul["access"] == "keys" and not host.subject.is_init:
+        reasons["api"] = 'access = "keys" needs a cluster of init, so containers can only read'
     return reasons | ({} if host.settings["guard"]["enabled"] else {"guard": "guard.enabled = false"})
 
 

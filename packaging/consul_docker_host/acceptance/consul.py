@@ -95,10 +95,11 @@ def limits_of(settings: Mapping[str, Any], version: str, *, is_init: bool = Fals
     """Return what a Consul of this version cannot do with these settings."""
     releases, table = host_code.releases, settings["consul"]
     key = releases.SERVICES_TOKEN
-    # In a cluster of `init`, the default token registers them if the level lets it write.
-    is_closed = is_init and table["access"] in {"read", "dns"}
+    # In a cluster of `init`, the default token registers them if the level lets it register services.
+    level = (table["access"] or "keys") if is_init else ""
+    is_closed = is_init and level not in host_code.access.REGISTERING
     is_lost = (table["acl"] == "deny" or is_closed) and settings["services"] and not releases.has(version, key)
-    cause = f'access = "{table["access"]}" in a cluster of init' if is_closed else 'acl = "deny"'
+    cause = f'access = "{level}" in a cluster of init' if is_closed else 'acl = "deny"'
     reason = f"Consul {version} cannot register [[services]] with {cause}; {releases.upgrade_for(key)}"
     is_certain = not is_closed or bool(table["join_token_file"] or table["join_token_command"])
     return ConsulLimits(

@@ -166,7 +166,7 @@ class Consul(Table):
     domain: v.Domain
     alt_domain: v.OptionalDomain
     log_level: Literal["TRACE", "DEBUG", "INFO", "WARN", "ERROR"]
-    access: Literal["full", "open", "read", "dns"]
+    access: Literal["", "full", "open", "keys", "read", "dns"]
     local_script_checks: StrictBool
     gossip_key_file: v.HostFile
     ca_file: v.HostFile

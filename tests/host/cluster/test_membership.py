@@ -81,7 +81,7 @@ def test_a_client_gets_its_certificate_from_the_servers(host):
     assert tokens(documents) == {
         "agent": "agent.token",
         "config_file_service_registration": "services.token",
-        "default": "open.token",
+        "default": "keys.token",
         "dns": "dns.token",
     }
 
@@ -102,7 +102,9 @@ def test_a_server_starts_a_cluster_only_while_it_is_forming(host):
     assert restarts.is_stale(host, restarts.consul_reloaded(host))
 
 
-@pytest.mark.parametrize(("level", "name"), [("full", "open"), ("open", "open"), ("read", "read"), ("dns", "dns")])
+@pytest.mark.parametrize(
+    ("level", "name"), [("full", "open"), ("open", "open"), ("keys", "keys"), ("read", "read"), ("dns", "dns")]
+)
 def test_the_level_chooses_the_default_token_and_blocks_no_endpoint(host, level, name):
     _, documents = rendering(write(as_member(host, "client"), FILE, f"CONSUL_ACCESS={level}\n"))
     assert tokens(documents)["default"] == f"{name}.token"
@@ -125,7 +127,7 @@ def test_other_servers_cause_neither_a_restart_nor_a_reload(host):
         (membership.RECORD, "[]"),
         (membership.RECORD, '{"role": "server"}'),
         (membership.RECORD, '{"role": "leader", "datacenter": "east"}'),
-        ("open.token", ""),
+        ("keys.token", ""),
         (membership.GOSSIP_KEY, ""),
     ],
 )

@@ -101,7 +101,7 @@ def test_bridges_of_a_line_get_names_alone_as_well(host: FakeHost) -> None:
 def test_a_wrong_level_is_named_and_changes_nothing(host: FakeHost) -> None:
     host.configure("CONSUL_ACCESS=none\n")
     assert [str(problem) for problem in loaded(host).problems] == [
-        '/etc/default/consul-docker-host:1: CONSUL_ACCESS: "none" must be full, open, read or dns'
+        '/etc/default/consul-docker-host:1: CONSUL_ACCESS: "none" must be full, open, keys, read or dns'
     ]
     assert layers(host)[0] != {}
     assert NAMES_ONLY not in rules(host)

@@ -47,8 +47,8 @@ def test_every_key_has_its_row_with_a_meaning() -> None:
 
 def test_limits_and_choices_are_the_model_s() -> None:
     text = settings_page(WORK)
-    assert '| `access`<br>`CONSUL_ACCESS` | `"open"` | what containers may do' in text
-    assert '<br>Values: `"full"`, `"open"`, `"read"`, `"dns"` |' in text
+    assert '| `access`<br>`CONSUL_ACCESS` | `""` | what containers may do' in text
+    assert '<br>Values: `""`, `"full"`, `"open"`, `"keys"`, `"read"`, `"dns"` |' in text
     assert "(0 to 2)<br>Values: 0 to 2 |" in text
 
 
