@@ -1,11 +1,10 @@
 """Keep a host that `restore` makes the only server from publishing applications that the cluster did not have there.
 
-A new host runs all applications of its package, and a backup has none of their data.
+A new host may already run applications of its package, and a backup has none of their data.
 """
 
 from __future__ import annotations
 
-import json
 import os
 import socket
 
@@ -33,7 +32,9 @@ def limit_applications(host: Host, backup: Backup) -> Host:
     """Remove the applications that keep data, or that the backup's server did not run; return the host without them."""
     if _was_member(host, backup):
         return host
-    selected, former = project.selected(host), _former_applications(host, backup)
+    # A withheld application would start as soon as a part of its data is restored.
+    selected = sorted([*project.selected(host), *project.withheld(host)])
+    former = _former_applications(host, backup)
     kept = [name for name in selected if name in former and not _keeps_data(Application(host, name))]
     if dropped := [name for name in selected if name not in kept]:
         say(
@@ -47,8 +48,8 @@ def limit_applications(host: Host, backup: Backup) -> Host:
 
 def report_applications(host: Host, backup: Backup) -> None:
     """Say how to start the applications whose data may be lost with the backup's server, and how to add servers."""
-    if project.shipped(host):
-        say(f"A new server starts all applications, so before it joins, run there: {SET} {KEY}=none")
+    if project.shipped(host) and host.built_in.keys[KEY].value not in {"", "none"}:
+        say(f"A new server starts what docker.applications names, so before it joins, run there: {SET} {KEY}=none")
     selected = project.selected(host)
     idle = [name for name in _former_applications(host, backup) if name not in selected]
     if idle:
@@ -73,23 +74,28 @@ def _was_member(host: Host, backup: Backup) -> bool:
 
 
 def _former_applications(host: Host, backup: Backup) -> list[str]:
-    """Return the applications of this package that the settings of the backup's server select."""
+    """Return the applications of this package that the settings of the backup's server select, or allow."""
     try:
         former = settings.with_settings(host, decode(backup.files.get(archive.SETTINGS, b"")))
     except ValueError:
         return []
     words = [] if any(problem.key == KEY for problem in former.problems) else former.values[KEY].split()
-    return [name for name in project.shipped(host) if words == ["all"] or name in words]
+    return [name for name in project.shipped(host) if project.is_unset(former) or words == ["all"] or name in words]
 
 
 def _keeps_data(application: Application) -> bool:
-    """Return whether its Compose file or one of its images asks for storage; True if that is unknown."""
+    """Return whether its Compose file or one of its images asks for storage; True if that is unknown.
+
+    The data of an application with data_per_host belongs to no other host, so it does not count.
+    """
     host = application.host
     try:
-        index = json.loads(read_text(host.path(f"{project.SHIPPED}/index.json")))
-        declared = {each["name"]: each["data"] for each in index}[application.name]
+        entry = project.read_index(host)[application.name]
+        if entry.get("data_per_host"):
+            return False
+        declared = entry["data"]
         containers = serving.containers(application) if application.started.exists(host) else []
-    except (ValueError, TypeError, KeyError, UnansweredError):
+    except (KeyError, UnansweredError):
         return True
     mounts = (mount for container in containers for mount in container.get("Mounts") or ())
     return bool(declared) or any(mount["Type"] == "volume" and mount.get("RW") for mount in mounts)
