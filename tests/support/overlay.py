@@ -40,7 +40,7 @@ def write_overlay(project, files):
             path.symlink_to(content)
             continue
         path.write_bytes(data)
-        path.chmod(0o700 if data.startswith(b"#!") else 0o600)
+        path.chmod(0o744 if data.startswith(b"#!") else 0o640)
     return project / "overlay"
 
 

@@ -65,7 +65,7 @@ def data_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
     """Yield the mounts that keep data on a host, also of services with profiles, which a host may select."""
     for name, service in project.top.get("services").keys.items():
         for written in mounts_of(name, service, values):
-            mount = _with_driver(written, project.top, values)
+            mount = with_driver(written, project.top, values)
             is_data = mount.kind == "volume" or (mount.kind == "bind" and not NO_DATA.fullmatch(mount.source))
             if mount.is_writable and is_data:
                 yield mount
@@ -102,7 +102,7 @@ def _read(service: str, value: Value, values: Mapping[str, str]) -> Mount:
     )
 
 
-def _with_driver(mount: Mount, top: Value, values: Mapping[str, str]) -> Mount:
+def with_driver(mount: Mount, top: Value, values: Mapping[str, str]) -> Mount:
     """Return the mount of a named volume as what its driver's options make of it."""
     if mount.kind != "volume":
         return mount

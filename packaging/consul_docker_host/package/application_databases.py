@@ -1,39 +1,63 @@
-"""Warn of the databases among an application's files that its containers write to."""
+"""Refuse the databases among an application's files, except those that its containers only read."""
 
 import glob
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
 
-from consul_docker_host.compose.mounts import Mount
+from consul_docker_host.compose.mounts import Mount, data_mounts, mounts_of, with_driver
 from consul_docker_host.compose.project import Project
 from consul_docker_host.compose.variables import UNKNOWN
+from consul_docker_host.core.errors import BuildError
+from consul_docker_host.package.harmless import Suspects
 from pyinfra_deploy import host_code
 
-EFFECT = "a host that has no such database yet gets this copy, and a host that has one keeps its own"
+EFFECT = "everybody who gets the package can read it, and a host that has no such database yet starts with this copy"
 
 
-def database_warnings(project: Project, mounts: Sequence[Mount]) -> Iterator[str]:
-    """Yield a warning for each database that one of these writable mounts reaches."""
-    certain_first = sorted(mounts, key=lambda mount: UNKNOWN in mount.source)
+def packaged_databases(
+    project: Project, choices: Sequence[Mapping[str, str]], suspects: Suspects
+) -> Iterator[BuildError]:
+    """Yield an error for each database, unless it is mounted only for reading; ``choices`` are values of variables."""
+    writable = sorted(
+        (mount for values in choices for mount in data_mounts(project, values)),
+        key=lambda mount: UNKNOWN in mount.source,
+    )
+    read = [mount for values in choices for mount in _read_only(project, values)]
     kinds = _databases(project)
-    found = {path: mount for path in kinds for mount in reversed(certain_first) if mount.reaches(path)}
-    # A table has the key only once, so each warning has the line for all databases.
+    writers = {path: next((mount for mount in writable if mount.reaches(path)), None) for path in kinds}
+    found = {
+        path: mount
+        for path, mount in writers.items()
+        if (mount or not any(each.reaches(path) for each in read))
+        and not suspects.is_harmless(str(PurePosixPath(project.shown, path)))
+    }
+    # A table has the key only once, so each error has the line for all databases.
     patterns = [each for path in found if path != "." for each in _patterns(path, kinds[path], project.files)]
     line = f"exclude = {json.dumps(list(dict.fromkeys((*project.exclude, *patterns))), ensure_ascii=False)}"
     for path, mount in found.items():
-        verb = "may write" if UNKNOWN in mount.source else "writes"
+        origin = str(PurePosixPath(project.shown, path))
         remedy = f"to leave it out, write in the application's [[applications]]: {line}"
         if path == ".":
             remedy = "to leave it out, move it into a subdirectory, and add that to exclude in [[applications]]"
-        elif path == mount.path and path in project.files:
+        elif mount and path == mount.path and path in project.files:
             remedy = (
                 f"Docker creates a directory for a mounted file that a host lacks, so mount its directory; {remedy}"
             )
-        yield (
-            f"{mount.place}: the package has the {kinds[path]} {PurePosixPath(project.shown, path)},"
-            f" to which {mount.service} {verb} through the mount of {mount.shown}\n  {EFFECT}\n  {remedy}"
-        )
+        reason = f"{origin}: this {kinds[path]} would be in the package"
+        if mount:
+            verb = "may write" if UNKNOWN in mount.source else "writes"
+            reason = (
+                f"{mount.place}: the package would have the {kinds[path]} {origin},"
+                f" to which {mount.service} {verb} through the mount of {mount.shown}"
+            )
+        yield from suspects.file(origin, BuildError(reason, hint=f"{EFFECT}\n  {remedy}"))
+
+
+def _read_only(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
+    for name, service in project.top.get("services").keys.items():
+        mounts = (with_driver(each, project.top, values) for each in mounts_of(name, service, values))
+        yield from (mount for mount in mounts if not mount.is_writable)
 
 
 def _databases(project: Project) -> dict[str, str]:

@@ -18,7 +18,6 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.application_variables import as_started, host_variables
 from consul_docker_host.package.applications import Notes, project_of
-from consul_docker_host.package.overlay_files import is_private
 from consul_docker_host.settings.model import Settings
 from pyinfra_deploy import host_code
 
@@ -120,13 +119,6 @@ def _mounts(project: Project, values: Mapping[str, str], directory: Path) -> Ite
                     f"{mount.place}: {project.shown}/{path} is mounted, but is missing or empty, so the package lacks"
                     " it\n  add the file or one in that directory; if hosts have it, add it to exclude in"
                     " [[applications]]"
-                )
-            if path in shipped and is_private((directory / path).stat().st_mode):
-                yield (
-                    f"{mount.place}: {project.shown}/{path} has mode {(directory / path).stat().st_mode & 0o777:04o},"
-                    " but everybody can read it in the package and on hosts\n"
-                    "  if it is secret, copy it to each host and mount it by its absolute path; otherwise: chmod a+r"
-                    f" {project.shown}/{path}"
                 )
 
 

@@ -1,6 +1,6 @@
 """Find the secrets among an application's files, which everybody who gets the package could read."""
 
-import codecs
+import glob
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,28 +14,20 @@ from consul_docker_host.compose.variables import as_far_as_known
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.package.application_names import place_of_variable
+from consul_docker_host.package.harmless import PUBLIC, Suspects
 from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
+from consul_docker_host.package.secret_variables import decoded, is_env_file, is_secret, secrets_of_env_file
 from consul_docker_host.settings.model import Application
 from consul_docker_host.settings.sources import Source
 from pyinfra_deploy import host_code
 
-EXAMPLES = frozenset({"example", "sample", "template", "dist"})
-# A variable with the name of a secret and a value of its own, or one with a password in a URL.
-SECRET_VARIABLE = re.compile(
-    rb"^(?:\xef\xbb\xbf)?[ \t]*(?:export +)?(?:"
-    rb"(?:\w*(?:PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|(?:API|ACCESS|SECRET|PRIVATE|APP|MASTER|ENCRYPTION)_?KEY)"
-    rb"|\w*SECRET_KEY_BASE|\w+_(?:PASS|PWD)) *[=:] *+[\"']?+(?!(?:true|false|yes|no|0|1)\b)[^\s\"'$#]"
-    rb"|\w+ *[=:][^\n]*://[^\s:/@]*:[^\s$/@]+@)",
-    re.IGNORECASE | re.MULTILINE,
-)
 # A message shows a value only if it is PLAIN, has no RANDOM part, and its name is not DOUBTFUL.
 PLAIN = re.compile(r"[\w .,:/-]{0,80}", re.ASCII)
 RANDOM = re.compile(r"(?=[A-Za-z]*[0-9]|[A-Z]*[a-z]+[A-Z])[A-Za-z0-9]{12,}")
 DOUBTFUL = re.compile(
     r"(?i)KEY|PASS|PW|SECRET|TOKEN|SALT|PEPPER|SEED|CRED|AUTH|HASH|DSN|HOOK|PRIVATE|LICEN|COOKIE|JWT|PSK"
 )
-PUBLIC = "everybody who gets the package can read it"
 
 
 class _Variable(NamedTuple):
@@ -50,85 +42,96 @@ def secrets_file(name: str) -> str:
     return f"/etc/{PROJECT}/applications/{name}.env"
 
 
-def is_secret(name: str, value: str) -> bool:
-    """Return whether a variable looks like a secret; a $ in its value begins a reference."""
-    value = re.sub(r"^#(?=\S)", "_", value)
-    return bool(SECRET_VARIABLE.match(f"{name}={value}".encode()))
-
-
-def find_secrets(name: str, file: Rendered, *, uses: Sequence[Value] = ()) -> Iterator[BuildError]:
+def _secrets_of_file(name: str, file: Rendered, uses: Sequence[Value], suspects: Suspects) -> Iterator[BuildError]:
     """Yield the errors of a file of the application ``name``; ``uses`` are the entries of env_file that name it."""
-    base = PurePosixPath(file.path).name
-    is_named_so = (base.endswith(".env") or base.startswith(".env.")) and EXAMPLES.isdisjoint(base.split("."))
-    if uses or is_named_so:
-        text = _decoded(file.content)
-        lines = [each.line for each in _variables(text) if each.kind == "secret"]
-        lines += [number for number, line in enumerate(text.split("\n"), 1) if SECRET_VARIABLE.match(line.encode())]
-        if base == ".env":
-            yield BuildError(f"{file.origin}:1: a .env file must not be in the package", hint=_edits(name, file, uses))
-            return
+
+    def error(at: int, what: str, hint: str) -> BuildError:
+        line = file.content.count(b"\n", 0, at) + 1
+        return BuildError(f"{file.origin}:{line}: {what}", hint=hint)
+
+    if _is_own_env(name, file) or (PurePosixPath(file.path).name == ENV and not suspects.is_harmless(file.origin)):
+        refusal = error(0, "a .env file must not be in the package", _edits(name, file, uses))
+        # On a host, the project's own .env is a link to the secrets file.
+        if _is_own_env(name, file):
+            suspects.never(file.origin)
+            yield refusal
+        yield from suspects.file(file.origin, refusal)
+        return
+    if (uses or is_env_file(file.path)) and not suspects.is_harmless(file.origin):
+        lines = {key: at for key, at in secrets_of_env_file(file.content).items() if key not in suspects.declared}
         if lines:
-            reason = f"contains a password, token or key, and {PUBLIC}"
-            yield BuildError(f"{file.origin}:{min(lines)}: {reason}", hint=_edits(name, file, uses))
-            return
-    variables = f"{PUBLIC}: move it to {secrets_file(name)} on each host, which Compose reads there as .env"
-    mounted = f"{PUBLIC}: copy it to each host and mount it by its absolute path, or use {secrets_file(name)}"
-    for pattern, what, hint in ((PRIVATE_KEY, "a private key", mounted), (JOIN_TOKEN, "a join token", variables)):
-        for secret in pattern.finditer(file.content):
-            line = file.content.count(b"\n", 0, secret.start()) + 1
-            yield BuildError(f"{file.origin}:{line}: contains {what}", hint=hint)
+            reason = f"{file.origin}:{min(lines.values())}: contains a password, token or key, and {PUBLIC}"
+            yield from suspects.variables(list(lines), BuildError(reason, hint=_edits(name, file, uses)))
+    for token in JOIN_TOKEN.finditer(file.content):
+        suspects.never(file.origin)
+        hint = f"{PUBLIC}: move it to {secrets_file(name)} on each host, which Compose reads there as .env"
+        yield error(token.start(), "contains a join token", hint)
+    if key := PRIVATE_KEY.search(file.content):
+        hint = f"{PUBLIC}: copy it to each host and mount it by its absolute path, or use {secrets_file(name)}"
+        yield from suspects.file(file.origin, error(key.start(), "contains a private key", hint))
 
 
-def secrets_in(application: Application, project: Project, files: Mapping[str, Rendered]) -> Iterator[BuildError]:
+def _is_own_env(name: str, file: Rendered) -> bool:
+    return file.path == f"{APPLICATIONS}{name}/{ENV}"
+
+
+def secrets_in(
+    application: Application, project: Project, files: Mapping[str, Rendered], suspects: Suspects
+) -> Iterator[BuildError]:
     """Yield the errors for the secrets that the package would have, except those among the project's errors."""
     # The values of a refused .env count too, so that one refusal has the edits of the files that they select.
-    in_env = {each.name: each.value for each in _variables(_decoded(project.files.get(ENV, b"")))}
+    in_env = {each.name: each.value for each in _variables(decoded(project.files.get(ENV, b"")))}
     choices: list[Mapping[str, str]] = [{}, application.variables, in_env]
     users = (*project.top.get("services").keys.values(), *project.top.get("include").items)
     uses: dict[str, list[Value]] = {}
     for entry in (each.short("path") for user in users for each in user.get("env_file").listed()):
         for path in _paths(entry, choices):
             uses.setdefault(path, []).append(entry)
-    for path, file in files.items():
-        yield from find_secrets(application.name, file, uses=uses.get(path, ()))
     for secret in project.top.get("secrets").keys.values():
         entry = secret.get("file")
-        if any(error.message.startswith(f"{entry.place}: the secret ") for error in project.errors):
-            continue
+        is_reported = any(error.message.startswith(f"{entry.place}: the secret ") for error in project.errors)
         for path in sorted(_paths(entry, choices) & files.keys() - {ENV}):
+            suspects.never(files[path].origin)
             remedy = (
                 "write an absolute path on the hosts, or environment: NAME with NAME=VALUE in"
-                f" {_secrets_place(application.name)}\n  {_removal(path)}"
+                f" {_secrets_place(application.name)}\n  {removal(path)}"
             )
-            yield entry.mistake(f"the secret {files[path].origin} would be in the package", remedy)
+            if not is_reported:
+                yield entry.mistake(f"the secret {files[path].origin} would be in the package", remedy)
+    for path, file in files.items():
+        yield from _secrets_of_file(application.name, file, uses.get(path, ()), suspects)
 
 
-def secret_warnings(application: Application, project: Project, sources: Sequence[Source]) -> Iterator[str]:
-    """Yield a warning for each secret that is written in `environment` or in the application's variables."""
+def written_secrets(
+    application: Application, project: Project, sources: Sequence[Source], suspects: Suspects
+) -> Iterator[BuildError]:
+    """Yield an error for each secret that is written in `environment` or in the application's variables."""
     found = {}
+    # A variable with another name is a secret if it is the value of one, as in DB_PASSWORD: ${WORD}.
+    others = {}
+    for key, text in application.variables.items():
+        if is_secret(key, literal := text.replace("$", "_")):
+            found[place_of_variable(sources, application.name, key), key] = "move it from variables to"
+        elif key not in suspects.declared:
+            others[key] = literal
     for service in project.top.get("services").keys.values():
         environment = service.get("environment")
         written = [(each.place, key, each.text) for key, each in environment.keys.items()]
         written += [(each.place, *each.text.partition("=")[::2]) for each in environment.items]
         for place, key, text in written:
-            if is_secret(key, as_far_as_known(text, {})):
+            # Defaults count too, because the Compose file has them even where a variable overrides them.
+            texts = [as_far_as_known(text.replace("$$", "_"), values) for values in ({}, others)]
+            if any(is_secret(key, each if "${" in text else each.replace("${", "$")) for each in texts):
                 found[place, key] = f"write ${{{key}}} as its value, and set it in"
-    for key, text in application.variables.items():
-        if is_secret(key, text.replace("$", "_")):
-            found[place_of_variable(sources, application.name, key), key] = "move it from variables to"
     for (place, key), remedy in found.items():
-        yield f"{place}: {key} looks like a secret, and {PUBLIC}\n  {remedy} {_secrets_place(application.name)}"
+        hint = f"{remedy} {_secrets_place(application.name)}"
+        error = BuildError(f"{place}: {key} looks like a secret, and {PUBLIC}", hint=hint)
+        yield from suspects.variables([key], error)
 
 
 def _paths(entry: Value, choices: Sequence[Mapping[str, str]]) -> set[str]:
     texts = (as_far_as_known(entry.text, {"PWD": ".", **values}) for values in choices)
     return {posixpath.normpath(posixpath.join(entry.home, text)) for text in texts}
-
-
-def _decoded(content: bytes) -> str:
-    """Return a file's text with line feeds. Without its zero bytes, the ASCII in UTF-16 reads as it does in UTF-8."""
-    plain = content.replace(b"\0", b"").removeprefix(codecs.BOM_UTF16_LE).removeprefix(codecs.BOM_UTF16_BE)
-    return re.sub(r"\r\n?", "\n", plain.decode("utf-8-sig", errors="replace"))
 
 
 def _variables(text: str) -> Iterator[_Variable]:
@@ -145,7 +148,7 @@ def _variables(text: str) -> Iterator[_Variable]:
 def _edits(name: str, file: Rendered, uses: Sequence[Value]) -> str:
     """Return every edit that replaces an env file, one in each line."""
     path = file.path.removeprefix(f"{APPLICATIONS}{name}/")
-    variables = {each.name: each for each in _variables(_decoded(file.content))}.values()
+    variables = {each.name: each for each in _variables(decoded(file.content))}.values()
     edits = []
     if plain := ", ".join(f'{each.name} = "{each.value}"' for each in variables if each.kind == "plain"):
         edits.append(f"add to [[applications]] of {name}: variables = {{ {plain} }}")
@@ -157,12 +160,13 @@ def _edits(name: str, file: Rendered, uses: Sequence[Value]) -> str:
     for use in uses if path != ENV else ():
         env = posixpath.relpath(ENV, use.home or ".")
         edits.append(f"{use.place}: change this entry of env_file to {env}, which has the variables and the secrets")
-    return "\n  ".join(dict.fromkeys([*edits, _removal(path)]))
+    return "\n  ".join(dict.fromkeys([*edits, removal(path)]))
 
 
 def _secrets_place(name: str) -> str:
     return f"the secrets file: cdh_application_secrets in the inventory, or {secrets_file(name)} on each host"
 
 
-def _removal(path: str) -> str:
-    return f'remove the file, or add "{path}" to exclude in [[applications]]'
+def removal(path: str) -> str:
+    """Return how to leave a file of an application out of the package."""
+    return f'remove the file, or add "{glob.escape(path)}" to exclude in [[applications]]'

@@ -15,23 +15,22 @@ from consul_docker_host.compose.validator import without_new_keys
 from consul_docker_host.compose.variables import substitute
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.package.application_databases import database_warnings
+from consul_docker_host.package.application_databases import packaged_databases
 from consul_docker_host.package.application_names import name_warnings
-from consul_docker_host.package.application_secrets import secret_warnings, secrets_file, secrets_in
+from consul_docker_host.package.application_secrets import removal, secrets_file, secrets_in, written_secrets
+from consul_docker_host.package.application_services import shared_names
 from consul_docker_host.package.application_variables import as_started, host_variables
-from consul_docker_host.package.overlay_files import list_overlay
+from consul_docker_host.package.harmless import Suspects, collecting
+from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
+from consul_docker_host.package.secret_files import secret_files
 from consul_docker_host.package.symlinks import copy_note
 from consul_docker_host.settings.model import Application, Settings
-from consul_docker_host.settings.sources import Source
+from consul_docker_host.settings.sources import PROJECT_FILE, Source, parse_toml
 from pyinfra_deploy import host_code
 
-SHARED_PORT = "use another port; if no host runs both applications, leave one out of docker.applications"
+SHARED_PORT = "use another port; if no host runs both applications, name only one in docker.applications"
 _NO_SYMLINKS = "applications get plain files: a container cannot follow a symlink out of its mount"
-OWN_COPY = (
-    "each host that runs an application has its own copy of that data\n"
-    "  choose the hosts with cdh_applications in an inventory, or with the host setting APPLICATIONS"
-)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,8 +59,16 @@ class Notes:
     lines: tuple[str, ...]
 
 
-def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
-    """Return the files of all applications; one BuildError has every mistake."""
+def render_applications(settings: Settings, work: Workspace, suspects: Suspects | None = None) -> list[Rendered]:
+    """Return the files of all applications; one BuildError has every mistake.
+
+    A caller with ``suspects`` prints the advice for them.
+    """
+    with collecting(settings, work, suspects) as own:
+        return _render(settings, work, own)
+
+
+def _render(settings: Settings, work: Workspace, suspects: Suspects) -> list[Rendered]:
     files: list[Rendered] = []
     selected: list[Binding] = []
     projects = []
@@ -80,11 +87,13 @@ def render_applications(settings: Settings, work: Workspace) -> list[Rendered]:
             bindings = read_bindings(project)
             errors = without_new_keys(project.errors, project, _values(application))
             errors = [*errors, *check_bindings(bindings, _taken_ports(settings))]
-            errors += secrets_in(application, project, own)
-            if {name, "all"} & set(settings.docker.applications):
+            errors += secrets_in(application, project, own, suspects)
+            errors += _exposed(application, project, settings, work, suspects)
+            if not settings.docker.applications or {name, "all"} & set(settings.docker.applications):
                 errors += [error for binding in bindings for error in conflicts(binding, selected, SHARED_PORT)]
                 selected += bindings
             mistakes.errors += sorted(errors, key=_position)
+    mistakes.errors += shared_names(projects, settings)
     mistakes.refuse()
     if index := [_index_entry(*each) for each in projects]:
         files.append(Rendered(path=f"{APPLICATIONS}index.json", content=f"{json.dumps(index, indent=2)}\n".encode()))
@@ -122,21 +131,13 @@ def notes_of(settings: Settings, work: Workspace, sources: Sequence[Source] = ()
     lines = []
     for application in settings.applications:
         with contextlib.suppress(BuildError):
-            name, variables = application.name, {**application.variables, **settings.test.variables}
+            name = application.name
             project = _project(application, _read(application, settings, work, Mistakes()), work)
-            # Hosts may have other values than tests, so the defaults count as well.
-            mounts = [
-                each
-                for given in (application.variables, variables)
-                for each in data_mounts(project, {**given, VARIABLE: name})
-            ]
             directory, other = work.project / application.directory, application.variables.get(VARIABLE, "")
             warnings += name_warnings(name, project, directory, settings.test.variables, sources, own=other)
-            warnings += secret_warnings(application, project, sources)
-            warnings += database_warnings(project, mounts)
             if data := _data(application, project):
                 lines.append(f"application {name} keeps data in {', '.join(data)}")
-    return Notes(warnings=tuple(warnings), lines=(*lines, OWN_COPY) if lines else ())
+    return Notes(warnings=tuple(warnings), lines=tuple(lines))
 
 
 def project_of(application: Application, settings: Settings, work: Workspace) -> Project:
@@ -151,6 +152,23 @@ def mounted_paths(settings: Settings, work: Workspace) -> Iterator[str]:
             for name, service in project_of(application, settings, work).services.items():
                 mounts = mounts_of(name, service, _values(application))
                 yield from (mount.source for mount in mounts if mount.source.startswith("/"))
+
+
+def _exposed(
+    application: Application, project: Project, settings: Settings, work: Workspace, suspects: Suspects
+) -> Iterator[BuildError]:
+    """Yield the errors for passwords in the settings and in Compose, for databases, and for files of secrets."""
+    sources: list[Source] = []
+    path = work.project / PROJECT_FILE
+    # The file only gives the line of a variable, and the settings may have come from another one.
+    with contextlib.suppress(BuildError, OSError):
+        sources += [parse_toml(PROJECT_FILE, path.read_bytes())] if application.variables else []
+    yield from written_secrets(application, project, sources, suspects)
+    # Hosts may have other values than tests, so the defaults count as well.
+    values = _values(application)
+    yield from packaged_databases(project, (values, {**values, **settings.test.variables}), suspects)
+    found = _list(application, settings, work)
+    yield from secret_files(work, work.project / application.directory, found, suspects, removal)
 
 
 def _beside(application: Application, project: Project, settings: Settings) -> list[Rendered]:
@@ -234,8 +252,7 @@ def _read(application: Application, settings: Settings, work: Workspace, mistake
                 hint=f'move the Compose file and what it mounts into a directory such as "{application.name}"',
             )
     files = {}
-    images = [work.project / name for name in settings.application_images]
-    for file in list_overlay(directory, images, application.exclude, application=work.shown(directory)):
+    for file in _list(application, settings, work):
         origin = work.shown(directory / file.name)
         if file.fault:
             shown = origin if origin.isprintable() else repr(origin)
@@ -253,6 +270,14 @@ def _read(application: Application, settings: Settings, work: Workspace, mistake
             note=copy_note(work.shown(directory / symlink), _NO_SYMLINKS) if symlink else "",
         )
     return files
+
+
+def _list(application: Application, settings: Settings, work: Workspace) -> list[Found]:
+    directory, images = (
+        work.project / application.directory,
+        [work.project / each for each in settings.application_images],
+    )
+    return list_overlay(directory, images, application.exclude, application=work.shown(directory))
 
 
 def _listed(files: Iterable[tuple[str, Rendered]]) -> str:

@@ -11,8 +11,11 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package import symlinks
 from consul_docker_host.package.description import PARTIAL, TEMPLATE_SUFFIX
+from consul_docker_host.package.harmless import PUBLIC, Suspects, collecting
 from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import MOVED, Entry, Rendered
+from consul_docker_host.package.secret_files import secret_files
+from consul_docker_host.package.secret_variables import is_env_file, secrets_of_env_file
 from consul_docker_host.package.templates import render_own_template, template_variables
 from consul_docker_host.settings.model import Settings
 
@@ -22,6 +25,7 @@ MERGED = ("bin/", "sbin/", "lib/", "lib64/")
 LIST = f"usr/share/{PROJECT}/overlay"
 _SYMLINKS = f"usr/share/{PROJECT}/symlinks"
 RENAME = "give your file another name"
+TO_SECRETS = "move it to secrets/ at the top of the project; cdh_secret_files in the inventory copies it to hosts"
 WRITTEN = "is written by the package on each host"
 VOLATILE = ("is not on a host's disk", "create the file by a file in etc/tmpfiles.d")
 # Files and directories that are not in our tree, each with the reason and the remedy.
@@ -41,6 +45,7 @@ RESERVED = {
     **dict.fromkeys(("dev", "proc", "run", "sys", "var/run"), VOLATILE),
 }
 DAEMON_JSON = {"etc/docker/daemon.json": (WRITTEN, 'set docker.dns = "per-container", and write "dns" into your file')}
+ENV_FILES = ("etc/default/", "etc/sysconfig/", "etc/environment.d/")
 SYSTEM_DIRECTORIES = (*(name.rstrip("/") for name in MERGED), "opt", "srv", "usr/sbin", "usr/local", "usr/local/bin")
 # A script may name the first line of a PEM file, so the key's text must follow. DER begins with the version, 0 or 1.
 PRIVATE_KEY = re.compile(
@@ -52,15 +57,28 @@ GOSSIP_KEY = re.compile(rb'\bencrypt"?\s*[=:]\s*"[A-Za-z0-9+/]{22,}=*"')
 
 
 def render_overlay(
-    settings: Settings, work: Workspace, *, ours: Collection[str], day: str, mounted: Iterable[str] = ()
+    settings: Settings,
+    work: Workspace,
+    *,
+    ours: Collection[str],
+    day: str,
+    mounted: Iterable[str] = (),
+    suspects: Suspects | None = None,
 ) -> list[Rendered]:
     """Return the overlay's files; one BuildError has every mistake.
 
     ``ours`` are the paths of the package's other files, also of those that the settings switch off. ``mounted`` are
-    the paths of the host that applications mount.
+    the paths of the host that applications mount. A caller with ``suspects`` prints the advice for them.
     """
     if not settings.overlay.directory:
         return []
+    with collecting(settings, work, suspects) as own:
+        return _render(settings, work, own, ours=ours, day=day, mounted=mounted)
+
+
+def _render(
+    settings: Settings, work: Workspace, suspects: Suspects, *, ours: Collection[str], day: str, mounted: Iterable[str]
+) -> list[Rendered]:
     directory = work.project / settings.overlay.directory
     _refuse_outputs(directory, work)
     variables = template_variables(settings) | {"day": day}
@@ -92,9 +110,10 @@ def render_overlay(
                 content = render_own_template(directory, file.name, variables, shown=shown, readable=readable).encode()
             else:
                 content = (directory / file.name).read_bytes()
-            _refuse_secret(path, origin, content)
+            mistakes.errors += _secrets(path, origin, content, suspects)
             mode = modes.get(path, 0o755 if file.is_executable else 0o644)
             files[path] = Rendered(path=path, content=content, mode=mode, origin=origin, replaces=path in replacing)
+    mistakes.errors += secret_files(work, directory, found, suspects, lambda _: TO_SECRETS)
     mistakes.errors += _nested(origins)
     mistakes.errors += _unused("modes", settings.overlay.modes, origins)
     mistakes.errors += _unused("replace", settings.overlay.replace, origins)
@@ -229,16 +248,26 @@ def _collisions(path: str, ours: Collection[str], reserved: Mapping[str, tuple[s
         yield f"/{path} is a directory on a host", "make it a directory, and put your file into it"
 
 
-def _refuse_secret(path: str, origin: str, content: bytes) -> None:
-    secret, name = PRIVATE_KEY.search(content), "a private key"
-    if not secret and path.startswith("etc/consul.d/"):
-        secret, name = GOSSIP_KEY.search(content), "a gossip key"
-    if not secret:
-        secret, name = JOIN_TOKEN.search(content), "a join token"
-    if secret:
-        line = content.count(b"\n", 0, secret.start()) + 1
-        hint = "everybody who gets the package can read it: remove it here, and copy it to each host"
-        raise BuildError(f"{origin}:{line}: contains {name}", hint=hint)
+def _secrets(path: str, origin: str, content: bytes, suspects: Suspects) -> Iterator[BuildError]:
+    """Yield the errors for the secrets in a file. The secrets of a cluster are never harmless."""
+
+    def error(line: int, what: str) -> BuildError:
+        return BuildError(f"{origin}:{line}: contains {what}, and {PUBLIC}", hint=TO_SECRETS)
+
+    def line_of(secret: re.Match[bytes]) -> int:
+        return content.count(b"\n", 0, secret.start()) + 1
+
+    if secret := JOIN_TOKEN.search(content):
+        suspects.never(origin)
+        yield error(line_of(secret), "a join token")
+    elif path.startswith("etc/consul.d/") and (secret := GOSSIP_KEY.search(content)):
+        suspects.never(origin)
+        yield error(line_of(secret), "a gossip key")
+    elif secret := PRIVATE_KEY.search(content):
+        yield from suspects.file(origin, error(line_of(secret), "a private key"))
+    elif (is_env_file(path) or path.startswith(ENV_FILES)) and not suspects.is_harmless(origin):
+        for name, line in secrets_of_env_file(content).items():
+            yield from suspects.variables([name], error(line, f"a secret in {name}"))
 
 
 def _unused(setting: str, paths: Iterable[str], origins: Mapping[str, str]) -> Iterator[BuildError]:

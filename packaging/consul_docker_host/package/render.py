@@ -26,6 +26,7 @@ from consul_docker_host.package.description import (
     Source,
     name_below,
 )
+from consul_docker_host.package.harmless import collecting
 from consul_docker_host.package.overlay import overlay_list, render_overlay, with_list
 from consul_docker_host.package.own_name import further_dependencies, renamed
 from consul_docker_host.package.plan import Plan, Rendered, RepositoryPlan
@@ -144,13 +145,7 @@ def render_tree(
         listed = [renamed(file, package.name) for file in listed]
         switched_off = (f"{path}.gz" if path.startswith(MAN_FOLDER) else path for path in left_out)
         ours = [*(file.path for file in listed), *switched_off]
-        mistakes = Mistakes()
-        with mistakes.collected():
-            mounted = mounted_paths(settings, work)
-            listed += with_list(render_overlay(settings, work, ours=ours, day=_day(epoch), mounted=mounted))
-        with mistakes.collected():
-            listed += render_applications(settings, work)
-        mistakes.refuse()
+        listed += _render_users_files(settings, work, ours=ours, day=_day(epoch))
     rendered = sorted(listed, key=lambda file: file.path)
     repeated = {file.path for before, file in itertools.pairwise(rendered) if before.path == file.path}
     if repeated:
@@ -164,6 +159,20 @@ def render_tree(
         return plan
     compression = "gzip" if sum(entry.size for entry in plan.entries) > LARGEST_FOR_XZ else plan.compression
     return replace(plan, compression=compression, further=further_dependencies(settings.package), settings=settings)
+
+
+def _render_users_files(settings: Settings, work: Workspace, *, ours: list[str], day: str) -> list[Rendered]:
+    """Return the files of the overlay and of the applications; one BuildError has the mistakes of both."""
+    files: list[Rendered] = []
+    mistakes = Mistakes()
+    with collecting(settings, work) as suspects:
+        with mistakes.collected():
+            mounted = mounted_paths(settings, work)
+            files += with_list(render_overlay(settings, work, ours=ours, day=day, mounted=mounted, suspects=suspects))
+        with mistakes.collected():
+            files += render_applications(settings, work, suspects)
+        mistakes.refuse()
+    return files
 
 
 def write_tree(tree: Path, rendered: list[Rendered], *, folders: tuple[tuple[str, int], ...] = (), epoch: int) -> None:

@@ -1,4 +1,4 @@
-"""The names of files with secrets: `cdh init` keeps them out of git, and a build warns of those that it packages."""
+"""The names of files with secrets: `cdh init` keeps them out of git, and a build refuses them."""
 
 import fnmatch
 import glob
@@ -18,10 +18,9 @@ PATTERNS = (*DIRECTORIES, *FILES)
 
 def name_warnings(project: Path, files: Iterable[Entry | Rendered], *, artefact: str = "package") -> Iterator[str]:
     """Yield a warning for each of the user's files that has the name of a secret, and is not marked as meant."""
-    rules = _read_rules(project / ".gitignore")
     for file in (each for each in files if each.origin):
         name = os.path.relpath(project / file.origin, project)
-        if pattern := secret_pattern(name, rules):
+        if pattern := secret_pattern(name):
             yield (
                 f"{file.origin}: everybody who gets the {artefact} can read this file, but {command()} init keeps it"
                 f" out of git as a secret ({pattern})\n"
@@ -30,17 +29,24 @@ def name_warnings(project: Path, files: Iterable[Entry | Rendered], *, artefact:
             )
 
 
-def secret_pattern(name: str, rules: Sequence[str] = ()) -> str:
-    """Return the pattern that makes a file of the project a secret, unless the ``rules`` of .gitignore exempt it."""
+def secret_pattern(name: str) -> str:
+    """Return the pattern that makes a file of the project a secret; empty if there is none."""
     parts = name.split("/")
+    depths = range(1, len(parts) + 1)
+    found = (_last_match(PATTERNS, parts[:depth], is_directory=depth < len(parts)) for depth in depths)
+    return next(filter(None, found), "")
+
+
+def is_ignored(project: Path, name: str) -> bool:
+    """Return whether the project's .gitignore files name a file, for a project that git cannot be asked about."""
+    parts = name.split("/")
+    rules = [_read_rules(project.joinpath(*parts[:depth], ".gitignore")) for depth in range(len(parts))]
     for depth in range(1, len(parts) + 1):
-        path, is_directory = parts[:depth], depth < len(parts)
-        pattern = _last_match(PATTERNS, path, is_directory=is_directory)
-        if pattern and not _last_match(rules, path, is_directory=is_directory).startswith("!"):
-            # Git has no exception for one file of an ignored directory, but the build accepts that line.
-            is_named = _exception(name) in rules or f"!{name}" in rules
-            return "" if is_named else pattern
-    return ""
+        nearest_first = reversed(range(depth))
+        found = (_last_match(rules[at], parts[at:depth], is_directory=depth < len(parts)) for at in nearest_first)
+        if not next(filter(None, found), "!").startswith("!"):
+            return True
+    return False
 
 
 def _exception(name: str) -> str:

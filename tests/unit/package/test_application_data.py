@@ -47,6 +47,13 @@ def warnings(folder, *arguments, **named):
     return notes_of(*project(folder, *arguments, **named), [read_toml(folder / "cdh.toml")]).warnings
 
 
+def refusals(folder, *arguments, **named):
+    """Return each error of a build that is refused, without the line that declares files harmless."""
+    with pytest.raises(BuildError) as caught:
+        shipped(*project(folder, *arguments, **named))
+    return re.split(r"\n(?! )", str(caught.value).partition("\n  if everybody may read")[0])
+
+
 def built(folder, capsys):
     capsys.readouterr()
     build_into(Workspace(own=folder), "deb", backend="nfpm", settings=Given(files=(str(folder / "cdh.toml"),)))
@@ -112,13 +119,13 @@ BOUND = "volumes: {v: {driver_opts: {type: none, o: bind, device: %s}}}\n"
         *map(mounting, ("./data/pg:/a", "./data/:/a:z", ".:/a", "./data/pg/base:/a")),
         *map(mounting, ('"${D:-./data}:/a"', '"${D:?why}:/a"', '"./data/p$D:/a"', '"${PWD}/data:/a"')),
         mounting("{type: bind, source: data, target: /a, read_only: false}"),
-        mounting("./data:/a", "    profiles: [db]\n"),
+        mounting("./data:/a", "    profiles: [db]\n  other: {image: a}\n"),
         mounting("v:/a", BOUND % "./data"),
         mounting("v:/a", BOUND % '"${PWD}/data"'),
     ],
 )
-def test_a_database_below_a_writable_mount_gets_one_warning(tmp_path, compose):
-    (found,) = warnings(tmp_path, compose, POSTGRES, 'exclude = ["logs"]')
+def test_a_database_below_a_writable_mount_is_refused_once(tmp_path, compose):
+    (found,) = refusals(tmp_path, compose, POSTGRES, 'exclude = ["logs"]')
     assert found.startswith("shop/compose.yaml:4: ")
     assert "PostgreSQL database shop/data/pg" in found
     assert found.endswith('exclude = ["logs", "data/pg"]')
@@ -127,14 +134,23 @@ def test_a_database_below_a_writable_mount_gets_one_warning(tmp_path, compose):
 @pytest.mark.parametrize(
     "compose",
     [
-        *map(mounting, ('"./data:/a:ro,z"', "./dat:/a", "/data:/a", "data:/a", '"/srv/$D:/a"', '"./b/$D:/a"')),
-        *map(mounting, ('"${D:-./data}:/a:ro"', '"${D:-./b}:/a"', "./data:/a, ./data:/a:ro", '"${"')),
+        *map(mounting, ('"./data:/a:ro,z"', '"${D:-./data}:/a:ro"', "./data:/a, ./data:/a:ro")),
         mounting("{type: bind, source: data, target: /a, read_only: true}"),
         mounting("v:/a:ro", BOUND % "./data"),
     ],
 )
-def test_a_database_that_no_container_can_write_gets_no_warning(tmp_path, compose):
-    assert warnings(tmp_path, compose, POSTGRES) == ()
+def test_a_database_that_containers_only_read_is_packaged(tmp_path, compose):
+    assert "shop/data/pg/base/1" in shipped(*project(tmp_path, compose, POSTGRES))
+
+
+@pytest.mark.parametrize("mount", ["", "./dat:/a", "/data:/a", '"/srv/$D:/a"', '"./b/$D:/a"', '"${D:-./b}:/a"'])
+def test_a_database_that_nothing_mounts_is_refused_until_it_is_declared(tmp_path, mount):
+    project(tmp_path, files=POSTGRES)
+    (tmp_path / "shop/data/pg/base/1").chmod(0o600)
+    (found,) = refusals(tmp_path, mounting(mount))
+    assert found.startswith("shop/data/pg: this PostgreSQL database would be in the package")
+    declared = project(tmp_path, mounting(mount), more='[package]\nharmless = ["shop/data/pg"]')
+    assert "shop/data/pg/base/1" in shipped(*declared)
 
 
 def test_the_advised_line_leaves_out_all_databases_and_their_journals(tmp_path):
@@ -146,22 +162,21 @@ def test_the_advised_line_leaves_out_all_databases_and_their_journals(tmp_path):
         "sub/b/redis.conf": "",
     }
     compose = WEB + "include: [sub/c.yaml]\n"
-    first, second = warnings(tmp_path, compose, files)
+    first, second = refusals(tmp_path, compose, files)
     assert first.startswith("shop/sub/c.yaml:3: ")
     assert "Docker creates a directory" in first
     line = second[second.index("exclude = ") :]
-    assert warnings(tmp_path, compose, files, line) == ()
     kept = {"shop/compose.yaml", "shop/sub/c.yaml", "shop/sub/b/redis.conf", "shop.files", "shop.exclude", "index.json"}
     assert set(shipped(*project(tmp_path, compose, files, line))) == kept
 
 
-def test_the_journal_of_an_excluded_database_gets_a_warning(tmp_path):
-    (found,) = warnings(tmp_path, mounting(".:/a"), {"a.db": SQLITE, "a.db-wal": ""}, 'exclude = ["a.db"]')
+def test_the_journal_of_an_excluded_database_is_refused(tmp_path):
+    (found,) = refusals(tmp_path, mounting(".:/a"), {"a.db": SQLITE, "a.db-wal": ""}, 'exclude = ["a.db"]')
     assert found.endswith('exclude = ["a.db", "a.db-wal"]')
 
 
 def test_a_database_that_is_the_whole_directory_has_to_move(tmp_path):
-    (found,) = warnings(tmp_path, mounting(".:/a"), {"PG_VERSION": "17"})
+    (found,) = refusals(tmp_path, mounting(".:/a"), {"PG_VERSION": "17"})
     assert "move it into a subdirectory" in found
 
 
@@ -209,9 +224,9 @@ def test_a_refused_build_still_warns_of_the_name_in_the_env_file(tmp_path, capsy
 
 @pytest.mark.slow
 def test_a_build_that_is_up_to_date_repeats_its_notes_and_ignores_excluded_files(tmp_path, capsys, monkeypatch):
-    _, work = project(tmp_path, mounting("./data:/a"), POSTGRES, 'exclude = ["logs", ".env"]')
+    _, work = project(tmp_path, mounting("./data:/a").replace(":1", ""), more='exclude = ["logs", ".env"]')
     first = built(tmp_path, capsys)
-    assert "warning: shop/compose.yaml:4: " in first.err
+    assert "warning: shop/compose.yaml:3: " in first.err
     assert "application shop keeps data in ./data" in first.out
     (tmp_path / "shop/logs").write_text("new")
     (tmp_path / "shop/.env").write_text("A=1\n")

@@ -55,7 +55,6 @@ def project(folder, compose, files=(), more=""):
     for name, content in {"../cdh.toml": SHOP + more, "compose.yaml": compose, **dict(files)}.items():
         (path := (folder / "shop" / name).resolve()).parent.mkdir(parents=True, exist_ok=True)
         path.write_text(content)
-        path.chmod(0o600 if name == "private" else 0o644)
     work = Workspace(own=folder)
     return project_settings(work, folder / "cdh.toml"), work
 
@@ -157,18 +156,14 @@ def test_installing_compose_causes_a_new_build(tmp_path, plugin):
 
 
 @pytest.mark.slow
-def test_a_build_prints_the_review_and_notices_a_private_mode(tmp_path, capsys, monkeypatch):
+def test_a_build_prints_the_review(tmp_path, capsys, monkeypatch):
     monkeypatch.undo()
     project(tmp_path, web("volumes: [./a:/a:ro]"), {"a": ""})
-    for mode in (0o644, 0o600):
-        (tmp_path / "shop/a").chmod(mode)
-        build_into(Workspace(own=tmp_path), "deb", backend="nfpm", settings=Given(files=(str(tmp_path / "cdh.toml"),)))
-        output = capsys.readouterr()
-        assert "validated by Docker Compose" in output.out
-        assert ("shop/a has mode" in output.err) == (mode == 0o600)
+    build_into(Workspace(own=tmp_path), "deb", backend="nfpm", settings=Given(files=(str(tmp_path / "cdh.toml"),)))
+    assert "validated by Docker Compose" in capsys.readouterr().out
 
 
-FILES = dict.fromkeys(("seed.bak", "README.md", "empty/.gitkeep", "dumps/a", "dumps/b.bak", "private", "ok/a"), "")
+FILES = dict.fromkeys(("seed.bak", "README.md", "empty/.gitkeep", "dumps/a", "dumps/b.bak", "ok/a"), "")
 LONG = "{type: bind, source: ./empty, target: /a, bind: {create_host_path: false}}"
 
 
@@ -183,7 +178,6 @@ LONG = "{type: bind, source: ./empty, target: /a, bind: {create_host_path: false
         (web("volumes: [./dumps:/a:ro]"), "shop/dumps/b.bak is mounted"),
         (web(f"volumes: [{LONG}]"), "shop/empty is mounted"),
         (web("volumes: [./htpasswd:/a:ro]"), "shop/htpasswd is mounted"),
-        (web("volumes: [./private:/a]"), "shop/private has mode"),
         (web("env_file: web.env"), "shop/web.env:2: the value of COUPON has a $"),
     ],
 )

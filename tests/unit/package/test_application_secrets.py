@@ -1,5 +1,6 @@
 """Secrets are found by their use, and a refusal has every edit but no secret."""
 
+import json
 import tomllib
 
 import pytest
@@ -96,14 +97,41 @@ def test_what_ships_no_secret_still_builds(tmp_path):
         ("{DB_PASSWORD: made-up, A: b, TOKEN: $TOKEN}", "", "shop/compose.yaml:4"),
         ("[A, DB_PASSWORD=made-up, 'URL=pg://a:${B}@db']", "", "shop/compose.yaml:4"),
         ("{DB_PASSWORD: '${P:-made-up}'}", "", "shop/compose.yaml:4"),
+        ("{DB_PASSWORD: '$$made-up'}", "", "shop/compose.yaml:4"),
+        ("{DB_PASSWORD: no-made-up}", "", "shop/compose.yaml:4"),
+        ("{DB_PASSWORD: '${WORD}'}", 'variables = { WORD = "made-up" }', "shop/compose.yaml:4"),
         ("{DB_PASSWORD: $DB_PASSWORD}", 'variables = { A = 1, DB_PASSWORD = "made-up" }', "cdh.toml:4"),
     ],
 )
-def test_a_password_in_environment_or_variables_gets_a_warning(tmp_path, environment, more, place):
-    (found,) = warnings(tmp_path, f"{WEB}    environment: {environment}\n", more=more)
-    assert f"{place}: DB_PASSWORD " in found
-    assert HOSTS in found
-    assert "made-up" not in found
+def test_a_password_in_environment_or_variables_is_refused_until_it_is_declared(tmp_path, environment, more, place):
+    compose = f"{WEB}    environment: {environment}\n"
+    text = refusal(tmp_path, compose, {}, more)
+    assert text.startswith(f"{place}: DB_PASSWORD ")
+    assert text.count(HOSTS) == 1
+    assert text.endswith('\n  harmless = ["DB_PASSWORD"]')
+    assert render_applications(*project(tmp_path, compose, more=f"{more}\n[package]\n{text.splitlines()[-1]}"))
+
+
+LOOK_ALIKES = {
+    "PASSWORD_MIN_LENGTH": "12",
+    "DB_PASSWORD_FILE": "/run/secrets/db",
+    "DB_PASSWORD": "${DB_PASSWORD}",
+    "ROOT_PASSWORD": "${ROOT_PASSWORD:?set it}",
+    "API_TOKEN": "Bearer ${TOKEN}",
+    "AUTH_TOKEN": "Bearer $TOKEN",
+    "TLS_PRIVATE_KEY": "/etc/shop/tls.key",
+    "MYSQL_RANDOM_ROOT_PASSWORD": "yes",
+    "USE_TOKEN": "off",
+    "SMTP_PASSWORD": "",
+    "PROXY_PASS": "http://web:80",
+    "URL": "pg://shop:${DB_PASSWORD}@db",
+}
+
+
+def test_look_alikes_are_not_refused(tmp_path):
+    lines = [f'{name}="{value}"\n' for name, value in LOOK_ALIKES.items()]
+    compose = f"{WEB}    env_file: web.env\n    environment: {json.dumps(LOOK_ALIKES)}\n"
+    assert render_applications(*project(tmp_path, compose, {"web.env": "".join(lines)}))
 
 
 def test_another_project_name_in_variables_gets_a_warning(tmp_path):

@@ -19,6 +19,7 @@ services:
     ports: ["${PORT}:80"]
     command: $NEEDED ${OPTIONAL:-1} ${EITHER:-$OR} $PWD
     secrets: [key]
+    labels: ["SERVICE_NAME=${COMPOSE_PROJECT_NAME}"]
     volumes: ["${DATA:-./data}:/data"]
   worker: {image: "worker:$TAG", profiles: [jobs], command: $QUEUE}
   debug: {image: debug, profiles: [debug], command: $UNUSED}

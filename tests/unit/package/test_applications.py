@@ -41,7 +41,7 @@ def refusal(folder, files=(), text=SHOP):
 def test_the_package_has_the_files_verbatim_and_their_list_but_no_image(tmp_path):
     files = {"a b/page.j2": "{{ x }}\r\nno end", "bad.json": "{", "run": "", "shop.tar": "image"}
     settings, work = project(tmp_path, files)
-    (tmp_path / "shop/run").chmod(0o700)
+    (tmp_path / "shop/run").chmod(0o740)
     plan = make_plan(settings, work)
     shipped = {"a b/page.j2": files["a b/page.j2"], "bad.json": "{", "compose.yaml": COMPOSE, "run": ""}
     assert (plan.tree / f"{APPLICATIONS}shop.files").read_text().splitlines() == [
@@ -90,7 +90,7 @@ def test_all_secrets_and_mistakes_are_refused_at_once_and_no_secret_is_shown(tmp
 
 
 def test_two_applications_share_a_port_only_if_hosts_do_not_run_both(tmp_path):
-    both = SHOP + '[[applications]]\nname = "blog"\ndirectory = "shop"\n'
+    both = SHOP + '[[applications]]\nname = "blog"\ndirectory = "shop"\n[registrator]\nenabled = false\n'
     assert "port 8080 is already published" in refusal(tmp_path, text=both)
     assert render_applications(*project(tmp_path, text=both + '[docker]\napplications = ["shop"]\n'))
 
