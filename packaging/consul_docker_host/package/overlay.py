@@ -257,6 +257,7 @@ def _secrets(path: str, origin: str, content: bytes, suspects: Suspects) -> Iter
     def line_of(secret: re.Match[bytes]) -> int:
         return content.count(b"\n", 0, secret.start()) + 1
 
+    is_env = is_env_file(path) or path.startswith(ENV_FILES)
     if secret := JOIN_TOKEN.search(content):
         suspects.never(origin)
         yield error(line_of(secret), "a join token")
@@ -265,7 +266,8 @@ def _secrets(path: str, origin: str, content: bytes, suspects: Suspects) -> Iter
         yield error(line_of(secret), "a gossip key")
     elif secret := PRIVATE_KEY.search(content):
         yield from suspects.file(origin, error(line_of(secret), "a private key"))
-    elif (is_env_file(path) or path.startswith(ENV_FILES)) and not suspects.is_harmless(origin):
+    # A .env is refused by its name.
+    elif is_env and PurePosixPath(path).name != ".env" and not suspects.is_harmless(origin):
         for name, line in secrets_of_env_file(content).items():
             yield from suspects.variables([name], error(line, f"a secret in {name}"))
 

@@ -58,8 +58,11 @@ def _create(path: Path, text: str) -> bool:
     """Write a complete file unless anything has its name, a dangling link too; return whether it was written."""
     if os.path.lexists(path):
         return False
+    # By the mode of cdh.toml, a build recognises a project whose files are private only because of the umask.
+    umask = os.umask(0o077)
+    os.umask(umask)
     try:
-        with replacing(path) as beside:
+        with replacing(path, mode=0o666 & ~umask) as beside:
             beside.write_text(text)
     except (FileExistsError, NotADirectoryError) as error:
         raise BuildError(

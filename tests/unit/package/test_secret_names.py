@@ -2,13 +2,14 @@
 
 import os
 import re
+import sys
 
 import pytest
 
 from consul_docker_host.commands.build import build_into
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image.provision import read_files
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.package.secret_names import is_ignored, secret_pattern
@@ -165,6 +166,13 @@ def test_a_checkout_with_umask_077_has_the_same_files(tmp_path, git):
         (tmp_path / ".gitignore").write_text("/private/\n")
         run(["git", "init", "--quiet"], cwd=tmp_path)
     assert shipped(private) == shipped(usual)
+
+
+def test_a_project_that_was_started_with_umask_077_builds(tmp_path):
+    cdh = f"umask 077; {sys.executable} -c 'from consul_docker_host.commands.cdh import main; main()' init"
+    script = f"{cdh} && mkdir files/opt && echo 1 >files/opt/a"
+    run(["sh", "-c", script], cwd=tmp_path, env={"PYTHONPATH": f"{ROOT}/packaging:{ROOT}"})
+    assert shipped(Workspace(own=tmp_path))["files/opt/a"][0] == 0o644
 
 
 def test_a_build_that_was_up_to_date_refuses_a_file_that_has_become_private(tmp_path):
