@@ -9,7 +9,7 @@ from typing import NamedTuple
 from consul_docker_host.commands.build import build_into, read_settings, say_difference
 from consul_docker_host.commands.options import repeated
 from consul_docker_host.core.errors import BuildError, Mistakes
-from consul_docker_host.core.report import reporting, say, warn, warn_fitted
+from consul_docker_host.core.report import reporting, say, warn
 from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one, write_text
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, Source
 lazy from consul_docker_host import image
@@ -33,7 +33,6 @@ lazy from consul_docker_host.package.applications import render_applications
 lazy from consul_docker_host.package.own_name import further_dependencies
 lazy from consul_docker_host.package.plan import Plan
 lazy from consul_docker_host.package.plans import make_plan
-lazy from consul_docker_host.package.secret_names import name_warnings
 lazy from consul_docker_host.settings.model import Image, Settings
 lazy from consul_docker_host.snippets import clouds
 lazy from consul_docker_host.snippets.confext import write_confext
@@ -297,6 +296,4 @@ def _planned(settings: Given, out: str) -> tuple[Workspace, Plan]:
     chosen = read_settings(work, settings)
     with only_one(work):
         plan = make_plan(chosen, work)
-    for warning in name_warnings(work.project, plan.entries, artefact="configuration"):
-        warn_fitted(warning)
     return work, plan

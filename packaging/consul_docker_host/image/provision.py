@@ -6,12 +6,10 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.incomplete import refuse_incomplete
-from consul_docker_host.core.report import warn_fitted
 from consul_docker_host.core.workspace import Workspace, only_one
 from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY, render_overlay
 from consul_docker_host.package.plan import Rendered
 from consul_docker_host.package.plans import make_plan
-from consul_docker_host.package.secret_names import name_warnings
 from consul_docker_host.settings.model import Settings
 
 
@@ -43,8 +41,6 @@ def read_files(work: Workspace, settings: Settings, directories: Sequence[Path])
         except BuildError as error:
             raise BuildError(f"--files {error.message.removeprefix('overlay.directory: ')}", hint=error.hint) from None
         files |= {file.path: file for file in found}
-    for warning in name_warnings(work.project, files.values(), artefact="image"):
-        warn_fitted(warning)
     return tuple(files.values())
 
 

@@ -3,6 +3,8 @@
 import pytest
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.run import run
+from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image.provision import find_directories, find_scripts, read_files
 from consul_docker_host.settings.load import project_settings
 
@@ -25,6 +27,19 @@ def test_files_follow_the_rules_of_the_overlay_and_the_later_directory_counts(wo
         "etc/b": (b"2", 0o644),
         "usr/bin/c": (b"c", 0o755),
     }
+
+
+@pytest.mark.needs("git")
+def test_a_private_file_is_refused_but_not_those_of_a_checkout_with_umask_077(tmp_path):
+    write(tmp_path, {"cdh.toml": "", ".gitignore": "login\n", "own/etc/motd": "hello"})
+    work, own = Workspace(own=tmp_path), [tmp_path / "own"]
+    run(["sh", "-c", "git init --quiet && git add ."], cwd=tmp_path)
+    usual = read_files(work, project_settings(work), own)
+    run(["chmod", "-R", "go=", str(tmp_path)])
+    assert read_files(work, project_settings(work), own) == usual
+    (write(tmp_path, {"own/etc/login": "made-up"}) / "own/etc/login").chmod(0o600)
+    with pytest.raises(BuildError, match=r'(?s)^--files own/etc/login: is private.*harmless = \["own/etc/login"]'):
+        read_files(work, project_settings(work), own)
 
 
 def test_a_private_key_and_a_file_of_the_package_are_refused(work, tmp_path):
