@@ -42,6 +42,8 @@ def fleet(lab, tmp_path_factory):
         # These hosts have no Docker, and no repository with it; test_bare.py covers the key.
         with (running.folder / "fleet.py").open("a") as inventory:
             inventory.write('servers[1]["cdh_install_missing"] = clients[1]["cdh_install_missing"] = False\n')
+            # A new cluster is secure without this key too.
+            inventory.write('del servers[1]["cdh_secure_cluster"], clients[1]["cdh_secure_cluster"]\n')
         yield running
 
 
@@ -96,6 +98,8 @@ def test_a_second_deploy_changes_nothing(fleet):
     status = fleet.report("deploy.status")
     seen = [(each["role"], each["joined"], each["drift"]) for each in status["hosts"]]
     assert seen == [("server", True, [])] * 3 + [("client", True, [])]
+    # pyinfra's own command does not ask the other hosts which cluster they have.
+    add_data(fleet, cdh_secure_cluster=True)
     planned = re.findall(r'"hosts_with_change": (\[[^]]*\])', pyinfra(fleet, "--dry", "--json"))
     assert set(planned) == {"[]"}
     assert [pids(host) for host in fleet.hosts] == before

@@ -117,6 +117,7 @@ def test_the_setting_downgrades_nothing_and_the_status_shows_the_difference(flee
 
 def test_a_release_in_the_inventory_overrides_the_setting_and_moves_the_pin(fleet):
     choose(fleet, "1.15", cdh_consul="1.14.1")
-    assert [steps[:2] for steps in changes(fleet, "deploy")] == [["Install Consul", "Pin Consul"]] * 2
+    changed = changes(fleet, "deploy", "--allow=consul:downgrade")
+    assert [steps[:2] for steps in changed] == [["Install Consul", "Pin Consul"]] * 2
     upgrade_systems(fleet)
     assert installed(fleet) == {"1.14.1-1"}
