@@ -188,7 +188,7 @@ def test_a_snippet_is_valid_by_cloud_init_s_own_schema(
 
 def test_the_default_build_has_no_repository_snippet(default_builds: dict[str, Workspace]) -> None:
     names = sorted(path.name for path in (default_builds["nfpm"].dist / "cloud-init").iterdir())
-    assert names == ["inline.yaml", "package.yaml", "standalone-dnf.yaml", "standalone.yaml"]
+    assert names == ["inline.yaml", "package.yaml"]
 
 
 @pytest.mark.parametrize("backend", ["fpm", "nfpm"])

@@ -1,9 +1,8 @@
 """Build the artefacts from the settings: all are written beside dist/ and renamed once every one is complete."""
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass
-from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -22,13 +21,12 @@ from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.plans import make_keyring_plan, make_plan
 from consul_docker_host.package.secret_names import name_warnings
-from consul_docker_host.package.standalone import UnsupportedError
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Source
 from consul_docker_host.snippets import clouds, installer
 from consul_docker_host.verify import validate_tree, verdict_lines
 from consul_docker_host.verify.parsers import Answer
-lazy from consul_docker_host.snippets import cloudinit, standalone
+lazy from consul_docker_host.snippets import cloudinit
 
 TARGETS = ("deb", "rpm", "cloud-init")
 SUMS = "SHA256SUMS"
@@ -36,7 +34,8 @@ MANAGERS = {"deb": "apt", "rpm": "dnf, zypper"}
 # These two name the packages' digests, so every build of a package writes them as well.
 PACKAGE_SNIPPET = "cloud-init/package.yaml"
 INSTALLER = installer.NAME
-STANDALONE = frozenset(("cloud-init/standalone.yaml", "cloud-init/standalone-dnf.yaml"))
+# Builds up to 0.8.0 wrote these into dist/, where they would keep outdated settings.
+OBSOLETE = ("cloud-init/standalone.yaml", "cloud-init/standalone-dnf.yaml")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,11 +82,7 @@ def build(
         tree = tree_key(plan)
         with fresh_folder(work) as beside:
             with stage(f"validating, and {choice.backend.name} writes {', '.join(targets)}"):
-                # These snippets are made while the packages are compressed; the second call returns them.
-                made_once = cache(partial(_standalone_if_wanted, work, plan, targets, Path(beside)))
-                artefacts, answers = make_artefacts(work, plans, choice, targets, beside, meanwhile=made_once)
-                standalone, notes = made_once()
-                artefacts += standalone
+                artefacts, answers = make_artefacts(work, plans, choice, targets, beside)
                 was_built = former is not None and PACKAGE_SNIPPET in former.outputs
                 is_wanted = "cloud-init" in targets or was_built
                 same = [name for name, key in former.trees.items() if key == tree] if former else []
@@ -99,10 +94,9 @@ def build(
         trees |= dict.fromkeys((artefact.name for artefact in artefacts), tree)
         # Most users have no host from user data, so only a build of nothing else gives advice for such hosts.
         is_for_user_data = targets == ("cloud-init",)
-        has_lost_one = bool(former and STANDALONE.intersection(former.outputs).difference(outputs))
-        lines = tuple(advice(settings, has_standalone=bool(standalone), is_for_user_data=is_for_user_data))
+        lines = tuple(advice(settings, has_standalone=False, is_for_user_data=is_for_user_data))
         lines += plan.notes
-        lines += (*reviewed.lines, *of_applications.lines, *(notes if is_for_user_data or has_lost_one else ()))
+        lines += (*reviewed.lines, *of_applications.lines)
         lines += (*summary(work, artefacts, answers, choice), *leftovers(work, trees, tree))
         if is_wanted and not snippet:
             place = work.shown(work.dist)
@@ -189,18 +183,12 @@ def as_report(
 
 
 def make_artefacts(
-    work: Workspace,
-    plans: Sequence[Plan],
-    choice: Choice,
-    targets: tuple[str, ...],
-    folder: str,
-    *,
-    meanwhile: Callable[[], object] = lambda: None,
+    work: Workspace, plans: Sequence[Plan], choice: Choice, targets: tuple[str, ...], folder: str
 ) -> tuple[list[Artefact], tuple[Answer, ...]]:
     """Write the targets into ``folder``, and return the artefacts and the validators' answers.
 
     The packages are written while the plans are validated, because most builds find no mistake; a mistake ends the
-    programs that write them. The snippets are built from the first plan, and ``meanwhile`` runs after them.
+    programs that write them. The snippets are built from the first plan.
     """
     formats_wanted: list[Format] = [target for target in ("deb", "rpm") if target in targets]
     wanted = [(plan, package_format) for plan in plans for package_format in formats_wanted]
@@ -213,7 +201,6 @@ def make_artefacts(
         try:
             answers = validate_tree(*plans)
             made = list(_cloud_init(work, plans[0], Path(folder))) if "cloud-init" in targets else []
-            meanwhile()
             for job in running:
                 job.result()
         except BaseException:
@@ -240,29 +227,6 @@ def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]
         yield Artefact(
             name=f"cloud-init/{name}", source=source, maker=f"PyYAML; {clouds.verdict(text)}", use=clouds.use(text)
         )
-
-
-def _standalone_if_wanted(
-    work: Workspace, plan: Plan, targets: tuple[str, ...], folder: Path
-) -> tuple[list[Artefact], list[str]]:
-    return make_standalone(work, plan, folder) if "cloud-init" in targets else ([], [])
-
-
-def make_standalone(work: Workspace, plan: Plan, folder: Path) -> tuple[list[Artefact], list[str]]:
-    """Write the standalone snippets; return them, and a line for each one that the settings rule out."""
-    made, notes = [], []
-    for family, file in standalone.NAMES.items():
-        name = f"cloud-init/{file}"
-        try:
-            text = standalone.standalone_snippet(plan, work, family)
-        except UnsupportedError as error:
-            notes.append(f"{work.shown(work.dist / name)} was not built: {error.message}")
-            continue
-        cloudinit.write_snippet(text, folder / name)
-        made.append(
-            Artefact(name=name, source="settings", maker=f"PyYAML; {clouds.verdict(text)}", use=clouds.use(text))
-        )
-    return made, notes
 
 
 def make_package_snippet(work: Workspace, plan: Plan, folder: Path, left: Collection[str]) -> Artefact | None:
@@ -314,7 +278,7 @@ def replace_artefacts(
     targets = {target_of(name) for name in names}
     kept = [name for name in others if target_of(name) not in targets and (work.dist / name).is_file()]
     # These name the digests of packages, so old ones are useless beside new packages.
-    kept = [name for name in kept if name not in {PACKAGE_SNIPPET, INSTALLER}]
+    kept = [name for name in kept if name not in {PACKAGE_SNIPPET, INSTALLER, *OBSOLETE}]
     digests = {name: file_digest(Path(beside, name)) for name in names}
     digests |= {name: file_digest(work.dist / name) for name in kept}
     # SHA256SUMS is written before the first rename, so that a full disk leaves dist/ unchanged.
@@ -325,7 +289,7 @@ def replace_artefacts(
     for name in (*names, SUMS):
         Path(beside, name).chmod((modes or {}).get(name, 0o644))
         move_file(Path(beside, name), work.dist / name)
-    for name in set(others) - set(kept):
+    for name in {*others, *OBSOLETE} - set(kept):
         (work.dist / name).unlink(missing_ok=True)
     return digests | {SUMS: file_digest(work.dist / SUMS)}
 

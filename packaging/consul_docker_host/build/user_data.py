@@ -12,9 +12,9 @@ from consul_docker_host.build.last import USER_DATA
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.report import say, warn
+from consul_docker_host.core.report import fitted, say, warn
 from consul_docker_host.core.workspace import Workspace, file_digest, only_one, write_text
-from consul_docker_host.package.advice import lost_tokens
+from consul_docker_host.package.advice import advice
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.package.standalone import UnsupportedError
 from consul_docker_host.package.standalone_settings import with_host_keys
@@ -30,8 +30,8 @@ from consul_docker_host.snippets.own_config import read_own_config
 from consul_docker_host.snippets.user_data import SETTINGS_FILE, clashes, has_settings_file, joined
 
 FAMILIES = {name.removesuffix(".yaml"): family for family, name in standalone.NAMES.items()}
-SNIPPETS = (*FAMILIES, "package", "repository", "inline")
-WITH_PACKAGE = "add --from package or --from repository"
+SNIPPETS = ("repository", "package", "inline", *FAMILIES)
+WITH_PACKAGE = "use --from package or --from repository"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,7 +45,7 @@ class Order:
 
 def read_order(settings: Settings, *, snippet: str, pairs: Sequence[str], file: str) -> Order:
     """Return what --from, --host and --user-data ask for; one BuildError has all mistakes."""
-    name = snippet.removesuffix(".yaml") or SNIPPETS[0]
+    name = snippet.removesuffix(".yaml")
     mistakes = Mistakes()
     with mistakes.collected():
         _check_snippet(name, settings)
@@ -65,6 +65,9 @@ def read_order(settings: Settings, *, snippet: str, pairs: Sequence[str], file: 
 
 
 def _check_snippet(name: str, settings: Settings) -> None:
+    if not name:
+        hint = "add --from repository or --from package; for a trial host without the package, add --from standalone"
+        raise BuildError("--host and --user-data need --from, which names the snippet to start from", hint=hint)
     if name not in SNIPPETS:
         raise BuildError(f"--from {name}: unknown snippet", hint=f"use one of {', '.join(SNIPPETS)}")
     if name == "package" and not settings.cloud_init.package_url:
@@ -86,14 +89,14 @@ def write_user_data(work: Workspace, settings: Settings, order: Order) -> dict[s
     for clash in clashes(snippet, order.own) if order.own else ():
         remedy = "copy the snippet's content into your entry, or remove the entry"
         warn(f"your cloud-config and {order.snippet}.yaml both write {clash}, and a host gets only one; {remedy}")
+    if is_standalone:
+        # The build has printed the lines that apply to every host.
+        printed = set(advice(settings, has_standalone=False))
+        for line in advice(with_host_keys(settings, order.host), has_standalone=True):
+            if line not in printed:
+                say(fitted(line))
     size = path.stat().st_size
     say(f"{work.shown(path)}: from {order.snippet}.yaml; {size / 1024:.1f} KiB, {clouds.verdict(text)}")
-    if order.snippet in FAMILIES:
-        # The build has printed those of the settings.
-        known = set(lost_tokens(settings))
-        for line in lost_tokens(with_host_keys(settings, order.host)):
-            if line not in known:
-                say(line)
     if names := clouds.only_packed(text):
         say(f"for {', '.join(names)}, compress it first: gzip -k {work.shown(path)}")
     return {"path": str(path), "size": size, "sha256": file_digest(path), "by": "PyYAML"}

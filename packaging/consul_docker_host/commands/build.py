@@ -54,7 +54,7 @@ def build_cloud_init(
     out: str = "",
     json: bool = False,
 ) -> None:
-    """Build only the cloud-init snippets; with --host, --user-data or --from also one finished user-data.yaml."""
+    """Build only the cloud-init snippets; with --from also one finished user-data.yaml."""
     if not (host or user_data or from_):
         _build("cloud-init", backend="nfpm", settings=settings, out=out, as_json=json)
         return

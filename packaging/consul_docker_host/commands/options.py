@@ -31,7 +31,7 @@ HELP = {
     "set": "KEY=VALUE: a single key of the settings, such as consul.datacenter=eu-1; may be repeated",
     "host": "KEY=VALUE: a setting of the host, such as RETRY_JOIN=10.0.0.1; may be repeated",
     "user_data": "file with your own cloud-config, to be merged with the snippet",
-    "from_": "snippet to start from: standalone (default), standalone-dnf, package, repository or inline",
+    "from_": "snippet to start from: repository, package, inline, standalone or standalone-dnf",
     "out": "directory for the artefacts (default: dist)",
     "distro": "run only on this distribution of packaging/testbed/distributions.toml",
     "test.own.distro": "distributions to test on, separated by commas (default: debian-13)",

@@ -51,8 +51,17 @@ class Archives:
         return (self.served / "cert.pem").read_bytes()
 
     def snippet(self, name: str) -> str:
-        """Return a file of dist/cloud-init/."""
+        """Return a file of dist/cloud-init/, or the user data of a standalone host, which is written on request."""
+        if name.startswith("standalone"):
+            run_cdh(self.dist.parent, "build.cloud-init", "--from", name.removesuffix(".yaml"))
+            name = "user-data.yaml"
         return (self.dist / "cloud-init" / name).read_text()
+
+
+def run_cdh(project: Path, *task: str) -> None:
+    """Run a task of this checkout's builder in a project."""
+    environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}"}
+    run([sys.executable, "-B", "-c", CDH, *task], cwd=project, env=environment, timeout=scaled(180))
 
 
 def make_archives(
@@ -71,9 +80,8 @@ def make_archives(
     project.mkdir()
     (project / "archive.asc").write_text(keys.public("old"))
     (project / "cdh.toml").write_text(PROJECT.format(url=f"{scheme}://{NAME}", fingerprint=fingerprint))
-    for task in (["build", "--backend", "nfpm"], ["repo", "--key", str(keys.archive)]):
-        environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}"}
-        run([sys.executable, "-B", "-c", CDH, *task], cwd=project, env=environment, timeout=scaled(180))
+    run_cdh(project, "build", "--backend", "nfpm")
+    run_cdh(project, "repo", "--key", str(keys.archive))
     shutil.copytree(project / "dist", www, dirs_exist_ok=True)
     return Archives(served=served, dist=project / "dist", fingerprint=fingerprint)
 

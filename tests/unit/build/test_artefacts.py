@@ -33,8 +33,7 @@ SLOW = HALF.replace("{end}", 'touch "$(dirname "$0")/started-$$"; sleep 60')
 DEB, RPM = "consul-docker-host_0.2.0_all.deb", "consul-docker-host-0.2.0-1.noarch.rpm"
 SNIPPET = "cloud-init/inline.yaml"
 PACKAGE_SNIPPET = "cloud-init/package.yaml"
-STANDALONE = ("cloud-init/standalone.yaml", "cloud-init/standalone-dnf.yaml")
-EVERYTHING = {DEB, RPM, SNIPPET, *STANDALONE, PACKAGE_SNIPPET, "install.sh", "SHA256SUMS"}
+EVERYTHING = {DEB, RPM, SNIPPET, PACKAGE_SNIPPET, "install.sh", "SHA256SUMS"}
 HELD = {DEB, RPM, "cloud-init", "install.sh", "SHA256SUMS"}
 
 
@@ -260,7 +259,6 @@ def test_the_artefacts_of_the_former_version_go_and_foreign_files_stay(built: Wo
         "consul-docker-host_0.2.0+site1_all.deb",
         "consul-docker-host-0.2.0+site1-1.noarch.rpm",
         SNIPPET,
-        *STANDALONE,
         PACKAGE_SNIPPET,
         "install.sh",
         "SHA256SUMS",
@@ -328,9 +326,17 @@ def test_without_a_package_of_this_version_there_is_no_package_snippet(
         key="other",
     )
     assert not (built.dist / PACKAGE_SNIPPET).exists()
-    assert set(sums(built)) == {DEB, RPM, SNIPPET, *STANDALONE}
+    assert set(sums(built)) == {DEB, RPM, SNIPPET}
     output = capsys.readouterr().out.splitlines()[-1]
     assert output == f"dist/{PACKAGE_SNIPPET} was not built: dist/ has no package of these settings; run ./inv build"
+
+
+def test_a_build_leaves_no_standalone_snippet_in_dist(built: Workspace) -> None:
+    """Release 0.8.0 wrote them in every build."""
+    for name in ("standalone.yaml", "standalone-dnf.yaml"):
+        (built.dist / "cloud-init" / name).write_text("#cloud-config\n")
+    build_with(built)
+    assert set(snapshot(built.dist)) == EVERYTHING
 
 
 def test_the_sums_are_those_of_the_artefacts(built: Workspace) -> None:
@@ -404,7 +410,7 @@ def test_what_an_earlier_build_made_from_other_settings_is_named(built: Workspac
     done = inv(built, "build.deb", "--backend=nfpm", f"--settings={tmp_path / 'my.toml'}", "--json")
     assert done.returncode == 0, done.output
     left = {line.split()[0] for line in done.stderr.splitlines() if "is left from an earlier build" in line}
-    assert left == {f"dist/{name}" for name in (RPM, SNIPPET, *STANDALONE)}
+    assert left == {f"dist/{name}" for name in (RPM, SNIPPET)}
     said = " ".join(done.stderr.split())
     assert "rpm hosts refuse it: dist/ has no rpm" in said, "the snippet must not name that one"
     assert "dist/ had artefacts of the defaults; --out DIR keeps those of both" in done.stderr

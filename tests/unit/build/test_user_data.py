@@ -27,24 +27,42 @@ def test_all_mistakes_are_reported_at_once(shared_work, tmp_path):
     ]
 
 
+def test_a_host_s_settings_need_a_snippet_to_start_from(shared_work):
+    with pytest.raises(BuildError, match="--host and --user-data need --from") as raised:
+        read_order(project_settings(shared_work), snippet="", pairs=["ROLE=client"], file="")
+    assert "add --from repository or --from package" in str(raised.value)
+
+
 def test_standalone_refuses_a_settings_file_that_it_would_not_read(shared_work, tmp_path):
     (tmp_path / "a").write_text(f"#cloud-config\nwrite_files: [{{path: {SETTINGS}}}]\n")
     with pytest.raises(BuildError, match="which a standalone host does not read"):
-        read_order(project_settings(shared_work), snippet="", pairs=[], file=str(tmp_path / "a"))
+        read_order(project_settings(shared_work), snippet="standalone", pairs=[], file=str(tmp_path / "a"))
 
 
 @pytest.mark.long
 def test_standalone_gets_the_host_s_settings_at_build_time(work):
     (work.root / "my.yaml").write_text("#cloud-config\nruncmd: [docker ps]\n")
-    done = inv(work, "build.cloud-init", "--host", "RETRY_JOIN=10.0.0.9", "--host=NODE_NAME=a", "--user-data=my.yaml")
+    done = inv(
+        work,
+        "build.cloud-init",
+        "--from=standalone",
+        "--host",
+        "RETRY_JOIN=10.0.0.9",
+        "--host=NODE_NAME=a",
+        "--user-data=my.yaml",
+        "--set=registrator.image=a/b:1",
+    )
     assert done.returncode == 0, done.output
     assert done.stdout.endswith("fits every cloud\n")
+    assert done.stdout.count("registrator.image has no digest") == 1
     config = written(work)
     (host,) = [json.loads(file["content"]) for file in config["write_files"] if file["path"].endswith("/host.json")]
     assert (host["retry_join"], host["node_name"], config["runcmd"][-1]) == (["10.0.0.9"], "a", "docker ps")
-    refused = inv(work, "build.cloud-init", "--host", "DNS_LISTEN=all")
+    refused = inv(work, "build.cloud-init", "--from=standalone", "--host", "DNS_LISTEN=all")
     assert refused.returncode == 1
     assert "needs the package" in refused.stderr
+    container = inv(work, "build.cloud-init", "--from=standalone-dnf", "--set=consul.run=container")
+    assert '--from standalone-dnf: consul.run = "container" needs the package' in container.stderr
     assert written(work) == config
 
 

@@ -133,7 +133,9 @@ def test_an_empty_project_file_gets_a_warning_unless_settings_are_given(cdh, tmp
 def test_a_file_that_the_snippet_and_the_own_cloud_config_write_is_named(cdh, tmp_path):
     entries = "{path: /etc//docker/daemon.json, content: '{}'}, {path: /etc/motd, content: a}"
     (tmp_path / "mine.yaml").write_text(f"#cloud-config\nwrite_files: [{entries}]\n")
-    code, _, errors = cdh("build.cloud-init", "--set", "docker.dns=daemon", "--user-data", "mine.yaml")
+    code, _, errors = cdh(
+        "build.cloud-init", "--from=standalone", "--set", "docker.dns=daemon", "--user-data", "mine.yaml"
+    )
     assert code == 0
     assert re.findall(r"both write (\S+),", errors) == ["/etc/docker/daemon.json"]
 

@@ -6,7 +6,6 @@ import json
 import pytest
 import yaml
 
-from consul_docker_host.build.artefacts import make_standalone
 from consul_docker_host.snippets.standalone import NAMES, standalone_snippet
 from tests.support.overlay import own_plan
 from tests.unit.kit import plan_of
@@ -56,9 +55,3 @@ def test_services_and_dependencies_reach_each_family(work):
             assert f"\nadd dnsmasq nftables iproute curl {name}\n" in config["runcmd"][0][-1]
         (file,) = [file for file in config["write_files"] if file["path"] == "/etc/consul.d/redis.json"]
         assert json.loads(file["content"]) == {"service": {"name": "redis", "port": 6379}}
-
-
-def test_the_build_says_why_it_leaves_a_snippet_out(work, tmp_path):
-    made, notes = make_standalone(work, plan_of(work, '[consul]\nrun = "container"\n'), tmp_path)
-    assert made == []
-    assert notes[0] == 'dist/cloud-init/standalone.yaml was not built: consul.run = "container" needs the package'
