@@ -108,6 +108,16 @@ FAULTS = {
         remedy="remove that line, then: systemctl restart dnsmasq",
         files=(("etc/dnsmasq.d/lan.conf", "# lan\nmin-cache-ttl=3600\n"),),
     ),
+    "an upgrade has left a dnsmasq open that nobody has configured": Fault(
+        item="dnsmasq",
+        state="warn",
+        text="answers other machines, also with Consul's names, although nobody has configured it",
+        remedy="rm /var/lib/consul-docker-host/dnsmasq-everywhere && consul-docker-host apply",
+        files=(
+            ("var/lib/consul-docker-host/dnsmasq-everywhere", "unconfigured-open\n"),
+            ("run/consul-docker-host/dnsmasq.env", 'CONSUL_DOCKER_HOST_DNSMASQ="-7 /etc/dnsmasq.d"\n'),
+        ),
+    ),
     "two options of dnsmasq exclude each other": Fault(
         item="dnsmasq",
         state="broken",

@@ -24,6 +24,8 @@ def host(lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, i
     """Give a host on which all that the package depends on is at work already."""
     with lab.host(ready, name=f"{distribution.name}-removal", resolv_conf=upstream.resolv_conf) as host:
         host.put("/etc/environment", ENVIRONMENT)
+        # Only a dnsmasq that somebody has configured keeps serving the network.
+        host.put("/etc/dnsmasq.d/lan.conf", "host-record=router.lan,10.9.9.9\n")
         installer.bring(host)
         yield host
 

@@ -217,10 +217,40 @@ is_dnsmasq_serving() {
     [ -L "$root/etc/systemd/system/multi-user.target.wants/dnsmasq.service" ]
 }
 
+# is_dnsmasq_configured: a file of dnsmasq has settings, and is not as a package has installed it
+is_dnsmasq_configured() {
+    conffiles=$(dpkg-query --show --showformat '${Conffiles}\n' 2>/dev/null) || conffiles=
+    unit=$root/etc/systemd/system/dnsmasq.service
+    for file in "$root/etc/dnsmasq.conf" "$root"/etc/dnsmasq.d/* "$root/etc/default/dnsmasq" \
+        "$unit" "$unit.d"/*.conf; do
+        case $file in *.dpkg-* | *.rpmnew | *.rpmsave | *.rpmorig | *~) continue ;; esac
+        [ -f "$file" ] || continue
+        grep -q '^[[:space:]]*[^#[:space:]]' "$file" || continue
+        digest=$(md5sum <"$file" 2>/dev/null) || digest=unknown
+        case $conffiles in *" ${digest%% *}"*) continue ;; esac
+        digest=$(sha256sum <"$file")
+        case $(rpm ${root:+--root="$root"} --query --dump --file "${file#"$root"}" 2>/dev/null) in
+            *" ${digest%% *} "*) ;;
+            *) return 0 ;;
+        esac
+    done
+    return 1
+}
+
+# note_open_dnsmasq: releases up to 0.8.0 let every dnsmasq serve the network that ran before them.
+# Other machines may use it by now, so an upgrade only records this, and check names the remedy.
+note_open_dnsmasq() {
+    marker="$root/var/lib/consul-docker-host/dnsmasq-everywhere"
+    [ -e "$marker" ] && [ ! -s "$marker" ] && ! is_dnsmasq_configured || return 0
+    echo unconfigured-open >"$marker" || :
+}
+
 # note_dnsmasq: a dnsmasq without interface= or listen-address= answers at all addresses, and
-# continues to do so if it served this host before. One that is installed together with us as our
-# dependency is not enabled yet, and must not begin to serve the network. One that was switched off
-# and has DHCP in its files may be the standby of another host, or a former server.
+# continues to do so if somebody has configured it and it served this host before. One that nobody
+# has configured may have been installed for us a moment ago, as Ansible does. Its marker only keeps
+# a removal from disabling it. One that is installed together with us is not enabled yet, and gets
+# no marker. One that was switched off and has DHCP in its files may be the standby of another host,
+# or a former server.
 note_dnsmasq() {
     ! is_standalone || return 0
     # Written by a removal for a dnsmasq that had come with us: see stop_dnsmasq.
@@ -230,8 +260,13 @@ note_dnsmasq() {
         return 0
     fi
     if is_dnsmasq_serving; then
-        mkdir -p "$root/var/lib/consul-docker-host" &&
-            : >"$root/var/lib/consul-docker-host/dnsmasq-everywhere"
+        marker="$root/var/lib/consul-docker-host/dnsmasq-everywhere"
+        mkdir -p "${marker%/*}" && : >"$marker"
+        if ! is_dnsmasq_configured; then
+            echo unconfigured >"$marker"
+            echo 'consul-docker-host: dnsmasq is unconfigured, so it answers no other machine;' \
+                'to change that: consul-docker-host set DNS_LISTEN=ADDRESS'
+        fi
     elif systemctl ${root:+--root="$root"} cat dnsmasq.service >/dev/null 2>&1 &&
         grep -qs '^[[:space:]]*dhcp-range' "$root"/etc/dnsmasq.conf "$root"/etc/dnsmasq.d/*; then
         mkdir -p "$root/var/lib/consul-docker-host" &&

@@ -48,6 +48,12 @@ class Case:
 ADDRESSES = {
     "a dnsmasq that came with us": Case(words=(OURS, LOOPBACK, "--bind-interfaces")),
     "one that served everybody before": Case(files={BEFORE: ""}, words=()),
+    "one that ran before, and that nobody has configured": Case(
+        files={BEFORE: "unconfigured\n"}, words=(OURS, LOOPBACK, "--bind-interfaces")
+    ),
+    "one that nobody has configured, and that an upgrade has left open": Case(
+        files={BEFORE: "unconfigured-open\n"}, words=()
+    ),
     "one that served everybody beside resolved's stub": Case(
         files={BEFORE: "", **listening(("127.0.0.53%lo", "systemd-resolved.service"))}, words=("--bind-dynamic",)
     ),

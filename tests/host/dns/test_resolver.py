@@ -349,8 +349,15 @@ def test_a_tunnel_with_exclusive_servers_does_not_hide_us_and_its_server_leads_o
         ({"run/consul-docker-host/dnsmasq.limits": "lan /etc/pve/lxc/101.conf\n"}, "-d lo.dnsmasq \n"),
         ({SOCKETS: ""}, ""),
         ({"var/lib/consul-docker-host/dnsmasq-everywhere": ""}, ""),
+        ({"var/lib/consul-docker-host/dnsmasq-everywhere": "unconfigured\n"}, "-a lo.dnsmasq nameserver 169.254.1.1\n"),
     ],
-    ids=["dnsmasq came with us", "containers do not reach it", "it does not listen", "it was there first"],
+    ids=[
+        "dnsmasq came with us",
+        "containers do not reach it",
+        "it does not listen",
+        "it was there first",
+        "unconfigured",
+    ],
 )
 def test_resolvconf_gets_an_address_that_containers_reach(host: FakeHost, files: dict[str, str], calls: str) -> None:
     log = host.write("srv/calls", "")

@@ -236,3 +236,8 @@ def test_an_existing_dnsmasq_keeps_its_command_until_ours_is_rendered(host, fold
     for name in files:
         host.write(name.format("consul-docker-host"), "text")
     assert ("early/dnsmasq.service.d/50-consul-docker-host.conf" in generate(host, folder)) is is_left_alone
+
+
+def test_an_unconfigured_dnsmasq_never_starts_with_its_own_command(host, folder):
+    host.write("var/lib/consul-docker-host/dnsmasq-everywhere", "unconfigured\n")
+    assert "early/dnsmasq.service.d/50-consul-docker-host.conf" not in generate(host, folder)

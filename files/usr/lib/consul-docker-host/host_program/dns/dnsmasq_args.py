@@ -26,6 +26,9 @@ PLACEHOLDER = "@SERVERS@"
 # dnsmasq repeats a query that a restarting Consul has missed, sooner than the client would after 5 s. A repetition
 # goes to the same server.
 RETRY = "--fast-dns-retry=250"
+# The text of state.DNSMASQ_EVERYWHERE if nobody had configured dnsmasq: see before-installation.sh. The second one
+# still serves the network, because a release up to 0.8.0 has let it.
+UNCONFIGURED, LEFT_OPEN = "unconfigured", "unconfigured-open"
 
 
 class Facts(NamedTuple):
@@ -43,6 +46,7 @@ class Facts(NamedTuple):
     uses_site_servers: bool  # see consul/rendering/upstream_fallback.py
     accepts_retry: bool = False  # from 2.88 on
     misses_new_networks: bool = False  # before 2.87 --local-service learns of them only with --bind-dynamic
+    was_unconfigured: bool = False  # it ran before this package came, but nobody had configured it
 
 
 class Names(NamedTuple):
@@ -93,6 +97,7 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
         uses_site_servers=state.UPSTREAM_FALLBACK.exists(host),
         accepts_retry=accepts_retry,
         misses_new_networks=is_before(version, (2, 87)),
+        was_unconfigured=state.DNSMASQ_EVERYWHERE.read(host).strip() == UNCONFIGURED,
     )
 
 
@@ -157,7 +162,8 @@ def _addresses(host: Host, facts: Facts) -> tuple[list[str], bool]:
     # Fedora ships local-service=host, which means interface=lo and bind-interfaces unless options choose addresses.
     services = set(config.values("local-service"))
     is_loopback_only = "host" in services and not services & {"", "net"} and not config.has("except-interface")
-    is_everywhere = "all" in listen or (not is_loopback_only and (facts.was_everywhere or config.has("dhcp-range")))
+    keeps_serving = facts.was_everywhere and not facts.was_unconfigured
+    is_everywhere = "all" in listen or (not is_loopback_only and (keeps_serving or config.has("dhcp-range")))
     words = ["--local-service"] if is_loopback_only and is_everywhere else []
     excepted: list[str] = []
     # With bind-dynamic dnsmasq closes each TCP connection that arrives at an interface where it does not listen, such
@@ -172,7 +178,7 @@ def _addresses(host: Host, facts: Facts) -> tuple[list[str], bool]:
     elif not is_everywhere:
         words += _listen(facts, [host.built_in.address])
         # It answered at ::1 as well.
-        words += ["--interface=lo"] if is_loopback_only and facts.was_everywhere and not port.loopback else []
+        words += ["--interface=lo"] if facts.was_everywhere and not port.loopback else []
         is_static = True
     elif is_held:
         excepted = [host.built_in.interface, *(["lo"] if port.loopback else [])]

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program import state
 from host_program.consul.rendering import recursors
+from host_program.dns.dnsmasq_args import LEFT_OPEN
 from host_program.dns.port53 import ENGINES
 from host_program.health import dnsmasq_effects
 from host_program.health.checks import reasons
 from host_program.health.checks.dns import nameless, settings_of
 from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
 from host_program.health.probes import Facts
-from host_program.settings import APPLY, FILE
+from host_program.settings import APPLY, FILE, SET
 from host_program.system import systemd
 
 
@@ -43,7 +45,9 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif not dnsmasq.is_answering:
         yield reasons.stopped(facts, systemd.DNSMASQ)
     else:
-        yield from _with_effects(facts, _answering(facts))
+        findings, left_open = _with_effects(facts, _answering(facts)), list(_left_open(facts))
+        yield from (each for each in findings if each.state != OK or not left_open)
+        yield from left_open
 
 
 def _with_effects(facts: Facts, finding: Finding) -> list[Finding]:
@@ -56,6 +60,17 @@ def _with_effects(facts: Facts, finding: Finding) -> list[Finding]:
     if _is_nameless(facts):
         finding = finding._replace(remedy=f"fix the options below, then: {finding.remedy}")
     return effects if finding.state == OK else [finding, *effects]
+
+
+def _left_open(facts: Facts) -> Iterator[Finding]:
+    """Warn of a dnsmasq that serves the network only because a release up to 0.8.0 has found it running."""
+    if state.DNSMASQ_EVERYWHERE.read(facts.host).strip() != LEFT_OPEN or facts.host.values["DNS_LISTEN"]:
+        return
+    if not any(option.key in {"interface", "listen-address", "dhcp-range"} for option in facts.dnsmasq.options):
+        yield warn(
+            "answers other machines, also with Consul's names, although nobody has configured it",
+            f"rm {state.DNSMASQ_EVERYWHERE} && {APPLY}; or, if other machines use it: {SET} DNS_LISTEN=all",
+        )
 
 
 def _replaced(facts: Facts, finding: Finding) -> Finding:
