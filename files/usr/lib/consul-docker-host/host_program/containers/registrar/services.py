@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from host_program.consul import api
+from host_program.consul import access, api
 from host_program.containers.registrar import UnansweredError, engine, forget, options, routes, sharing
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.checks import join_port
@@ -77,6 +77,9 @@ def main(host: Host, arguments: list[str]) -> int:
         for name, service, _ in published
         if service.closed
     ]
+    if fault := access.ttl_fault(host):
+        with_ttl = ((name, each) for name, each, _ in published if any("TTL" in check for check in each.checks))
+        notes += [f"{name}: {each.name} has a TTL check, and {fault}" for name, each in with_ttl]
     is_native = host.values["REGISTRATOR_ENGINE"] == "native"
     notes += [*options.faults(host), *options.differences(host)] if is_native else [IMAGE]
     notes += sharing.notes(host, services.values())
