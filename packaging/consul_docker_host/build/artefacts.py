@@ -20,7 +20,6 @@ from consul_docker_host.package.applications import notes_of
 from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.plans import make_keyring_plan, make_plan
-from consul_docker_host.package.secret_names import name_warnings
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Source
 from consul_docker_host.snippets import clouds, installer
@@ -74,8 +73,7 @@ def build(
             warn_fitted(warning)
         plan, beside_it = make_plan(settings, work), make_keyring_plan(settings, work)
         reviewed = review(settings, work)
-        warnings = (*name_warnings(work.project, plan.entries), *reviewed.warnings)
-        for warning in warnings:
+        for warning in reviewed.warnings:
             warn_fitted(warning)
         plans = (plan, beside_it) if beside_it else (plan,)
         former = last.last_build(work)
@@ -118,7 +116,7 @@ def build(
             images=settings.application_images,
             excludes=excludes,
             names=names,
-            warnings=(*of_applications.warnings, *warnings),
+            warnings=(*of_applications.warnings, *reviewed.warnings),
         )
         last.remember(work, built)
     for line in lines:

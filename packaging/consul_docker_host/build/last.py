@@ -86,7 +86,7 @@ def build_key(
     parts += [str(find_validator(name)) for name in PARSER_PROGRAMS]
     parts += [f"{path} {path.stat().st_mtime_ns}" for path in compose_programs()]
     parts.append(builder or builder_key(work))
-    # Its exceptions decide of which files a build warns.
+    # In a checkout with umask 077, it decides which files a build refuses as private.
     parts.append(file_digest(work.project / ".gitignore"))
     for source in settings:
         parts += [source.name, source.text, json.dumps(source.tables, default=str)]
