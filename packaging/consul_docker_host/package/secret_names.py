@@ -1,32 +1,14 @@
 """The names of files with secrets: `cdh init` keeps them out of git, and a build refuses them."""
 
 import fnmatch
-import glob
-import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-
-from consul_docker_host.core.invocation import command
-from consul_docker_host.package.plan import APPLICATIONS, Entry, Rendered
 
 DIRECTORIES = ("secrets/", "gossip-keys/")
 # A pattern that begins with a slash holds only at the top. Below it, files of such names belong into the package:
 # an application's settings, or a public key.
 FILES = (".env", "/*.env", "/*.key", "*.token", "*.dump", "*.dump.new", "*.tfstate", "*.tfstate.*")
 PATTERNS = (*DIRECTORIES, *FILES)
-
-
-def name_warnings(project: Path, files: Iterable[Entry | Rendered], *, artefact: str = "package") -> Iterator[str]:
-    """Yield a warning for each of the user's files that has the name of a secret, and is not marked as meant."""
-    for file in (each for each in files if each.origin):
-        name = os.path.relpath(project / file.origin, project)
-        if pattern := secret_pattern(name):
-            yield (
-                f"{file.origin}: everybody who gets the {artefact} can read this file, but {command()} init keeps it"
-                f" out of git as a secret ({pattern})\n"
-                f"  to leave it out, {_removal(file)}\n"
-                f"  if it is meant for the {artefact}, add this line to .gitignore: {_exception(name)}"
-            )
 
 
 def secret_pattern(name: str) -> str:
@@ -47,17 +29,6 @@ def is_ignored(project: Path, name: str) -> bool:
         if not next(filter(None, found), "!").startswith("!"):
             return True
     return False
-
-
-def _exception(name: str) -> str:
-    return "!/" + name.replace("[", "\\[")
-
-
-def _removal(file: Entry | Rendered) -> str:
-    if not file.path.startswith(APPLICATIONS):
-        return "move it to secrets/ at the top of the project; cdh_secret_files in the inventory copies it to hosts"
-    application, _, path = file.path.removeprefix(APPLICATIONS).partition("/")
-    return f'add "{glob.escape(path)}" to exclude in [[applications]] of {application}'
 
 
 def _read_rules(path: Path) -> list[str]:
