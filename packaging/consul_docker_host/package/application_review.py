@@ -18,6 +18,7 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.application_variables import as_started, host_variables
 from consul_docker_host.package.applications import Notes, project_of
+from consul_docker_host.package.ttl_checks import ttl_warnings
 from consul_docker_host.settings.model import Settings
 from pyinfra_deploy import host_code
 
@@ -48,6 +49,7 @@ def review(settings: Settings, work: Workspace) -> Notes:
         warnings += _images(started, values, has_files=bool(application.images or settings.image.preload))
         warnings += _mounts(started, values, work.project / application.directory)
         warnings += _dollars(project, values)
+        warnings += ttl_warnings(started, settings.consul.access)
         for each in (service.get("container_name") for service in started.services.values()):
             container = as_far_as_known(each.text, values)
             if container and UNKNOWN not in container and owners.setdefault(container, name) != name:
