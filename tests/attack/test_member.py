@@ -213,7 +213,7 @@ def test_root_on_a_client_controls_its_agent_and_not_the_cluster(cluster):
     client = cluster.client
     # Consul 1.14 registers the services of files with the default token.
     client.run([NAME, "set", "CONSUL_ACCESS=open"], seconds=SECONDS)
-    wait_for_consul(client)
+    client.wait_until(f"curl -s {API}/status/leader | grep -q :8300", 30)
     client.put("/etc/consul.d/db.json", '{"service": {"name": "db"}}')
     client.run(f"{NAME} consul reload")
     client.wait_until(f"{DIG} db.service.consul | grep -qFx {client.address()}", 20)

@@ -23,7 +23,7 @@ activate.start_consul = preconditions.require_running = lambda host: None
 enrol.enrol(load_host(""), join_token.parse(sys.stdin.buffer.read()))
 """
 START = f"""
-: >/etc/default/{NAME}
+echo CONSUL_ACCESS=open >/etc/default/{NAME}
 {LIBRARY}/link up
 mkdir -p /run/systemd/generator
 /usr/lib/systemd/system-generators/{NAME} /run/systemd/generator /run/systemd/generator /run/systemd/generator

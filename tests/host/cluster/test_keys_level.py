@@ -1,6 +1,7 @@
 """The level "keys": when it is the default, what a real Consul allows at it, and how older clusters get its token."""
 
 import json
+import subprocess
 import uuid
 from pathlib import Path
 from types import SimpleNamespace
@@ -19,6 +20,7 @@ from tests.host.cluster.member_kit import as_member, new_host, rendering, write
 from tests.host.dns_cluster import wait_until
 from tests.host.judge import start_judge
 from tests.support.needs import need
+from tests.support.programs import conda
 
 ADDRESS = "169.254.1.1"
 RECORD = state.FORMER_CHOICE("CONSUL_ACCESS")
@@ -112,8 +114,8 @@ def create_older_tokens(host, files):
 
 
 @pytest.fixture
-def server(host, tmp_path, monkeypatch):
-    """Give the only server of a real cluster of release 0.8.0; every request goes into that Consul's network."""
+def consul(host, tmp_path, monkeypatch):
+    """Make the host the only server of a real cluster of release 0.8.0, into whose network every request goes."""
     need("root", "iproute2")
     files = new_tokens()
     host = as_older_member(host, "server", files)
@@ -134,9 +136,15 @@ def server(host, tmp_path, monkeypatch):
         wait_until(lambda: manage.ask(host, "acl/token/self").is_ok, "a leader")
         wait_until(lambda: manage.ask(host, "catalog/nodes").value, "the node")
         create_older_tokens(host, files)
-        yield host
+        yield judge
     finally:
         judge.end()
+
+
+@pytest.fixture
+def server(host, consul):
+    assert consul.process.poll() is None
+    return load_host(host.root)
 
 
 def status(host, method, path, document=None, token=""):
@@ -187,6 +195,22 @@ def test_a_container_writes_keys_and_takes_locks_but_changes_no_service(server):
     # The control: the same requests succeed at the level "open".
     manage.call(server, "PUT", "agent/token/default", {"Token": secret_of(server, "open")})
     assert [status(server, *each) for each in attempts[:2]] == [200, 200]
+
+
+@pytest.mark.slow
+def test_traefik_routes_by_the_catalog_without_a_token(server, consul):
+    keys_token.refresh(server)
+    manage.call(server, "PUT", "agent/token/default", {"Token": secret_of(server, "keys")})
+    # Consul's own API stands for the web server.
+    web = {"Name": "web", "Address": ADDRESS, "Port": 8500, "Tags": ["traefik.http.routers.web.rule=PathPrefix(`/`)"]}
+    assert status(server, "PUT", "agent/service/register", web, secret_of(server, "registrator")) == 200
+    options = ("--global.checkNewVersion=false", "--entryPoints.web.address=127.0.0.1:8000")
+    provider = (f"--providers.consulCatalog.{each}" for each in (f"endpoint.address={ADDRESS}:8500", "watch=true"))
+    with subprocess.Popen(["nsenter", f"--net={consul.network}", conda.TRAEFIK.path(), *options, *provider]) as traefik:
+        try:
+            wait_until(lambda: api.ask(server, "status/leader", token="", at=("127.0.0.1", 8000)).is_ok, "a route")
+        finally:
+            traefik.kill()
 
 
 def test_a_client_gets_the_token_only_from_upgraded_servers_and_keeps_its_level(server, rendered, tmp_path):
