@@ -12,7 +12,7 @@ from pyinfra_deploy.sources import ROOT, command
 FILE = "cdh.toml"
 HASHICORP = {"deb": "https://apt.releases.hashicorp.com", "rpm": "https://rpm.releases.hashicorp.com"}
 # Any of these settings in [consul] describes a manually configured cluster.
-_OF_MANUAL_CLUSTER = ("retry_join", "bootstrap_expect", "gossip_key_file", "ca_file", "open_gossip")
+_OF_MANUAL_CLUSTER = ("retry_join", "bootstrap_expect", "gossip_key_file", "ca_file")
 
 
 class ProjectError(ValueError):

@@ -22,7 +22,7 @@ def printed(monkeypatch, tmp_path, capfd):
     shop.write(shop.secrets, "DB_PASSWORD=made-up-value\n")
     shop.write(shop.requested, "new")
     os.utime(shop.host.path(shop.requested), (0, time.time() - 10))
-    monkeypatch.setattr(failing.project, "selected", lambda _: ["never-started", "shop"])
+    monkeypatch.setattr(failing.selection, "selected", lambda _: ["never-started", "shop"])
     monkeypatch.setattr(failing.docker, "may_ask", lambda: True)
     monkeypatch.setattr(serving.api, "ask", lambda *_: SimpleNamespace(value={}))
     monkeypatch.setattr(serving, "run", lambda *_: Done(0, "2027-01-01T00:00:00Z wrong password made-up-value", ""))

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from host_program.applications import compose, compose_files, directory, project
+from host_program.applications import compose, compose_files, directory, selection
 from host_program.settings import load_host
 from host_program.system.output import Failure
 from tests.host.applications.kit import COPY, copied, ship
@@ -30,7 +30,7 @@ def test_the_key_selects_applications(host, line, names):
         ship(host, {"compose.yaml": ""}, name)
     host.write(f"{COPY}/wiki.started", "")
     host.configure(f"{line}\n")
-    assert project.selected(load_host(str(host.root))) == names
+    assert selection.selected(load_host(str(host.root))) == names
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from host_program.applications import project, unit
+from host_program.applications import project, selection, unit
 from host_program.applications.compose import StartError
 from host_program.settings import load_host
 from host_program.system import docker as engine
@@ -32,7 +32,7 @@ def declare(host, data):
 
 
 def selected(host):
-    return project.selected(load_host(str(host.root)))
+    return selection.selected(load_host(str(host.root)))
 
 
 @pytest.mark.parametrize(

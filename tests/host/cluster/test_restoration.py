@@ -6,7 +6,7 @@ import json
 import pytest
 
 from host_program import state
-from host_program.applications import plan, project, serving
+from host_program.applications import plan, project, selection, serving
 from host_program.cluster import enrol, new_server, restoration
 from host_program.cluster.archive import Backup, Manifest
 from host_program.cluster.join_token import JoinToken
@@ -74,7 +74,7 @@ def host(rendered, tmp_path, monkeypatch):
         write(made, state.APPLICATION_STARTED(name), "")
 
     def restart(application):
-        assert application.name not in project.selected(load_host(made.root))
+        assert application.name not in selection.selected(load_host(made.root))
         return Change("application", "remove", lambda: application.started.remove(made))
 
     monkeypatch.setattr(plan.systemd, "show", lambda *_, **__: {})
@@ -87,7 +87,7 @@ def host(rendered, tmp_path, monkeypatch):
 def remaining(host, backup):
     """Return the applications that still run, which must be those of the next boot."""
     new_server.limit_applications(host, backup)
-    assert project.started(host) == project.selected(load_host(host.root))
+    assert project.started(host) == selection.selected(load_host(host.root))
     return project.started(host)
 
 

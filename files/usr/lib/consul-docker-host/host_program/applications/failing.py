@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 
-from host_program.applications import compose, project, serving
+from host_program.applications import compose, selection, serving
 from host_program.applications.project import Application, Service
 from host_program.containers.registrar import UnansweredError, engine, held
 from host_program.settings import Host
@@ -16,7 +16,7 @@ from host_program.system.output import say
 def main(host: Host, arguments: list[str]) -> int:
     """Print a line for each failing application; with a Unix time, only if it was started or updated since."""
     since = float(arguments[0]) if arguments else 0.0
-    for name in project.selected(host):
+    for name in selection.selected(host):
         with contextlib.suppress(FileNotFoundError, UnansweredError):
             if reason := _reason(Application(host, name), since):
                 say(f"failing {name}: {reason}")

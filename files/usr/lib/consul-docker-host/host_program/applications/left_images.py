@@ -11,7 +11,7 @@ import json
 import os
 
 from host_program import state
-from host_program.applications import memory, old_images, project, pulled_images
+from host_program.applications import memory, old_images, project, pulled_images, selection
 from host_program.applications.project import Application
 from host_program.containers.registrar import UnansweredError, engine
 from host_program.settings import Host
@@ -43,11 +43,11 @@ def remove(application: Application) -> None:
 def _serving_release(host: Host) -> _Release | None:
     """Return what the host runs; None while an application is still to be updated or removed, or has failed."""
     release = {}
-    for name in {*project.selected(host), *project.started(host)}:
+    for name in {*selection.selected(host), *project.started(host)}:
         application = Application(host, name)
         record = application.record()
         versions = memory.read(application).versions
-        if not record or record.fingerprint != application.fingerprint() or not versions:
+        if not record or record.fingerprint != selection.wanted_fingerprint(application) or not versions:
             return None
         key, has_served, _ = versions[-1]
         if not has_served:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from host_program.applications import progress, project
+from host_program.applications import progress, project, selection
 from host_program.applications.project import Application
 from host_program.system import systemd
 from host_program.system.process import timeout_factor
@@ -18,7 +18,7 @@ PAUSE, PAUSES = 0.3, 30
 
 def wait(application: Application, announce: Callable[[str], None]) -> None:
     """Return when the others serve, are removed, or have failed; ``announce`` gets each one that is awaited."""
-    host, selected = application.host, project.selected(application.host)
+    host, selected = application.host, selection.selected(application.host)
     names = project.in_order(host, selected)
     # A renamed application holds the ports, the container names and the data.
     limits = {name: REMOVAL_SECONDS for name in project.started(host) if name not in selected}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 
-from host_program.applications import differences, edits, left_data, progress
+from host_program.applications import differences, edits, left_data, progress, selection
 from host_program.applications.project import Application, Difference
 from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
@@ -23,7 +23,7 @@ def report(application: Application, unit: systemd.Unit | None) -> bool:
         reason = "; ".join(application.error.read(application.host).splitlines()) or f"see {PROGRAM} check"
         warn(f"{name} has not come up, and systemd keeps trying: {reason}")
         return False
-    if application.fingerprint():
+    if selection.wanted_fingerprint(application):
         say(f"{name} serves")
         with contextlib.suppress(UnansweredError):
             found = differences.current(application)

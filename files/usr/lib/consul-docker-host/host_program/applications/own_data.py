@@ -6,7 +6,6 @@ import os
 import re
 
 from host_program.applications import left_data, memory, project, serving
-from host_program.applications.compose import StartError
 from host_program.applications.mounts import Mount
 from host_program.applications.project import Application
 from host_program.applications.serving import Container
@@ -35,21 +34,12 @@ def is_here(application: Application) -> bool:
         return False
 
 
-def refuse_first_data(application: Application, containers: list[Container], wanted: list[Mount]) -> None:
-    """Raise StartError if a running application is to keep data for the first time, and no setting names it.
-
-    It may run on every host, and each one would get a database of its own.
-    """
-    host = application.host
-    data = project.data_that_needs_a_setting(host).get(application.name)
-    if not (data and containers and any(each.is_writable and _is_data(each.source) for each in wanted)):
-        return
+def is_first(application: Application, containers: list[Container], wanted: list[Mount]) -> bool:
+    """Return whether the ``wanted`` mounts are the first in which a running application keeps data."""
+    if not (containers and any(each.is_writable and _is_data(each.source) for each in wanted)):
+        return False
     has_written = any(map(_is_data, memory.read(application)._writable or ()))
-    if not (has_written or _mount_data(containers) or _has_own_files(application) or _has_volume(application)):
-        raise StartError(
-            f"the new version keeps data in {', '.join(data)}, and no setting names it for this host",
-            f"take it off the other hosts, and on the one that is to have the data: {project.start_command(host)}",
-        )
+    return not (has_written or _mount_data(containers) or _has_own_files(application) or _has_volume(application))
 
 
 def _is_data(source: str) -> bool:

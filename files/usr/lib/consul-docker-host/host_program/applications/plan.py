@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from host_program.applications import project
+from host_program.applications import project, selection
 from host_program.applications.project import Application
 from host_program.settings import Host
 from host_program.system import changes, systemd
@@ -24,7 +24,10 @@ def outdated(host: Host) -> list[Application]:
     units = systemd.show(*(each.unit for each in every), seconds=30) if every else {}
 
     def is_outdated(application: Application) -> bool:
-        unit, fingerprint = units.get(application.unit) or systemd.Unit(application.unit), application.fingerprint()
+        unit, fingerprint = (
+            units.get(application.unit) or systemd.Unit(application.unit),
+            selection.wanted_fingerprint(application),
+        )
         if unit.is_masked or not (fingerprint or application.started.exists(host) or application.requested.read(host)):
             return False
         # Release 0.4.0 has kept no memory, and may have left a container with a former secret.
@@ -32,12 +35,12 @@ def outdated(host: Host) -> list[Application]:
         return fingerprint != application.requested.read(host) or unit.active not in systemd.UP or is_due
 
     # A removal comes first, because the application that takes its place waits for it.
-    return sorted(filter(is_outdated, every), key=lambda each: each.name in project.selected(host))
+    return sorted(filter(is_outdated, every), key=lambda each: each.name in selection.selected(host))
 
 
 def restart(application: Application) -> Change:
     """Return the change that lets the unit start, update or remove the application, without waiting for it."""
-    host, fingerprint = application.host, application.fingerprint()
+    host, fingerprint = application.host, selection.wanted_fingerprint(application)
 
     def request() -> None:
         application.error.remove(host)

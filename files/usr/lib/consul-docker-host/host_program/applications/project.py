@@ -1,4 +1,4 @@
-"""Know which applications the package has and the host runs, and where their files are."""
+"""Know which applications the package has and the host has started, and where their files are."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.settings import SET, Host, Problem
+from host_program.settings import Host, Problem
 from host_program.state import StateFile
 from host_program.system.files import matching, read_bytes, read_text, replace_file
 from host_program.system.output import PROGRAM
@@ -105,11 +105,9 @@ class Application(NamedTuple):
         replace_file(self.host.path(path), text.encode(errors="surrogateescape"), mode=0o600, name=path)
 
     def fingerprint(self) -> str:
-        """Return a digest of its files and secrets; empty if this host is not to run it."""
+        """Return a digest of its files and secrets."""
         import hashlib  # noqa: PLC0415 - most hosts have no application
 
-        if not is_selected(self.host, self.name):
-            return ""
         paths = (f"{self.shipped}.files", self.secrets, *self.watched.read(self.host).splitlines())
         parts = [read_bytes(self.host.path(path)) or b"" for path in paths]
         parts += filter(None, (read_bytes(self.host.path(f"{self.shipped}.{end}")) for end in BESIDE))
@@ -156,59 +154,6 @@ def started(host: Host) -> list[str]:
 
 def _names(host: Host, pattern: str) -> list[str]:
     return [os.path.basename(path).rpartition(".")[0] for path in matching(host, pattern)]
-
-
-def selected(host: Host) -> list[str]:
-    """Return the applications that this host is to run."""
-    return [name for name in shipped(host) if is_selected(host, name)]
-
-
-def is_selected(host: Host, name: str) -> bool:
-    """Return whether this host is to run an application. A mistake in the key stops none that runs."""
-    words = host.values[KEY].split()
-    if name not in shipped(host):
-        return False
-    if any(problem.key == KEY for problem in host.problems):
-        return name in started(host)
-    if is_unset(host):
-        return name not in data_that_needs_a_setting(host) or name in started(host) or _has_data(host, name)
-    return words == ["all"] or name in words or bool(key_problem(host) and name in started(host))
-
-
-def is_unset(host: Host) -> bool:
-    """Return whether neither the package nor the settings file chooses applications. An empty line chooses none."""
-    return not (host.values[KEY] or KEY in host.lines or any(problem.key == KEY for problem in host.problems))
-
-
-def data_that_needs_a_setting(host: Host) -> dict[str, list[str]]:
-    """Return the volumes and paths of each application that may run only where it has its data, by its name."""
-    index = read_index(host) if is_unset(host) else {}
-    return {name: each["data"] for name, each in index.items() if each.get("data") and not each.get("data_per_host")}
-
-
-def _has_data(host: Host, name: str) -> bool:
-    from host_program.applications import own_data  # noqa: PLC0415 - it asks Docker, which few hosts need
-
-    return own_data.is_here(Application(host, name))
-
-
-def withheld(host: Host) -> list[str]:
-    """Return the applications that this host does not start, because they keep data and no setting names them."""
-    return [name for name in data_that_needs_a_setting(host) if not is_selected(host, name)]
-
-
-def describe_withheld(host: Host) -> list[str]:
-    """Return a sentence about each withheld application, with the command that starts it."""
-    return [
-        f"this host does not run {name}, which keeps data and starts only where a setting names it;"
-        f" to start it here: {start_command(host, name)}"
-        for name in withheld(host)
-    ]
-
-
-def start_command(host: Host, *names: str) -> str:
-    """Return the command that names these applications, and all that the host already runs."""
-    return f"{SET} {KEY}={','.join(in_order(host, [*selected(host), *names]))}"
 
 
 def key_problem(host: Host) -> Problem | None:

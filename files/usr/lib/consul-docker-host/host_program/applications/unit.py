@@ -9,7 +9,7 @@ import time
 import traceback
 from collections.abc import Iterator
 
-from host_program.applications import compose, left_data, left_images, progress, serving, traffic, variables
+from host_program.applications import compose, left_data, left_images, progress, selection, serving, traffic, variables
 from host_program.applications.compose import StartError
 from host_program.applications.project import Application, Service
 from host_program.applications.update import Update
@@ -38,7 +38,7 @@ def main(host: Host, arguments: list[str]) -> int:
 
 def start(application: Application) -> None:
     """Make the containers match the package and the settings, and return when they serve."""
-    fingerprint = application.fingerprint()
+    fingerprint = selection.wanted_fingerprint(application)
     former = _begin_attempt(application, fingerprint)
     if not fingerprint:
         _remove(application)
@@ -78,7 +78,7 @@ def _read_project(application: Application, fingerprint: str) -> tuple[Update, s
         return update, fingerprint
     # These files count for the fingerprint, which must be older than what is read from them.
     application.write(application.watched, update.watched)
-    fingerprint = application.fingerprint()
+    fingerprint = selection.wanted_fingerprint(application)
     write_private(application, application.requested, fingerprint)
     return Update(application), fingerprint
 

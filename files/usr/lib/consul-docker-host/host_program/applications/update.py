@@ -17,8 +17,8 @@ from host_program.applications import (
     mounts,
     old_images,
     order,
-    own_data,
     secrets,
+    selection,
     serving,
     traffic,
 )
@@ -101,7 +101,7 @@ class Update:
         self._containers = serving.containers(self.application)
 
     def _refuse_first_data(self) -> None:
-        own_data.refuse_first_data(self.application, self._containers, self.mounts)
+        selection.refuse_first_data(self.application, self._containers, self.mounts)
 
     def _refuse_lost_database(self) -> None:
         left_data.refuse_lost_database(self.application, self._containers, self.mounts)

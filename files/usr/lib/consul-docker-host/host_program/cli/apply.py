@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 
 from host_program.applications import plan as applications
-from host_program.applications.project import Application, describe_withheld
+from host_program.applications.project import Application
+from host_program.applications.selection import describe_withheld
 from host_program.consul import own_address
 from host_program.consul.config import effective
 from host_program.consul.restarting.restart import wait_until_ready

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from host_program.applications import project
+from host_program.applications import selection
 from host_program.consul import api as agent_api
 from host_program.consul import disposable, missing, mixed
 from host_program.consul.admin import block_list
@@ -41,7 +41,7 @@ def main(host: Host, arguments: list[str]) -> int:
         Future(lambda: list(cluster_health(host))),
         Future(lambda: list(api(host, itself.get()))),
         Future(lambda: list(services(host, itself.get()))),
-        Future(lambda: [("application", each) for each in project.describe_withheld(host)]),
+        Future(lambda: [("application", each) for each in selection.describe_withheld(host)]),
         Future(lambda: list(address(host))),
         Future(lambda: list(cache(host))),
         Future(lambda: list(resolver(host))),

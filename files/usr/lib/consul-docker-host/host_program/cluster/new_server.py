@@ -9,7 +9,7 @@ import os
 import socket
 
 from host_program import settings
-from host_program.applications import plan, project, serving
+from host_program.applications import plan, project, selection, serving
 from host_program.applications.project import KEY, Application
 from host_program.cluster import archive, local
 from host_program.cluster.archive import Backup
@@ -33,7 +33,7 @@ def limit_applications(host: Host, backup: Backup) -> Host:
     if _was_member(host, backup):
         return host
     # A withheld application would start as soon as a part of its data is restored.
-    selected = sorted([*project.selected(host), *project.withheld(host)])
+    selected = sorted([*selection.selected(host), *selection.withheld(host)])
     former = _former_applications(host, backup)
     kept = [name for name in selected if name in former and not _keeps_data(Application(host, name))]
     if dropped := [name for name in selected if name not in kept]:
@@ -50,7 +50,7 @@ def report_applications(host: Host, backup: Backup) -> None:
     """Say how to start the applications whose data may be lost with the backup's server, and how to add servers."""
     if project.shipped(host) and host.built_in.keys[KEY].value not in {"", "none"}:
         say(f"A new server starts what docker.applications names, so before it joins, run there: {SET} {KEY}=none")
-    selected = project.selected(host)
+    selected = selection.selected(host)
     idle = [name for name in _former_applications(host, backup) if name not in selected]
     if idle:
         say(
@@ -80,7 +80,7 @@ def _former_applications(host: Host, backup: Backup) -> list[str]:
     except ValueError:
         return []
     words = [] if any(problem.key == KEY for problem in former.problems) else former.values[KEY].split()
-    return [name for name in project.shipped(host) if project.is_unset(former) or words == ["all"] or name in words]
+    return [name for name in project.shipped(host) if selection.is_unset(former) or words == ["all"] or name in words]
 
 
 def _keeps_data(application: Application) -> bool:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 from typing import NamedTuple
 
-from host_program.applications.project import Difference, describe_withheld
+from host_program.applications.project import Difference
+from host_program.applications.selection import describe_withheld
 from host_program.consul import access
 from host_program.consul.config import effective, endpoints
 from host_program.consul.rendering import upstream_fallback

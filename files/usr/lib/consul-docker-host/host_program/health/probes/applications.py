@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from host_program import state
-from host_program.applications import project
+from host_program.applications import selection
 from host_program.applications.project import Application, Difference
 from host_program.settings import Host
 from host_program.system import docker, systemd
@@ -44,7 +44,7 @@ class Stopped(Seen):
 
 def look(host: Host, *, is_root: bool) -> tuple[Seen, ...]:
     """Return the selected applications."""
-    applications = [Application(host, name) for name in project.selected(host)]
+    applications = [Application(host, name) for name in selection.selected(host)]
     units = systemd.show(*(each.unit for each in applications)) if applications else {}
     seen = [
         Seen(each.name, units.get(each.unit) or Unit(each.unit), systemd.has_job(each.unit)) for each in applications

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from host_program.applications import project, variables
+from host_program.applications import project, selection, variables
 from host_program.consul.api import Answer
 from host_program.consul.config import redact
 from host_program.containers.registrar.catalogue import OUTPUTS
@@ -41,7 +41,7 @@ def _inspect(ident: str) -> Answer:
 
 def _hide(host: Host, container: Answer, text: str) -> str:
     """Hide the secrets first, because a part of one would not be found in the shortened text."""
-    for name in project.selected(host):
+    for name in selection.selected(host):
         text = variables.without_values(project.Application(host, name), text, only_secrets=True)
     for variable in container.pick("Config", "Env") or ():
         name, _, value = str(variable).partition("=")
