@@ -13,7 +13,7 @@ from consul_docker_host.core.report import reporting, say, warn
 from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one, write_text
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, Source
 lazy from consul_docker_host import image
-lazy from consul_docker_host.consul_release.download import download_release, version_for
+lazy from consul_docker_host.consul_release.download import download_release, version_of
 lazy from consul_docker_host.consul_release.index import release_of
 lazy from consul_docker_host.consul_release.release import package_of, package_of_archive
 lazy from consul_docker_host.core.moving import move_file
@@ -205,7 +205,8 @@ def _make(work: Workspace, out: str, order: _Order, settings: Given, chosen: Set
 
 def _consul_release(work: Workspace, chosen: Settings, architecture: str, folder: Path) -> Path:
     """Return a deb of HashiCorp's verified release, in the version of the settings."""
-    archive = download_release(release_of(version_for(chosen.consul)), architecture)
+    version = chosen.consul.version or version_of(chosen.consul.image if chosen.consul.run == "container" else "")
+    archive = download_release(release_of(version), architecture)
     say(f"Consul {archive.version} for {architecture}: signature and checksum verified")
     return package_of_archive(work, chosen, archive, folder)
 

@@ -18,7 +18,6 @@ from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import find_program, run
 from consul_docker_host.core.workspace import cache_path, content_key, replacing
 from consul_docker_host.repository.signing import GPG, short_home
-from consul_docker_host.settings.model import Consul
 
 # The key of the release archives. HashiCorp's apt and rpm repositories have another one.
 FINGERPRINT = "C874011F0AB405110D02105534365D9472D7468F"
@@ -31,10 +30,10 @@ CACHE = "consul-releases"
 WITHOUT = "add --with consul=FILE (the task consul builds one), or --no-proof for machines that get Consul later"
 
 
-def version_for(consul: Consul) -> str:
-    """Return the series or the release of Consul for a disk image with these settings."""
-    tag = TAG.search(consul.image) if consul.run == "container" else None
-    return consul.version or (tag[1] if tag else DEFAULT_VERSION)
+def version_of(agent_image: str) -> str:
+    """Return the release in the tag of the agent's container image; without one, the default series."""
+    tag = TAG.search(agent_image)
+    return tag[1] if tag else DEFAULT_VERSION
 
 
 def download_release(version: str, architecture: str) -> Archive:
