@@ -36,7 +36,8 @@ def is_here(application: Application) -> bool:
 
 def is_first(application: Application, containers: list[Container], wanted: list[Mount]) -> bool:
     """Return whether the ``wanted`` mounts are the first in which a running application keeps data."""
-    if not (containers and any(each.is_writable and _is_data(each.source) for each in wanted)):
+    sources = (each.source.removeprefix(application.host.root) for each in wanted if each.is_writable)
+    if not (containers and any(map(_is_data, sources))):
         return False
     has_written = any(map(_is_data, memory.read(application)._writable or ()))
     return not (has_written or _mount_data(containers) or _has_own_files(application) or _has_volume(application))
