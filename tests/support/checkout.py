@@ -14,7 +14,8 @@ def make_checkout(folder: Path) -> Workspace:
     """Return a checkout on main whose one commit its origin, a directory beside it, has as well."""
     need("git")
     work = Workspace(root=folder / "checkout")
-    (work.root / "packaging").mkdir(parents=True)
+    (work.root / "packaging/project").mkdir(parents=True)
+    (work.root / "packaging/project/cdh.toml").touch()
     (work.root / "CHANGELOG.md").write_text(CHANGELOG)
     (work.root / "packaging/settings.toml").write_text(SETTINGS)
     (work.root / ".gitignore").write_text("/build/\n/dist/\n")

@@ -229,7 +229,7 @@ def applications(case):
 def test_the_cases_have_every_kind_of_risk_and_some_without_any(plans):
     counted = Counter(risk.code for _, _, plan in plans for risk in plan.risks)
     tested_elsewhere = {Code.OTHER_PACKAGE, Code.OUTDATED_DATA, Code.PROGRAM_REMOVED, Code.OUTDATED_SECRET}
-    tested_elsewhere |= {Code.STOPPED_STARTS, Code.STAYS_STOPPED}
+    tested_elsewhere |= {Code.STOPPED_STARTS, Code.STAYS_STOPPED, Code.NO_HOST, Code.QUORUM_LOST}
     assert min(counted[code] for code in Code if code not in tested_elsewhere) > 10
     assert sum(bool(plan.waves and not plan.risks) for _, _, plan in plans) > 200
 

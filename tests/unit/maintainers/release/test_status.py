@@ -126,7 +126,6 @@ def test_each_image_has_a_digest(checkout: Workspace) -> None:
     settings = checkout.packaging / "settings.toml"
     pinned = f'image = "a/one:1@sha256:{"0" * 64}"\n'
     project = checkout.packaging / "project/cdh.toml"
-    project.parent.mkdir(exist_ok=True)
     settings.write_text(f'{pinned}image = "b/two:v2"\n')
     project.write_text('image = "c/three:3"\n')
     movable = "b/two:v2 in packaging/settings.toml, c/three:3 in packaging/project/cdh.toml"
