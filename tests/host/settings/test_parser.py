@@ -99,7 +99,8 @@ def test_a_wrong_line_is_named_and_the_next_one_is_read(read, line, reason):
     host = read(b"\n" + (line if isinstance(line, bytes) else line.encode()) + b"\nREGISTRATOR_ENGINE=image\n")
     (problem,) = host.problems
     assert str(problem).startswith(f"{FILE}:2: {reason}")
-    changed = {key: value for key, value in host.values.items() if value != host.built_in.keys[key].value}
+    defaults = {key: each.value for key, each in host.built_in.keys.items()} | {"CONSUL_ACCESS": "open"}
+    changed = {key: value for key, value in host.values.items() if value != defaults[key]}
     assert changed == {"REGISTRATOR_ENGINE": "image"} | ({problem.key: "?"} if problem.key.endswith("_FILE") else {})
 
 

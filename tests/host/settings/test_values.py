@@ -71,7 +71,9 @@ def test_the_host_follows_the_builder(key):
 
     samples = OWN_SAMPLES.get(key.name) or SAMPLES["file" if key.kind.endswith("-file") else key.kind]
     both, neither, only_host = (list(filter(None, each.split("|"))) for each in samples)
-    for text in (*both, *key.choices, *map(str.upper, key.choices), key.built_in(settings)):
+    # The package leaves the level to the host, but a line of the settings file must name one.
+    built_in = () if key.name == "CONSUL_ACCESS" else (key.built_in(settings),)
+    for text in (*both, *key.choices, *map(str.upper, key.choices), *built_in):
         assert host(text) == builder(text)
     for text in neither:
         assert (accepted(host, text), accepted(builder, text)) == (None, None), text
