@@ -21,6 +21,7 @@ pytestmark = [
 __all__ = ["site"]  # pytest finds the fixture here
 
 ROLLBACK = "cdh deploy.rollback --inventory fleet.py"
+STATUS = "cdh deploy.status --inventory fleet.py --json"
 PROGRAM = f"find /usr/lib/{NAME} -name '*.py' | sort | xargs cat | sha256sum"
 STORED = f"cat /etc/default/{NAME} /opt/consul/node-id; docker volume ls --quiet"
 LOOP = block_with(ROOT / "docs/operate/runbook.md", "before-reboot")
@@ -96,7 +97,17 @@ def test_the_fleet_is_upgraded_again(site, before):
     assert failed == []
     assert versions(site) == ["1.1.0"] * 3
     assert lasting(site) == before["lasting"]
-    assert json.loads(site.shell("cdh deploy.status --inventory fleet.py --json").stdout)["ok"]
+
+
+def test_the_printed_command_closes_the_unconfigured_dnsmasq_that_the_last_release_left_open(site):
+    rows = json.loads(site.shell(STATUS, code=1).stdout)["hosts"]
+    with site.requests("closing dnsmasq") as failed:
+        for host, row in zip(hosts(site), rows, strict=True):
+            problem, _, remedy = row["reason"].partition(" -> ")
+            assert problem.startswith("dnsmasq: answers other machines")
+            host.run(remedy.partition(";")[0])
+    assert failed == []
+    assert json.loads(site.shell(STATUS).stdout)["ok"]
 
 
 def patch(site, addresses, code=0):
