@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from host_program.applications import own_data
-from host_program.applications.compose import StartError
-from host_program.applications.mounts import Mount
+from typing import TYPE_CHECKING
+
 from host_program.applications.project import KEY, Application, in_order, key_problem, read_index, shipped, started
-from host_program.applications.serving import Container
 from host_program.settings import SET, Host
+
+if TYPE_CHECKING:
+    from host_program.applications.mounts import Mount
+    from host_program.applications.serving import Container
 
 
 def selected(host: Host) -> list[str]:
@@ -23,9 +25,14 @@ def is_selected(host: Host, name: str) -> bool:
     if any(problem.key == KEY for problem in host.problems):
         return name in started(host)
     if is_unset(host):
-        may_run = name not in data_that_needs_a_setting(host) or name in started(host)
-        return may_run or own_data.is_here(Application(host, name))
+        return name not in data_that_needs_a_setting(host) or name in started(host) or _has_data(host, name)
     return words == ["all"] or name in words or bool(key_problem(host) and name in started(host))
+
+
+def _has_data(host: Host, name: str) -> bool:
+    from host_program.applications import own_data  # noqa: PLC0415 - it is slow to load, and few hosts need it
+
+    return own_data.is_here(Application(host, name))
 
 
 def wanted_fingerprint(application: Application) -> str:
@@ -68,10 +75,12 @@ def refuse_first_data(application: Application, containers: list[Container], wan
 
     It may run on every host, and each one would get a database of its own.
     """
+    from host_program.applications import compose, own_data  # noqa: PLC0415 - `check` and `status` need neither
+
     host = application.host
     data = data_that_needs_a_setting(host).get(application.name)
     if data and own_data.is_first(application, containers, wanted):
-        raise StartError(
+        raise compose.StartError(
             f"the new version keeps data in {', '.join(data)}, and no setting names it for this host",
             f"take it off the other hosts, and on the one that is to have the data: {start_command(host)}",
         )
