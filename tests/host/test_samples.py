@@ -361,7 +361,7 @@ def test_a_container_keeps_its_label_and_is_not_replaced(sample, host):
 def test_a_replaced_volume_is_remembered(sample, host):
     shop = Application(with_files(host, sample), "shop")
     assert left_data.of_application(shop) == ["the volume shop_rows"]
-    assert left_data._read(shop.host) == {"shop_rows": left_data.Left("shop", "/rows", "shop", "web")}
+    assert left_data.read(shop.host) == {"shop_rows": left_data.Left("shop", "/rows", "shop", "web")}
 
 
 # The paths that containers can write, the image of each version, and the secret.

@@ -1,4 +1,4 @@
-"""An application's data, jobs and images on one host: an update never swaps data in silence, and `check` is right."""
+"""An application's data, jobs and images on one host: an update never leaves data behind, and `check` is right."""
 
 import json
 
@@ -41,7 +41,7 @@ LAST_WEEK = {"shop/data/PG_VERSION": "17", "shop/data/base/1": "last week", "sho
 FILES = {"shop/compose.yaml": SHOP, "shop/conf/a": "1", **LAST_WEEK}
 # The host hides each line of a value in the secrets file, so the job's log must differ from them.
 FAILING_JOB = r"""JOB='printf "%s: no column x\n%s 1: select x\n  ^\n\nHINT: 1\nHINT: 2\n" ERROR LINE; exit 3'"""
-EXCLUDING = 'shop\nexclude = ["data"]'
+EXCLUDING, STORE = (f'{name}\nexclude = ["data"]' for name in ("shop", "store"))
 
 
 @pytest.fixture(
@@ -75,6 +75,10 @@ def started(site, container):
     return site.host.output(f"docker inspect --format '{{{{.Id}}}} {{{{.State.StartedAt}}}}' {container}")
 
 
+def move_data(site, remedy):
+    site.host.run(remedy.partition("to move the data: ")[2].partition("; to start without")[0], seconds=180)
+
+
 def images(site):
     return sorted(site.host.output("docker images --format '{{.Repository}}:{{.Tag}}'").split())
 
@@ -83,9 +87,9 @@ def test_a_project_is_not_taken_over_while_its_database_is_in_the_former_directo
     before = started(site, "shop-db-1")
     site.install("1.0.0", FILES, ["shop"])
     wait_for_consul(site.host)
-    found = site.wait_for("broken", "the PostgreSQL database of db is in /root/shop/data")
+    found = site.wait_for("broken", "at /data, while its data is in /root/shop/data")
     assert started(site, "shop-db-1") == before
-    site.host.run(found["remedy"], seconds=120)
+    move_data(site, found["remedy"])
 
 
 def test_the_database_of_the_package_does_not_replace_that_of_the_host(site):
@@ -170,6 +174,21 @@ def test_a_variable_of_compose_that_has_no_effect_is_reported(site):
     site.wait_for("warn", "serves, but ignores COMPOSE_FILE")
 
 
+def test_a_release_that_renames_a_volume_leaves_the_former_version_serving_until_the_remedy_has_moved_it(site):
+    apply(site, "")
+    before = started(site, "shop-db-1")
+    renamed = SHOP.replace("kept:/", "pgdata:/").replace("{kept:", "{pgdata:")
+    output = site.install("1.3.0", {"shop/compose.yaml": renamed}, [EXCLUDING])
+    assert "db would start with empty storage at /kept, while its data is in the volume shop_kept" in output
+    remedy = site.wait_for("broken", "the former version still serves")["remedy"]
+    assert started(site, "shop-db-1") == before
+    move_data(site, remedy)
+    site.wait_for("ok")
+    assert read(site, "/kept/table") == "rows"
+    assert "shop_pgdata" in site.host.output("docker inspect --format '{{.Mounts}}' shop-db-1")
+    site.host.run("docker volume rm shop_kept")
+
+
 @pytest.mark.long
 def test_only_images_from_before_the_previous_version_are_removed(site):
     for tag in ("web:1", "web:2", "web:3", "web:4", "web:preloaded"):
@@ -185,42 +204,41 @@ def test_only_images_from_before_the_previous_version_are_removed(site):
 
 
 @pytest.mark.long
-def test_a_renamed_application_names_the_data_that_it_has_left_and_the_remedies_move_it(site):
+def test_a_renamed_application_serves_under_its_former_name_until_the_remedy_has_moved_its_data(site):
+    before = started(site, "shop-db-1")
     (site.project / "shop").rename(site.project / "store")
-    output = site.install("2.0.0", {}, ['store\nexclude = ["data"]'])
-    assert "store serves" in output
-    assert "shop has left data in the volume shop_kept, and store has started with empty storage" in output
-    lines = lines_of(site.host, "data")
-    assert len(lines) == 3, "the volume, ./data, and ./conf with its saved file"
-    for line in lines:
-        site.host.run(line["remedy"].partition("to move it to store: ")[2].partition("; to delete")[0], seconds=120)
+    output = site.install("2.0.0", {}, [STORE])
+    assert "db would start with empty storage at /kept, while shop's data is in the volume shop_pgdata" in output
+    assert started(site, "shop-db-1") == before
+    assert site.host.address() in site.host.output("dig +short web.service.consul").split()
+    move_data(site, site.wait_for("broken", "empty storage", name="store")["remedy"])
     assert (read(site, "/kept/table", "store-db-1"), read(site, "/data/base/1", "store-db-1")) == ("rows", "today")
     assert lines_of(site.host, "data") == []
     site.wait_for("ok", name="store")
 
 
 @pytest.mark.long
-def test_a_renamed_volume_is_named_and_the_remedy_deletes_it(site):
-    renamed = {"store/compose.yaml": SHOP.replace("kept:/", "new:/").replace("{kept:", "{new:")}
-    assert "store has left data in the volume store_kept" in site.install(
-        "2.1.0", renamed, ['store\nexclude = ["data"]']
-    )
-    (line,) = lines_of(site.host, "data")
-    site.host.run(line["remedy"].partition("to delete it: ")[2].partition(";")[0])
+def test_the_administrator_lets_a_release_start_without_the_data_which_stays(site):
+    compose_kit.load_image(site.host, "store", PROGRAM, "VOLUME /rows")
+    site.install("3.0.0", {"store/compose.yaml": "services: {db: {image: store}}"}, ["store"])
+    remedy = site.wait_for("broken", "the former version still serves", name="store")["remedy"]
+    assert "store serves" in site.host.run(remedy.partition("to start without that data: ")[2], seconds=120).output
+    assert site.host.output("cat $(docker volume inspect --format {{.Mountpoint}} store_pgdata)/table") == "rows"
     assert lines_of(site.host, "data") == []
 
 
 @pytest.mark.long
-def test_an_anonymous_volume_of_a_renamed_service_is_named(site):
-    compose_kit.load_image(site.host, "store", PROGRAM, "VOLUME /rows")
-    site.install("3.0.0", {"store/compose.yaml": "services: {db: {image: store}}"}, ["store"])
-    site.host.run(f"rm {COPIES}/left.json; docker exec store-db-1 sh -c 'echo rows >/rows/table'")
-    assert "has left" not in site.install(
-        "3.1.0", {"store/compose.yaml": "services: {db: {image: store, init: false}}"}, ["store"]
-    )
-    assert "has left data" in site.install("3.2.0", {"store/compose.yaml": "services: {pg: {image: store}}"}, ["store"])
-    (line,) = lines_of(site.host, "data")
-    site.host.run(line["remedy"].partition("to move it to store: ")[2].partition("; to delete")[0], seconds=120)
+def test_the_volume_of_an_image_stays_with_its_service_and_moves_to_a_named_one(site):
+    site.host.run("docker exec store-db-1 sh -c 'echo rows >/rows/table'")
+    versions = {
+        "3.1.0": ("services: {db: {image: store, init: false}}", "store serves"),
+        "3.2.0": ("services: {pg: {image: store}}", "first mount a named volume at /rows"),
+        "3.3.0": ("{services: {pg: {image: store, volumes: ['rows:/rows']}}, volumes: {rows: {}}}", "mv --backup"),
+    }
+    for version, (compose, said) in versions.items():
+        assert said in site.install(version, {"store/compose.yaml": compose}, ["store"])
+        assert read(site, "/rows/table", "store-db-1") == "rows"
+    move_data(site, site.wait_for("broken", "empty storage", name="store")["remedy"])
     assert read(site, "/rows/table", "store-pg-1") == "rows"
 
 

@@ -22,10 +22,10 @@ def docker(host, monkeypatch):
 def release(host, docker):
     """Give a function that ships a version, and runs the unit; it returns the application."""
 
-    def start(image="web:1", files=None, *, others=None, top=None, **web):
+    def start(image="web:1", files=None, *, name="shop", others=None, top=None, **web):
         services = {"web": {"image": image, **web}, **(others or {})}
         text = json.dumps({"services": services, "volumes": {"rows": {}}, **(top or {})})
-        application = ship(host, {"compose.yaml": text, **(files or {})})
+        application = ship(host, {"compose.yaml": text, **(files or {})}, name)
         docker.events.clear()
         unit.start(application)
         return application

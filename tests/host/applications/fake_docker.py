@@ -39,15 +39,15 @@ class FakeDocker:
         monkeypatch.setattr(traffic, "undrain", lambda _: self.events.append("undrain"))
         monkeypatch.setattr(unit, "GRACE_SECONDS", 0)
 
-    def add_container(self, service, image, *, labels=None, mounts=()):
-        """Start a container of the project."""
-        name = f"shop-{service}-1"
+    def add_container(self, service, image, *, labels=None, mounts=(), project="shop"):
+        """Start a container of a project."""
+        name = f"{project}-{service}-1"
         status = "exited" if image in self.crashing else "running"
         self.containers[name] = {
             "Id": name,
             "Name": f"/{name}",
             "Image": self.images.get(image, ""),
-            "Config": {"Image": image, "Labels": {held.PROJECT: "shop", held.SERVICE: service, **(labels or {})}},
+            "Config": {"Image": image, "Labels": {held.PROJECT: project, held.SERVICE: service, **(labels or {})}},
             "State": {"Status": status, "ExitCode": 1, "Pid": 0, "StartedAt": "2020-01-01T00:00:00Z"},
             "Mounts": list(mounts),
         }
@@ -57,9 +57,11 @@ class FakeDocker:
         self.during_drain()
 
     def _list(self, _host, path, **_):
+        project = found[1] if (found := re.search(rf"{held.PROJECT}=(\w+)", path)) else None
         if path.startswith("/volumes"):
-            return {"Volumes": list(self.volumes.values())}
-        return list(self.containers.values())
+            return {"Volumes": [each for name, each in self.volumes.items() if name.startswith(f"{project}_")]}
+        listed = (each | {"Labels": each["Config"]["Labels"]} for each in self.containers.values())
+        return [each for each in listed if project in {None, each["Labels"][held.PROJECT]}]
 
     def _look_up(self, _host, path):
         _, kind, name = path.removesuffix("/json").split("/", 2)
@@ -105,9 +107,9 @@ class FakeDocker:
         for name in names:
             del self.containers[name]
 
-    def _docker_volume(self, words, *_):
+    def _docker_volume(self, words, options, _text):
         assert words == ["ls"]
-        return "\n".join(self.volumes)
+        return "\n".join(name for name in self.volumes if name.startswith(f"{options[-1].rpartition('=')[2]}_"))
 
     def _docker_image(self, words, *_):
         action, name = words
@@ -119,21 +121,22 @@ class FakeDocker:
         return self.images[name]
 
     def _docker_compose(self, words, options, text):
-        if words[0] in {"down", "stop"}:
-            return self._end(words, options)
         if words[0] == "version":
             return "2.26.1"
         values = [option.partition("=")[::2] for option in options]
+        name = dict(values)["--project-name"]
+        if words[0] in {"down", "stop"}:
+            return self._end(name, words, options)
         directory = Path(dict(values)["--project-directory"])
         files = [text if path == "-" else Path(path).read_text() for key, path in values if key == "--file"]
-        project = _resolved(files[0], directory)
+        project = _resolved(name, files[0], directory)
         if words[0] == "config":
             return json.dumps(project).replace("$", "$$")
         if words[0] == "pull":
             return self._pull(project["services"][words[1]]["image"])
         assert words == ["up"]
         assert not {"--force-recreate", "--renew-anon-volumes"} & set(options)
-        return self._up(project, json.loads(files[1])["services"], directory)
+        return self._up(project, json.loads(files[1])["services"])
 
     def _pull(self, image):
         if image not in self.registry:
@@ -141,42 +144,48 @@ class FakeDocker:
         self.events.append(f"pull {image}")
         self.images[image] = self.registry[image]
 
-    def _up(self, project, additions, directory):
+    def _up(self, project, additions):
         for name, service in project["services"].items():
-            labels = additions[name]["labels"] | {f"{held.PROJECT}.working_dir": str(directory)}
-            former = self.containers.get(f"shop-{name}-1", {"Config": {"Labels": {}}})
+            labels = additions[name]["labels"]
+            former = self.containers.get(f"{project['name']}-{name}-1", {"Config": {"Labels": {}}})
             if former["Config"]["Labels"].get(compose.DIGEST) != labels[compose.DIGEST]:
                 self.events.append(f"create {name}")
-                self.add_container(name, service["image"], labels=labels, mounts=self._mounts(name, service))
+                mounts = self._mounts(project, name)
+                self.add_container(name, service["image"], labels=labels, mounts=mounts, project=project["name"])
 
-    def _mounts(self, name, service):
+    def _mounts(self, project, name):
+        service = project["services"][name]
         declared = self.declared.get(self.images[service["image"]], ())
         given = {target: {"type": "volume", "target": target} for target in declared}
         given |= {each["target"]: each for each in service.get("volumes", ())}
-        return [self._mount(name, each) for each in given.values()]
+        return [self._mount(project, name, each) for each in given.values()]
 
-    def _mount(self, service, given):
+    def _mount(self, project, service, given):
         mount = {"Type": given["type"], "Destination": given["target"], "RW": not given.get("read_only")}
         if given["type"] == "bind":
             return mount | {"Source": given["source"]}
         # A service keeps its anonymous volume from one container to the next.
-        anonymous = hashlib.sha256(f"{service} {given['target']}".encode()).hexdigest()
-        name = f"shop_{given['source']}" if "source" in given else anonymous
+        anonymous = hashlib.sha256(f"{project['name']} {service} {given['target']}".encode()).hexdigest()
+        name = project["volumes"][given["source"]]["name"] if "source" in given else anonymous
+        return mount | {"Name": name, "Source": self.add_volume(name)}
+
+    def add_volume(self, name):
+        """Create a volume, and return its directory."""
         path = self.root / "volumes" / name
         path.mkdir(parents=True, exist_ok=True)
-        self.volumes[name] = {"Name": name, "Driver": "local", "Mountpoint": str(path)}
-        return mount | {"Name": name, "Source": str(path)}
+        self.volumes.setdefault(name, {"Name": name, "Driver": "local", "Mountpoint": str(path)})
+        return str(path)
 
-    def _end(self, words, options):
+    def _end(self, project, words, options):
         self.events.append(words[0])
         if words[0] == "down":
-            self.containers.clear()
+            self.containers = {name: each for name, each in self.containers.items() if not name.startswith(project)}
         if "--volumes" in options or "-v" in words:
             self.volumes.clear()
             shutil.rmtree(self.root / "volumes")
 
 
-def _resolved(text, directory):
+def _resolved(name, text, directory):
     """Return a project as `compose config` prints it."""
     env = directory / ".env"
     values = {each.name: each.value for each in env_file.entries(env.read_text() if env.exists() else "")}
@@ -187,8 +196,9 @@ def _resolved(text, directory):
         return json.dumps(values.get(found[1], found[2]))[1:-1]
 
     project = json.loads(re.sub(r"\$\{(\w+)(?::-(.*?))?\}", value_of, text).replace('"./', f'"{directory}/'))
-    for name, volume in project.get("volumes", {}).items():
-        volume["name"] = f"shop_{name}"
+    project["name"] = name
+    for key, volume in project.get("volumes", {}).items():
+        volume.setdefault("name", f"{name}_{key}")
     for service in project["services"].values():
         environment = {key: value or values.get(key) for key, value in service.get("environment", {}).items()}
         for path in service.pop("env_file", ()):

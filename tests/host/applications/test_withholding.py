@@ -81,7 +81,7 @@ def test_a_host_that_runs_it_keeps_it_while_docker_is_stopped(host, monkeypatch)
     ],
 )
 def test_a_project_that_was_started_by_hand_has_its_data(host, docker, mount, has_data):
-    docker.add_container("web", "web:1", mounts=[mount])
+    docker.add_container("web", "web:1", mounts=[mount | {"Destination": "/rows"}])
     assert ("shop" in selected(host)) == has_data
 
 

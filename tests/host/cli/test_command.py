@@ -27,6 +27,8 @@ SCREEN_COLUMNS, SCREEN_LINES = 80, 26
         ["apply", "--now"],
         ["apply", "--late"],
         ["apply", "--render", "x"],
+        ["apply", "--start-empty"],
+        ["apply", "--start-empty", "shop", "x"],
         ["check", "--yaml"],
         ["docker-dns"],
         ["docker-dns", "maybe"],

@@ -206,6 +206,7 @@ APPLICATION_PREVIEW = _named(APPLICATIONS_RUN, "")  # directory: the package's v
 APPLICATION_REQUESTED = _named(APPLICATIONS_RUN, ".requested")  # the fingerprint with which its unit was last started
 APPLICATION_STEP = _named(APPLICATIONS_RUN, ".step")  # how far the unit has come, and what it waits for
 APPLICATION_ERROR = _named(APPLICATIONS_RUN, ".error")  # why its containers were not started, and the remedy
+APPLICATION_EMPTY = _named(APPLICATIONS_RUN, ".empty")  # the fingerprint that may start without its former data
 APPLICATION_HELD = _named(APPLICATIONS_RUN, ".held")  # the services that the registrar keeps out of DNS
 APPLICATION_DIGESTS = _named(APPLICATIONS_RUN, ".digests")  # spares `check` from reading unchanged files again
 # Beside the copy and beside the preview: the directory with the package's variables and the secrets as one file.

@@ -21,6 +21,8 @@ class Memory:
     # From the oldest version on: its key, whether it has served, and the ID of each image by its name.
     versions: list[tuple[str, bool, dict[str, str]]] = field(default_factory=list)
     differences: list[Difference] = field(default_factory=list)
+    # The service, source and target of each mount in which its containers could keep data, and whether it is writable.
+    storage: list[tuple[str, str, str, bool]] = field(default_factory=list)
     # The paths of the host that containers can write; None if an earlier release has made the last update.
     _writable: list[str] | None = None
 

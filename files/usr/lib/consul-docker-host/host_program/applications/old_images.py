@@ -14,14 +14,19 @@ from host_program.system.output import say
 from host_program.system.process import run
 
 
+def key_of(application: Application, images: dict[str, str]) -> str:
+    """Return what tells the package's version, with these images, from other versions."""
+    files = read_text(application.host.path(f"{application.shipped}.files"))
+    return hashlib.sha256(json.dumps([files, images], sort_keys=True).encode()).hexdigest()
+
+
 def note(application: Application, stored: Memory, images: dict[str, str], containers: list[serving.Container]) -> None:
     """Add this version to the list, unless it is the last one. A changed secret is no new version."""
     ours = [each for each in containers if serving.label(each, compose.DIGEST)]
     running = {each["Config"]["Image"]: each["Image"] for each in ours}
     if not stored.versions and running.items() - images.items():
         stored.versions.append(("", True, running))
-    files = read_text(application.host.path(f"{application.shipped}.files"))
-    key = hashlib.sha256(json.dumps([files, images], sort_keys=True).encode()).hexdigest()
+    key = key_of(application, images)
     if not stored.versions or stored.versions[-1][0] != key:
         stored.versions.append((key, False, images))
 

@@ -27,7 +27,7 @@ def wait(application: Application, announce: Callable[[str], None]) -> None:
     )
     for name, seconds in limits.items():
         other, end = Application(host, name), time.monotonic() + seconds * timeout_factor()
-        while _is_at_work(other.unit) and time.monotonic() < end:
+        while _is_at_work(other.unit, is_removal=name not in selected) and time.monotonic() < end:
             announce(name)
             if _sees_it_finish(other):
                 break
@@ -45,6 +45,6 @@ def _sees_it_finish(other: Application) -> bool:
     return False
 
 
-def _is_at_work(name: str) -> bool:
+def _is_at_work(name: str, *, is_removal: bool) -> bool:
     unit = systemd.show(name).get(name)
-    return bool(unit and unit.is_running and not unit.restarts) or systemd.has_job(name)
+    return bool(unit and unit.is_running and (is_removal or not unit.restarts)) or systemd.has_job(name)

@@ -21,7 +21,8 @@ def report(application: Application, unit: systemd.Unit | None) -> bool:
         return True
     if unit.sub != "exited":
         reason = "; ".join(application.error.read(application.host).splitlines()) or f"see {PROGRAM} check"
-        warn(f"{name} has not come up, and systemd keeps trying: {reason}")
+        result = "has not come up" if selection.wanted_fingerprint(application) else "is not removed"
+        warn(f"{name} {result}, and systemd keeps trying: {reason}")
         return False
     if selection.wanted_fingerprint(application):
         say(f"{name} serves")

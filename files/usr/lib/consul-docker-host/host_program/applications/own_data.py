@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import os
-import re
 
-from host_program.applications import left_data, memory, project, serving
+from host_program.applications import left_data, memory, project, serving, storage
 from host_program.applications.mounts import Mount
 from host_program.applications.project import Application
 from host_program.applications.serving import Container
@@ -13,9 +12,6 @@ from host_program.applications.stored_data import files_below
 from host_program.containers.registrar import UnansweredError, held
 from host_program.system import docker
 from host_program.system.process import timeout_factor
-
-# Sockets, devices and the host's own state, which the build does not count as data either.
-NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|/etc/(localtime|timezone)|.*\.sock(et)?")
 
 
 def is_here(application: Application) -> bool:
@@ -29,7 +25,7 @@ def is_here(application: Application) -> bool:
     if _has_own_files(application):
         return True
     try:
-        return docker.may_ask() and (_mount_data(serving.containers(application)) or _has_volume(application))
+        return docker.may_ask() and _has_storage(application, serving.containers(application))
     except UnansweredError:
         return False
 
@@ -40,19 +36,16 @@ def is_first(application: Application, containers: list[Container], wanted: list
     if not (containers and any(map(_is_data, sources))):
         return False
     has_written = any(map(_is_data, memory.read(application)._writable or ()))
-    return not (has_written or _mount_data(containers) or _has_own_files(application) or _has_volume(application))
+    return not (has_written or _has_own_files(application) or _has_storage(application, containers))
 
 
 def _is_data(source: str) -> bool:
-    return not NO_DATA.fullmatch(source)
+    return not storage.NO_DATA.fullmatch(source)
 
 
-def _mount_data(containers: list[Container]) -> bool:
-    mounts = (mount for container in containers for mount in container.get("Mounts") or () if mount.get("RW"))
-    return any(each["Type"] == "volume" or (each["Type"] == "bind" and _is_data(each["Source"])) for each in mounts)
-
-
-def _has_volume(application: Application) -> bool:
+def _has_storage(application: Application, containers: list[Container]) -> bool:
+    if storage.of_containers(containers):
+        return True
     path = f'/volumes?filters={{"label":["{held.PROJECT}={application.name}"]}}'
     listed = docker.ask_socket(application.host, path, seconds=docker.SECONDS * timeout_factor())
     return isinstance(listed, dict) and bool(listed.get("Volumes"))

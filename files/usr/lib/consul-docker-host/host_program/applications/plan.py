@@ -32,6 +32,8 @@ def outdated(host: Host) -> list[Application]:
             return False
         # Release 0.4.0 has kept no memory, and may have left a container with a former secret.
         is_due = unit.sub == "exited" and not (fingerprint and application.memory.exists(host))
+        # A removal may have been refused for the sake of data that has been moved since.
+        is_due = is_due or (unit.is_failing and not fingerprint)
         return fingerprint != application.requested.read(host) or unit.active not in systemd.UP or is_due
 
     # A removal comes first, because the application that takes its place waits for it.

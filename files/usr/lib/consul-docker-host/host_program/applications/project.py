@@ -99,6 +99,16 @@ class Application(NamedTuple):
         """The host's other files that its containers are made of, such as a secret with `file`, one in each line."""
         return state.APPLICATION_WATCHED(self.name)
 
+    @property
+    def may_start_empty(self) -> StateFile:
+        """The fingerprint with which it may start without its former data."""
+        return state.APPLICATION_EMPTY(self.name)
+
+    def accept_empty_storage(self) -> None:
+        """Let the package's present version start without its former data, at the next `apply`."""
+        self.write(self.may_start_empty, self.fingerprint())
+        self.requested.remove(self.host)
+
     def write(self, path: StateFile, text: str) -> None:
         """Write one of its state files for root alone, because a secret could be guessed from a digest."""
         os.makedirs(os.path.dirname(self.host.path(path)), exist_ok=True)
@@ -150,6 +160,11 @@ def read_index(host: Host) -> dict[str, dict[str, Any]]:
 def started(host: Host) -> list[str]:
     """Return the names of the applications whose containers this package has started."""
     return _names(host, state.APPLICATION_STARTED("*"))
+
+
+def dropped(host: Host) -> list[Application]:
+    """Return the applications that still run here, although the package has dropped them."""
+    return [Application(host, name) for name in sorted({*started(host)} - {*shipped(host)})]
 
 
 def _names(host: Host, pattern: str) -> list[str]:

@@ -67,7 +67,7 @@ def describe_withheld(host: Host) -> list[str]:
 
 def start_command(host: Host, *names: str) -> str:
     """Return the command that names these applications, and all that the host already runs."""
-    return f"{SET} {KEY}={','.join(in_order(host, [*selected(host), *names]))}"
+    return f"{SET} {KEY}={','.join(in_order(host, [*selected(host), *names])) or 'none'}"
 
 
 def refuse_first_data(application: Application, containers: list[Container], wanted: list[Mount]) -> None:

@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import hashlib
-import itertools
 import os
 from collections.abc import Iterator
 
 from host_program.applications import data_files
 from host_program.system.files import open_regular
-
-# So many files of a mounted directory are searched for a database.
-SEARCHED_FILES = 2000
 
 
 def digest_of(path: str) -> str:
@@ -44,10 +40,3 @@ def database_at(path: str) -> str:
             return data_files.database_in_file(file.read(data_files.HEAD_BYTES))
     except OSError:
         return ""
-
-
-def database_below(path: str) -> str:
-    """Return the kind of a database that is at a path or below it; empty if none is found."""
-    directories = (parent for parent, _, _ in os.walk(path))
-    paths = (itertools.islice(each, SEARCHED_FILES) for each in (directories, files_below(path)))
-    return next(filter(None, map(database_at, itertools.chain(*paths))), "")

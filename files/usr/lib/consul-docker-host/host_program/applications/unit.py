@@ -9,8 +9,20 @@ import time
 import traceback
 from collections.abc import Iterator
 
-from host_program.applications import compose, left_data, left_images, progress, selection, serving, traffic, variables
+from host_program.applications import (
+    compose,
+    left_data,
+    left_images,
+    progress,
+    renaming,
+    selection,
+    serving,
+    storage,
+    traffic,
+    variables,
+)
 from host_program.applications.compose import StartError
+from host_program.applications.mounts import Mount
 from host_program.applications.project import Application, Service
 from host_program.applications.update import Update
 from host_program.containers.registrar import UnansweredError, held
@@ -138,7 +150,12 @@ def _wait(application: Application, services: dict[str, Service]) -> None:
 def _remove(application: Application) -> None:
     """Remove the containers and networks, if they are ours; volumes and the directory stay."""
     if application.started.exists(application.host):
-        left_data.note_removal(application, serving.containers(application))
+        mounts = storage.of_application(application, serving.containers(application))
+        with _reporting(application):
+            renaming.keep_until_replaced(application, mounts)
+        volumes = (Mount("", name, "", is_writable=True) for name in storage.volumes_of(application))
+        left_data.note(application, (*volumes, *mounts))
+        application.error.remove(application.host)
         _end(application, "down")
         os.unlink(application.host.path(application.started))
         variables.remove_copy(application.host.path(application.directory))

@@ -10,23 +10,24 @@ from host_program.applications import (
     compose,
     differences,
     directory,
+    empty_storage,
     labels,
-    left_data,
     left_images,
     memory,
     mounts,
     old_images,
     order,
+    project,
     secrets,
     selection,
     serving,
+    storage,
     traffic,
 )
 from host_program.applications.compose import StartError
 from host_program.applications.copy_plan import CopyPlan
-from host_program.applications.mounts import Mount
 from host_program.applications.project import Application, Difference, Record, Service
-from host_program.containers.registrar import engine, held
+from host_program.containers.registrar import held
 from host_program.system.output import say
 
 
@@ -58,9 +59,11 @@ class Update:
         plan = self._plan_copy()
         self._look_at_containers()
         self._refuse_first_data()
-        self._refuse_lost_database()
+        successor = empty_storage.Successor(self.application, self.as_run, self._images, self._containers)
+        losses = self._refuse_empty_storage(successor)
+        self._refuse_shared_storage(successor)
         disturbed = self._choose_labels(plan)
-        self._note_what_is_left_behind()
+        self._note_what_is_left_behind(successor, losses)
         # From here on, the former version may stop serving.
         self._drain(disturbed)
         self._copy_files(plan)
@@ -75,6 +78,7 @@ class Update:
         except StartError as error:
             raise self._with_cause(error) from None
         finally:
+            self._note_storage()
             self._note_other_definitions()
         self._note_awaited_jobs()
 
@@ -84,6 +88,7 @@ class Update:
         old_images.remove(self.application, self.memory)
         memory.write(self.application, self.memory)
         left_images.remove(self.application)
+        self.application.may_start_empty.remove(self.application.host)
 
     def _pull_images(self) -> None:
         self._images, self._stale_images = compose.pull_images(self.application, self.preview, self.config)
@@ -103,8 +108,18 @@ class Update:
     def _refuse_first_data(self) -> None:
         selection.refuse_first_data(self.application, self._containers, self.mounts)
 
-    def _refuse_lost_database(self) -> None:
-        left_data.refuse_lost_database(self.application, self._containers, self.mounts)
+    def _refuse_empty_storage(self, successor: empty_storage.Successor) -> list[empty_storage.Loss]:
+        """Return the data that the administrator has given up."""
+        key = old_images.key_of(self.application, self._images)
+        losses = successor.find_losses(has_served=any(each[0] == key and each[1] for each in self.memory.versions))
+        successor.refuse(losses)
+        return losses
+
+    def _refuse_shared_storage(self, successor: empty_storage.Successor) -> None:
+        """Keep a renamed application from the data to which its former containers still write."""
+        for other in project.dropped(self.application.host):
+            if any(each.source in successor.sources for each in storage.of_containers(serving.containers(other))):
+                raise StartError(f"{other.name} still runs with the same storage", f"journalctl -u {other.unit}")
 
     def _choose_labels(self, plan: CopyPlan) -> set[str]:
         """Give each service the label by which Compose replaces or keeps it; return those that it may stop."""
@@ -114,19 +129,11 @@ class Update:
         self.memory.labels = choice.known
         return choice.disturbed
 
-    def _note_what_is_left_behind(self) -> None:
-        left_data.note_update(self.application, self._containers, self.mounts, self._declared_volumes())
+    def _note_what_is_left_behind(self, successor: empty_storage.Successor, losses: list[empty_storage.Loss]) -> None:
+        successor.note(losses)
+        for name in sorted({storage.name_of(each.old.source) for each in losses}):
+            say(f"starting without the data in {name}, which stays until you delete it")
         old_images.note(self.application, self.memory, self._images, self._containers)
-
-    def _declared_volumes(self) -> list[Mount]:
-        """Return the anonymous volumes that the images of the services ask for; those of jobs keep no data."""
-        jobs = compose.awaited_jobs(self.config)
-        found = []
-        for name, service in self.config["services"].items():
-            image = engine.look_up(self.application.host, f"/images/{self._images[service['image']]}/json") or {}
-            targets = () if name in jobs else (image.get("Config") or {}).get("Volumes") or ()
-            found += [Mount(name, "", target.rstrip("/"), is_writable=True) for target in targets]
-        return found
 
     def _drain(self, disturbed: set[str]) -> None:
         if disturbed:
@@ -155,6 +162,10 @@ class Update:
         networks = (self.as_run.get("networks") or {}).values()
         options = {key for each in networks for key in each.get("driver_opts") or ()}
         self.memory.network_options = sorted(options.union(self.memory.network_options))
+
+    def _note_storage(self) -> None:
+        found = storage.of_application(self.application, serving.containers(self.application))
+        self.memory.storage = [each for each in found if each.service in self.services]
 
     def _note_other_definitions(self) -> None:
         found = differences.of_definitions(self.application, self.as_run, self.memory.network_options)

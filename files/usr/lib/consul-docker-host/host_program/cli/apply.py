@@ -6,7 +6,7 @@ import os
 
 from host_program.applications import plan as applications
 from host_program.applications.project import Application
-from host_program.applications.selection import describe_withheld
+from host_program.applications.selection import describe_withheld, selected
 from host_program.consul import own_address
 from host_program.consul.config import effective
 from host_program.consul.restarting.restart import wait_until_ready
@@ -30,6 +30,12 @@ def main(host: Host, arguments: list[str]) -> int:
     if arguments == [Mode.RENDER.value] and is_chroot(host.root):
         warn("apply --render writes below /run, which is no part of an image; in a chroot, leave out --render")
         return changes.REPORTED
+    if arguments[:1] == ["--start-empty"]:
+        if arguments[1] not in selected(host):
+            warn(f"this host runs no application {arguments[1]}; it runs {', '.join(selected(host)) or 'none'}")
+            return changes.REPORTED
+        Application(host, arguments[1]).accept_empty_storage()
+        arguments = []
     is_upgrade = arguments == ["--upgrade"]
     reconciliation = Reconciliation(
         host,

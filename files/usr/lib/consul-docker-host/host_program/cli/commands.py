@@ -161,8 +161,13 @@ exits with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""
     "apply": Command(
         target="cli.apply:main",
         summary="Apply /etc/default/consul-docker-host, and restart what changed",
-        words=(Word("--render", "Only write the files below /run"),),
+        words=(
+            Word("--render", "Only write the files below /run"),
+            Word("--start-empty", "Let an application start without its former data", "NAME"),
+        ),
         hidden=("--package", "--upgrade"),
+        parses=True,
+        usage="[--render | --start-empty NAME]",
         details="""
 It returns when a restarted Consul answers again, or after 60 s.
 Docker is never restarted.""",

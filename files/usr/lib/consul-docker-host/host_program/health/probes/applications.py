@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from host_program import state
-from host_program.applications import selection
+from host_program.applications import project, selection
 from host_program.applications.project import Application, Difference
 from host_program.settings import Host
 from host_program.system import docker, systemd
@@ -53,12 +53,15 @@ def look(host: Host, *, is_root: bool) -> tuple[Seen, ...]:
 
 
 def look_at_left_data(host: Host, *, is_root: bool) -> tuple[Difference, ...]:
-    """Return the data that applications have left behind; nothing if Docker cannot be asked."""
+    """Return the applications that stay because of their data, and the data that others have left behind."""
+    dropped = project.dropped(host) if is_root else ()
+    errors = ((each.name, *each.error.read(host).partition("\n")) for each in dropped)
+    staying = tuple(Difference(f"{name} is not removed: {text}", remedy) for name, text, _, remedy in errors if text)
     if not (is_root and state.LEFT_DATA.exists(host) and docker.may_ask()):
-        return ()
+        return staying
     from host_program.applications import left_data  # noqa: PLC0415 - few hosts have any
 
-    return tuple(left_data.warnings(host))
+    return (*staying, *left_data.warnings(host))
 
 
 def _inside(application: Application, seen: Seen) -> Seen:

@@ -1,0 +1,207 @@
+"""Refuse a version that would put a service on empty storage where it had data, and say how to move that data."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator
+from shlex import quote
+from typing import NamedTuple
+
+from host_program.applications import compose, left_data, predecessors, serving, storage
+from host_program.applications.compose import Config, StartError
+from host_program.applications.mounts import Mount, is_below, of_project
+from host_program.applications.project import Application
+from host_program.applications.serving import Container
+from host_program.containers.registrar import engine, held
+from host_program.system.output import PROGRAM
+
+# The label of a service that names the paths in its containers whose files may be lost.
+DISPOSABLE = f"{PROGRAM}.disposable"
+TEMPORARY = ("/run", "/tmp", "/var/run", "/var/tmp")  # noqa: S108 - paths in a container
+
+
+class Loss(NamedTuple):
+    """The data that the project ``owner`` has in ``old``, and the mount that a service gets in its place.
+
+    Each mount has the data at the path ``below`` it. ``new`` has no source if the data cannot be moved there.
+    """
+
+    owner: str
+    old: Mount
+    new: Mount
+    old_below: str = ""
+    new_below: str = ""
+
+
+class Successor:
+    """The version of an application that is to start; ``images`` has the ID of each of its images."""
+
+    def __init__(
+        self, application: Application, config: Config, images: dict[str, str], containers: list[Container]
+    ) -> None:
+        self._application, self._config, self._containers = application, config, containers
+        self._volumes = {each["name"]: (key, each) for key, each in (config.get("volumes") or {}).items()}
+        self._images = {name: images[service["image"]] for name, service in config["services"].items()}
+        self._left = left_data.read(application.host)
+        self.former = storage.of_application(application, containers)
+        self.mounts = list(self._find_mounts())
+        self.sources = {each.source for each in self.mounts}
+
+    def _find_mounts(self) -> Iterator[Mount]:
+        """Yield the mounts with the volumes of the images. Compose hands anonymous volumes on to the next container."""
+        running = storage.of_containers(self._containers)
+        inherited = {each[::2]: each.source for each in running if storage.ANONYMOUS.fullmatch(each.source)}
+        found = {
+            (name, target): Mount(name, "", target, is_writable=True)
+            for name, image in self._images.items()
+            for target in sorted(storage.declared_by(self._application, image))
+        }
+        found |= {(each.service, each.target): each for each in of_project(self._config)}
+        for each in found.values():
+            yield each._replace(source=each.source or inherited.get(each[::2], ""))
+
+    def find_losses(self, *, has_served: bool) -> list[Loss]:
+        """Return the data that services would miss. A version that ``has_served`` here needs no later one's mounts."""
+        former = {each.service for each in self.former}
+        kept = (name for name in self._images if name in former)
+        pairs = [pair for name in kept for pair in self._pair_kept(name, has_served=has_served)]
+        orphans = [(self._application.name, each) for each in self.former if each.service not in self._images]
+        if not self._containers:
+            orphans += predecessors.find(self._application, self._config, self.former)
+        new = [each for each in self.mounts if each.service not in former and each.is_writable]
+        for owner, old in orphans:
+            if old.source not in self.sources and (heirs := self._find_heirs(old, new)):
+                pairs.append(self._pair(owner, old, heirs))
+        found: dict[str, Loss] = {}
+        for loss in filter(self._is_lost, pairs):
+            found.setdefault(loss.old.source + loss.old_below, loss)
+        return list(found.values())
+
+    def _find_heirs(self, old: Mount, new: list[Mount]) -> list[Mount]:
+        """Return the mounts of new services that may take the place of one whose service is gone."""
+        if not old.target:
+            return [each for each in new if each.source in self._volumes and not self._is_filled(each.source)]
+        near = [each for each in new if is_below(each.target, old.target) or is_below(old.target, each.target)]
+        return [each for each in near if each.service == old.service] or near
+
+    def _pair_kept(self, name: str, *, has_served: bool) -> Iterator[Loss]:
+        """Yield what a service has now and what it gets, for each path at which either version has a mount."""
+        owner = self._application.name
+        old, new = ({each.target: each for each in own if each.service == name} for own in (self.former, self.mounts))
+        added = [each for target, each in new.items() if target not in old and each.is_writable]
+        # A new image may keep its data at another path, as PostgreSQL 18 does.
+        image = next((each["Image"] for each in self._containers if serving.label(each, held.SERVICE) == name), "")
+        now = storage.declared_by(self._application, self._images[name])
+        before = storage.declared_by(self._application, image) if image else now
+        elsewhere = [new[target] for target in sorted(now - before)]
+        yield from (self._pair(owner, old[target], elsewhere) for target in old if elsewhere and target in before - now)
+        for target in sorted({*old, *new}):
+            had, gets = _covering(old, target), _covering(new, target)
+            if had and gets and (target in old or not os.path.isfile(self._shipped(gets.source))):
+                below = (target.removeprefix(each.target.rstrip("/")) for each in (had, gets))
+                yield Loss(owner, had, gets._replace(target=target), *below)
+            elif had and not (gets or had.source in self.sources or (has_served and not added)):
+                yield self._pair(owner, had, added or [had._replace(source="")])
+
+    def _shipped(self, path: str) -> str:
+        directory, shipped = map(self._application.host.path, (self._application.directory, self._application.shipped))
+        return path.replace(directory, shipped, 1)
+
+    def _pair(self, owner: str, old: Mount, heirs: list[Mount]) -> Loss:
+        """Pair former storage with the heir to which somebody has copied it, or else with the first."""
+        return Loss(owner, old, next((each for each in heirs if self._is_filled(each.source)), heirs[0]))
+
+    def _is_lost(self, loss: Loss) -> bool:
+        old, new = loss.old, loss.new
+        labels = self._config["services"][new.service].get("labels") or {}
+        disposable = (*TEMPORARY, *labels.get(DISPOSABLE, "").replace(",", " ").split())
+        if old.source == new.source or not new.is_writable or any(is_below(new.target, each) for each in disposable):
+            return False
+        if not new.source and storage.ANONYMOUS.fullmatch(old.source) and new.service in self._jobs():
+            return False
+        owner = Application(self._application.host, loss.owner)
+        return storage.holds_data(owner, old.source, loss.old_below) and not self._is_filled(new.source, loss.new_below)
+
+    def _jobs(self) -> set[str]:
+        once = {name for name, each in self._config["services"].items() if each.get("restart") == "no"}
+        return once | compose.awaited_jobs(self._config)
+
+    def _is_filled(self, source: str, below: str = "") -> bool:
+        """Return whether storage can be seen to have data, and not just a copy that an earlier version has left."""
+        path = self._path_of(source)
+        return bool(path) and source not in self._left and storage.holds_data(self._application, path, below)
+
+    def _look_up(self, source: str) -> Config | None:
+        return engine.look_up(self._application.host, f"/volumes/{source}")
+
+    def _path_of(self, source: str) -> str:
+        """Return the directory of a volume or a path; empty if it cannot be seen, or Docker has yet to create it."""
+        if not source or source.startswith("/"):
+            return source
+        given = self._volumes.get(source, ("", {}))[1]
+        planned = {"Driver": given.get("driver", "local"), "Options": given.get("driver_opts"), "Mountpoint": ""}
+        return storage.directory_of(self._look_up(source) or planned)
+
+    def refuse(self, losses: list[Loss]) -> None:
+        """Raise StartError if there are losses, unless the administrator has accepted them for this version."""
+        application = self._application
+        if not losses or application.may_start_empty.read(application.host) == application.fingerprint():
+            return
+        reason = "; ".join(map(self._describe, losses))
+        again = f"to start without that data: {PROGRAM} apply --start-empty {application.name}"
+        raise StartError(reason, f"{self._advise(losses)}; {again}")
+
+    def _describe(self, loss: Loss) -> str:
+        what = "an older copy of its data" if loss.new.source in self._left else "empty storage"
+        whose = "its" if loss.owner == self._application.name else f"{loss.owner}'s"
+        return (
+            f"{loss.new.service} would start with {what} at {loss.new.target},"
+            f" while {whose} data is in {storage.name_of(loss.old.source + loss.old_below)}"
+        )
+
+    def _advise(self, losses: list[Loss]) -> str:
+        application, steps = self._application, []
+        paths = [each.old.source + each.old_below for each in losses]
+        for loss, path in zip(losses, paths):
+            if predecessors.is_foreign(application, loss.owner):
+                return f"to take that project over, name the application {loss.owner}"
+            if not loss.new.source:
+                return f"to move the data, first mount a named volume at {loss.new.target} in the Compose file"
+            if not (moves := self._move(loss)):
+                return "to keep the data, mount its present storage in the Compose file, or copy it yourself"
+            steps += [] if any(other != path and is_below(path, other) for other in paths) else moves
+        stops = [f"docker compose --project-name {name} stop" for name in dict.fromkeys(each.owner for each in losses)]
+        commands = (f"systemctl stop {application.unit}", *stops, *steps, f"{PROGRAM} apply")
+        return f"to move the data: {' && '.join(commands)}"
+
+    def _move(self, loss: Loss) -> list[str]:
+        """Return the commands that move data, and set aside what is in its way; none if they would be a guess."""
+        source, steps = loss.new.source, []
+        old, new = self._path_of(loss.old.source), self._path_of(source)
+        key, given = self._volumes.get(source, ("", {}))
+        if new:
+            steps.append(f"mkdir -p {quote(os.path.dirname(new + loss.new_below))}")
+            new = quote(new + loss.new_below)
+        elif key and not (given.get("driver") or given.get("driver_opts") or self._look_up(source)):
+            labels = f"--label {held.PROJECT}={self._application.name} --label com.docker.compose.volume={key}"
+            steps.append(f"docker volume create {labels} {source}")
+            new = f'"$(docker volume inspect --format {{{{.Mountpoint}}}} {source})"'
+            new += loss.new_below and quote(loss.new_below)
+        if not (old and new and loss.old.target):
+            return []
+        steps.append(f"mv --backup=numbered -T {quote(old + loss.old_below)} {new}")
+        # Docker cannot mount a volume without its directory.
+        return steps if loss.old.source.startswith("/") else [*steps, f"mkdir -p {quote(old)}"]
+
+    def note(self, losses: Iterable[Loss]) -> None:
+        """Record the data that the package's containers stop using, except the accepted ``losses``."""
+        is_takeover = not self._application.started.exists(self._application.host)
+        kept = {each.service for each in self.mounts}
+        former = [each for each in self.former if not (is_takeover and each.service in kept)]
+        settled = {*self.sources, *(each.old.source for each in losses)}
+        left_data.note(self._application, former, settled)
+
+
+def _covering(mounts: dict[str, Mount], path: str) -> Mount | None:
+    """Return the mount that provides a path of a container."""
+    return mounts.get(max((target for target in mounts if is_below(path, target)), key=len, default=""))

@@ -1,0 +1,49 @@
+"""Keep an application that the package has dropped running, while its data would be left behind by a new name."""
+
+from __future__ import annotations
+
+import os
+
+from host_program.applications import compose, directory, mounts, project, selection, serving, storage
+from host_program.applications.compose import StartError
+from host_program.applications.empty_storage import Successor
+from host_program.applications.mounts import Mount
+from host_program.applications.project import Application
+
+
+def keep_until_replaced(application: Application, former: list[Mount]) -> None:
+    """Raise StartError if an application that is new on this host may be this one, and cannot take its place yet."""
+    host = application.host
+    shipped, started = project.shipped(host), project.started(host)
+    if application.name in shipped:
+        return
+    data = [each.source for each in former if storage.holds_data(application, each.source)]
+    for name in (each for each in shipped if data and each not in started):
+        if selection.is_selected(host, name):
+            _try_successor(application, Application(host, name))
+        elif selection.is_unset(host) or project.key_problem(host):
+            _refuse_unselected(application, name, data)
+
+
+def _try_successor(application: Application, other: Application) -> None:
+    try:
+        preview = directory.preview(other, application.name)
+        config = compose.read_config(other, preview)
+        images, _ = compose.pull_images(other, preview, config)
+        successor = Successor(other, mounts.as_run(other, preview, config), images, serving.containers(other))
+        successor.refuse([each for each in successor.find_losses(has_served=False) if each.owner == application.name])
+    except StartError as error:
+        raise StartError(f"it keeps running until {other.name} can start: {error.reason}", error.remedy) from None
+
+
+def _refuse_unselected(application: Application, name: str, data: list[str]) -> None:
+    """Compare by the package's index, because this host need not have the other application's secrets and images."""
+    host, top = application.host, application.host.path(application.directory)
+    volumes = {f"volume {each.removeprefix(f'{application.name}_')}" for each in data}
+    paths = {f"./{os.path.relpath(each, top)}" if mounts.is_below(each, top) else each for each in data}
+    if (volumes | paths).intersection(project.read_index(host).get(name, {}).get("data", ())):
+        raise StartError(
+            f"it keeps running, because {name} may be its new name, and no setting names {name} for this host",
+            f"to start {name} here: {selection.start_command(host, name)};"
+            f" to run neither: {selection.start_command(host)}",
+        )
