@@ -17,6 +17,11 @@ ON = ("true", "yes", "on", "y")
 NOT_ON_DISK = ("tmpfs", "nfs", "nfs4", "cifs")
 # Sockets, devices and the host's own state, which people often mount without :ro.
 NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|/etc/(localtime|timezone)|.*\.sock(et)?")
+# These images declare a volume, which the build cannot see without their registry.
+DATABASE_IMAGE = re.compile(
+    r"(.*/)?(cassandra|clickhouse(-server)?|couchdb|influxdb|mariadb|minio|mongo|mysql|neo4j|percona|pgvector|postgis"
+    r"|postgres|rabbitmq|timescaledb)([:@][^/]*)?"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,6 +74,16 @@ def data_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
             is_data = mount.kind == "volume" or (mount.kind == "bind" and not NO_DATA.fullmatch(mount.source))
             if mount.is_writable and is_data:
                 yield mount
+
+
+def unmounted_databases(project: Project, values: Mapping[str, str]) -> Iterator[str]:
+    """Yield the services that run a database server in its image's volume; with a command and no port, it is a tool."""
+    for name, service in project.top.get("services").keys.items():
+        has_storage = "tmpfs" in service.keys or any(each.is_writable for each in mounts_of(name, service, values))
+        is_server = service.get("ports").items or not {"command", "entrypoint"} & service.keys.keys()
+        image = as_far_as_known(service.get("image").text, values)
+        if is_server and not has_storage and DATABASE_IMAGE.fullmatch(image):
+            yield name
 
 
 def mounts_of(name: str, service: Value, values: Mapping[str, str]) -> list[Mount]:

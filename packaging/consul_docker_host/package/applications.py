@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from consul_docker_host.compose.host_files import env_files_outside, host_files
-from consul_docker_host.compose.mounts import data_mounts, mounts_of
+from consul_docker_host.compose.mounts import data_mounts, mounts_of, unmounted_databases
 from consul_docker_host.compose.ports import Binding, check_bindings, conflicts, read_bindings
 from consul_docker_host.compose.project import Project
 from consul_docker_host.compose.project_name import VARIABLE
@@ -219,7 +219,9 @@ def _awaits_job(project: Project) -> bool:
 
 
 def _data(application: Application, project: Project) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(mount.shown for mount in data_mounts(project, _values(application))))
+    values = _values(application)
+    unmounted = (f"the volume of {name}'s image" for name in unmounted_databases(project, values))
+    return (*dict.fromkeys(mount.shown for mount in data_mounts(project, values)), *unmounted)
 
 
 def _project(application: Application, files: Mapping[str, Rendered], work: Workspace) -> Project:

@@ -215,6 +215,23 @@ volumes: {db: , fast: {driver_opts: {type: tmpfs}}, nfs: {driver_opts: {type: nf
     assert notes_of(*project(tmp_path)).lines == ()
 
 
+@pytest.mark.parametrize(
+    ("keys", "data"),
+    [
+        ("image: 'postgres:17'", ("the volume of db's image",)),
+        ("image: '${REGISTRY}/library/mariadb@sha256:ab', volumes: ['./a:/a:ro']", ("the volume of db's image",)),
+        ("image: 'mongo:8', command: --auth, ports: ['27017']", ("the volume of db's image",)),
+        ("image: 'postgres:17', volumes: ['rows:/var/lib/postgresql/data']", ("volume rows",)),
+        ("image: 'postgres:17', tmpfs: /var/lib/postgresql/data", ()),
+        ("image: 'postgres:17', command: pg_isready", ()),
+        ("image: 'postgres-exporter:1'", ()),
+    ],
+)
+def test_a_database_server_keeps_data_although_the_project_gives_it_no_volume(tmp_path, keys, data):
+    settings, work = project(tmp_path, f"services: {{db: {{{keys}}}}}\nvolumes: {{rows: }}")
+    assert needs_of(settings.applications[0], settings, work).data == data
+
+
 def test_a_refused_build_still_warns_of_the_name_in_the_env_file(tmp_path, capsys):
     project(tmp_path, files={".env": "COMPOSE_PROJECT_NAME=old\n"})
     with pytest.raises(BuildError, match="must not be in the package"):
