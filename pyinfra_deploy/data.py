@@ -65,7 +65,10 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
         True,
         "True: every risk in the deploy's plan stops the deploy. False: some, such as a downgrade, are only warnings.",
     ),
-    FLEET: ("", "The name of the fleet. Hosts adopt it, and are then refused in an inventory with another name."),
+    FLEET: (
+        "",
+        "The name of the fleet. Hosts adopt it, and are then refused in an inventory with another name or none.",
+    ),
     INSTALL_MISSING: (
         False,
         "True: install the Docker, Compose and Consul that a host lacks. It needs consul.version or cdh_consul.",

@@ -17,7 +17,7 @@ from consul_docker_host.fleet.reports.closing import command_line
 from consul_docker_host.fleet.ssh.advice import as_root_on, as_user_on
 from consul_docker_host.fleet.ssh.session import Session, ask, names_of, silent
 from pyinfra_deploy.comparison import ask_with_next
-from pyinfra_deploy.data import Hosts, has_membership
+from pyinfra_deploy.data import FLEET, Hosts, has_membership
 from pyinfra_deploy.history import Identity
 from pyinfra_deploy.host import host_data
 from pyinfra_deploy.identity import identity_questions, read_identity
@@ -77,6 +77,8 @@ class Admission:
         """Return the advice. It has the command that renames a fleet only if nothing points to a wrong address."""
         identities = self._identities
         check = f"check the address of {listed(list(refused))} in {self._asked.inventory}"
+        if name := identities.missing_name(refused):
+            return f'{check}; only if it describes that fleet, add to the data of its hosts: "{FLEET}": "{name}"'
         allowances = [value for host, value in identities.renamings().items() if identities.knows_inventory(host)]
         if refused.keys() & identities.foreign(allowances).keys():
             return f"{check}; {_MANUAL}"

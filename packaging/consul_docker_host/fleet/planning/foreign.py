@@ -25,12 +25,18 @@ class Identities:
         return lines | self.other_clusters(without=lines)
 
     def other_fleet(self, host: str) -> str:
-        """Return the message if a host remembers another fleet's name than the inventory's; else an empty text."""
+        """Return the message if a host remembers a fleet's name that the inventory does not give it; else nothing."""
         have = self.found[host].record.fleet
         wanted = self.hosts[host].get(FLEET)
-        if not have or not wanted or have == wanted:
+        if not have or have == wanted:
             return ""
-        return f'{host} belongs to the fleet "{have}", but {self.inventory} describes the fleet "{wanted}"'
+        given = f'describes the fleet "{wanted}"' if wanted else f"gives it no {FLEET}"
+        return f'{host} belongs to the fleet "{have}", but {self.inventory} {given}'
+
+    def missing_name(self, hosts: Collection[str]) -> str:
+        """Return the fleet of these hosts, if they have the same one and the inventory names none for them."""
+        names = {self.found[host].record.fleet for host in hosts}
+        return names.pop() if len(names) == 1 and not any(self.hosts[host].get(FLEET) for host in hosts) else ""
 
     def renamings(self) -> dict[str, str]:
         """Return the value of --allow that renames the fleet, for each host that may take the inventory's name.
@@ -40,9 +46,8 @@ class Identities:
         """
         values: dict[str, str] = {}
         for group in by_package({host: self.hosts[host] for host in self.found}):
-            for name, hosts in grouped(
-                (self.found[host].record.fleet, host) for host in group if self.other_fleet(host)
-            ):
+            renamed = (host for host in group if self.hosts[host].get(FLEET) and self.other_fleet(host))
+            for name, hosts in grouped((self.found[host].record.fleet, host) for host in renamed):
                 others = self._past(set(group).difference(hosts))
                 if not others or others & self._past(hosts):
                     values |= dict.fromkeys(hosts, f"{name}:rename-fleet")

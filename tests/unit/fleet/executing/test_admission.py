@@ -92,9 +92,19 @@ def test_a_new_name_needs_the_former_one_also_for_a_host_that_gets_it_later(tmp_
     for limit in ("s1,a", ""):
         assert "run: cdh deploy --inventory fleet.py --allow production:rename-fleet" in refused(fleet)
         passed(fleet.deploy(limit=limit, allow=("production:rename-fleet",)))
-    fleet.name_fleet("")
-    assert "warning" not in passed(fleet.deploy())
     assert {record(fleet, host).fleet for host in fleet.hosts} == {"live"}
+
+
+def test_an_inventory_without_a_name_changes_no_named_host_and_gets_the_line_to_add(tmp_path):
+    fleet = deployed(tmp_path)
+    fleet.name_fleet("")
+    fleet.release()
+    for command in (*TASKS, Command(action="deploy", allow=("production:rename-fleet",))):
+        text = refused(fleet, command)
+        assert 'refused: a belongs to the fleet "production", but fleet.py gives it no cdh_fleet' in text
+        assert 'add to the data of its hosts: "cdh_fleet": "production"' in text
+    fleet.name_fleet("production")
+    assert "warning" not in passed(fleet.deploy())
 
 
 def test_a_host_that_has_left_and_was_removed_moves_without_its_record(tmp_path):
