@@ -49,6 +49,13 @@ def test_the_hook_abandons_by_default_and_outlasts_the_loading_of_images():
     assert hook["heartbeat_timeout"] >= (int(minutes) + 5) * 60
 
 
+def test_another_list_of_subnets_replaces_no_server():
+    found = hcl2.loads((FOLDER / "main.tf").read_text())["resource"]
+    (server,) = [each['"aws_instance"']['"server"'] for each in found if '"aws_instance"' in each]
+    (lifecycle,) = server["lifecycle"]
+    assert "subnet_id" in lifecycle["ignore_changes"]
+
+
 def test_token_path_is_required_and_may_be_null():
     found = hcl2.loads((FOLDER / "variables.tf").read_text())["variable"]
     (variable,) = [each['"token_path"'] for each in found if '"token_path"' in each]

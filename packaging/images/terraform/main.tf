@@ -101,10 +101,10 @@ resource "aws_instance" "server" {
     version = aws_launch_template.host["server"].latest_version
   }
 
-  # Servers hold the cluster's data, so a new image must not replace them all at once. Replace one at a time:
-  # terraform apply -replace='aws_instance.server[0]'
+  # Servers hold the cluster's data, so a new image or other subnets must not replace them all at once.
+  # Replace one at a time: terraform apply -replace='aws_instance.server[0]'
   lifecycle {
-    ignore_changes = [launch_template, user_data]
+    ignore_changes = [launch_template, user_data, subnet_id]
   }
 }
 
