@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +35,8 @@ PACKAGE_SNIPPET = "cloud-init/package.yaml"
 INSTALLER = installer.NAME
 # Builds up to 0.8.0 wrote these into dist/, where they would keep outdated settings.
 OBSOLETE = ("cloud-init/standalone.yaml", "cloud-init/standalone-dnf.yaml")
+
+type Downloads = Mapping[Format, installer.Download]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,11 +83,11 @@ def build(
         with fresh_folder(work) as beside:
             with stage(f"validating, and {choice.backend.name} writes {', '.join(targets)}"):
                 artefacts, answers = make_artefacts(work, plans, choice, targets, beside)
-                was_built = former is not None and PACKAGE_SNIPPET in former.outputs
+                was_built = former is not None and INSTALLER in former.outputs
                 is_wanted = "cloud-init" in targets or was_built
                 same = [name for name, key in former.trees.items() if key == tree] if former else []
-                snippet = make_package_snippet(work, plan, Path(beside), same) if is_wanted else None
-                artefacts += [snippet, make_installer(work, plan, Path(beside), same)] if snippet else []
+                downloads = downloads_of(work, plan, same, Path(beside)) if is_wanted else {}
+                artefacts += make_downloaders(work, plan, Path(beside), downloads)
             modes = {artefact.name: artefact.mode for artefact in artefacts}
             outputs = replace_artefacts(work, list(modes), beside, former, modes)
         trees = {name: former.trees.get(name, "") for name in outputs} if former else {}
@@ -96,10 +98,8 @@ def build(
         lines += plan.notes
         lines += (*reviewed.lines, *of_applications.lines)
         lines += (*summary(work, artefacts, answers, choice), *leftovers(work, trees, tree))
-        if is_wanted and not snippet:
-            place = work.shown(work.dist)
-            reason = f"{place}/ has no package of these settings; run {command()} build"
-            lines += (f"{place}/{PACKAGE_SNIPPET} was not built: {reason}",)
+        if is_wanted and (reason := _why_no_snippet(work, plan, downloads)):
+            lines += (f"{work.shown(work.dist)}/{PACKAGE_SNIPPET} was not built: {reason}",)
         key_file = plan.repository.key_file
         outside = {str(key_file): file_digest(key_file)} if key_file else {}
         built = last.Built(
@@ -227,39 +227,50 @@ def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]
         )
 
 
-def make_package_snippet(work: Workspace, plan: Plan, folder: Path, left: Collection[str]) -> Artefact | None:
-    """Write the snippet that fetches the packages in dist/; return None if dist/ will contain none of the plan's.
+def make_downloaders(work: Workspace, plan: Plan, folder: Path, downloads: Downloads) -> Iterator[Artefact]:
+    """Write the snippet and the installer that fetch these packages, if there are any.
 
-    ``left`` are artefacts of an earlier build from the same tree: they serve for a format that this one does not write.
+    Pipelines publish dist/, so a signed URL gets no snippet, and an installer that needs the package beside it.
     """
-    downloads = _downloads(work, plan, folder, left)
     if not downloads:
-        return None
+        return
+    if installer.is_signed(plan):
+        plan = replace(plan, package_url="")
+    else:
+        yield _package_snippet(work, plan, folder, downloads)
+    (folder / INSTALLER).write_text(installer.package_installer(plan, work.packaging / "cloud-init", downloads))
+    source = " and ".join(downloads)
+    yield Artefact(name=INSTALLER, source=source, maker="installs Docker and Consul too", mode=0o755, use="a new host")
+
+
+def _package_snippet(work: Workspace, plan: Plan, folder: Path, downloads: Downloads) -> Artefact:
     text = cloudinit.package_snippet(plan, work.packaging / "cloud-init", downloads)
     cloudinit.write_snippet(text, folder / PACKAGE_SNIPPET)
     missing = "".join(f"; {name} hosts refuse it: dist/ has no {name}" for name in FORMATS if name not in downloads)
     maker = f"PyYAML; {clouds.verdict(text)}{missing}"
-    mode = 0o600 if installer.is_signed(plan) else 0o644
     use = f"{clouds.use(text)}{missing}"
-    return Artefact(name=PACKAGE_SNIPPET, source=" and ".join(downloads), maker=maker, mode=mode, use=use)
+    return Artefact(name=PACKAGE_SNIPPET, source=" and ".join(downloads), maker=maker, use=use)
 
 
-def make_installer(work: Workspace, plan: Plan, folder: Path, left: Collection[str]) -> Artefact:
-    """Write install.sh for the same packages as make_package_snippet."""
-    downloads = _downloads(work, plan, folder, left)
-    text = installer.package_installer(plan, work.packaging / "cloud-init", downloads)
-    (folder / INSTALLER).write_text(text)
-    mode = 0o700 if installer.is_signed(plan) else 0o755
-    source = " and ".join(downloads)
-    return Artefact(name=INSTALLER, source=source, maker="installs Docker and Consul too", mode=mode, use="a new host")
+def _why_no_snippet(work: Workspace, plan: Plan, downloads: Downloads) -> str:
+    if not downloads:
+        return f"{work.shown(work.dist)}/ has no package of these settings; run {command()} build"
+    if installer.is_signed(plan):
+        return f"its signed URL is a secret; for user data with it, run {command()} build.cloud-init --from package"
+    return ""
 
 
-def _downloads(work: Workspace, plan: Plan, folder: Path, left: Collection[str]) -> dict[Format, installer.Download]:
+def downloads_of(work: Workspace, plan: Plan, left: Collection[str], folder: Path | None = None) -> Downloads:
+    """Return the plan's packages that a running build has written into ``folder``, or that dist/ has.
+
+    ``left`` are artefacts of an earlier build from the same tree: they serve for a format that this one does not write.
+    """
     downloads: dict[Format, installer.Download] = {}
     for package_format in FORMATS:
         name = control.artefact_name(plan, package_format)
-        is_left = name in left and not (folder / name).exists()
-        digest = file_digest((work.dist if is_left else folder) / name)
+        digest = file_digest(folder / name) if folder else ""
+        if not digest and name in left:
+            digest = file_digest(work.dist / name)
         if digest:
             downloads[package_format] = installer.Download(name=name, sha256=digest)
     return downloads

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from consul_docker_host.build.last import USER_DATA
+from consul_docker_host.build.artefacts import downloads_of
+from consul_docker_host.build.last import USER_DATA, last_build
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
@@ -25,7 +26,7 @@ from consul_docker_host.settings.host_values import (
     settings_text,
 )
 from consul_docker_host.settings.model import Settings
-from consul_docker_host.snippets import clouds, standalone
+from consul_docker_host.snippets import cloudinit, clouds, standalone
 from consul_docker_host.snippets.own_config import read_own_config
 from consul_docker_host.snippets.user_data import SETTINGS_FILE, clashes, has_settings_file, joined
 
@@ -83,7 +84,7 @@ def write_user_data(work: Workspace, settings: Settings, order: Order) -> dict[s
     path = work.dist / USER_DATA
     with only_one(work):
         is_standalone = order.snippet in FAMILIES
-        snippet = _standalone(work, settings, order) if is_standalone else _built(work, order.snippet)
+        snippet = _standalone(work, settings, order) if is_standalone else _built(work, settings, order.snippet)
         text = joined(snippet, order.own, "" if is_standalone else settings_text(order.host))
         write_text(path, text, mode=0o600)
     for clash in clashes(snippet, order.own) if order.own else ():
@@ -109,9 +110,14 @@ def _standalone(work: Workspace, settings: Settings, order: Order) -> str:
         raise BuildError(f"--from {order.snippet}: {error.message}", hint=WITH_PACKAGE) from error
 
 
-def _built(work: Workspace, snippet: str) -> str:
+def _built(work: Workspace, settings: Settings, snippet: str) -> str:
     path = work.dist / "cloud-init" / f"{snippet}.yaml"
-    if not path.is_file():
-        reason = f"--from {snippet}: {work.shown(work.dist)}/ has no package of these settings"
-        raise BuildError(reason, hint=f"run {command()} build with the same settings first")
-    return path.read_text()
+    if path.is_file():
+        return path.read_text()
+    # A build writes no package.yaml with a signed URL.
+    if snippet == "package" and (built := last_build(work)):
+        plan = make_plan(settings, work)
+        if downloads := downloads_of(work, plan, [name for name, key in built.trees.items() if key == built.tree]):
+            return cloudinit.package_snippet(plan, work.packaging / "cloud-init", downloads)
+    reason = f"--from {snippet}: {work.shown(work.dist)}/ has no package of these settings"
+    raise BuildError(reason, hint=f"run {command()} build with the same settings first")

@@ -67,20 +67,29 @@ def test_standalone_gets_the_host_s_settings_at_build_time(work):
 
 
 @pytest.mark.long
-def test_a_signature_is_only_in_files_that_their_owner_alone_can_read(work):
+def test_a_signature_is_written_only_on_request_and_only_for_the_owner(work):
     signed = "--set=cloud_init.package_url=https://a.example/c?sig=Zq9Zq9"
-    built = inv(work, "build", "--backend=nfpm", "--json", signed)
+    early = inv(work, "build.cloud-init", "--from=package", signed)
+    assert "has no package of these settings" in early.stderr
+    built = inv(work, "build", "--backend=nfpm", signed)
+    assert [path.name for path in walk(work.dist) if b"Zq9Zq9" in path.read_bytes()] == []
+    assert "build.cloud-init --from package" in " ".join(built.stdout.split())
+    assert [(work.dist / name).exists() for name in ("install.sh", "cloud-init/package.yaml")] == [True, False]
     done = inv(work, "build.cloud-init", "--from=package", "--host=ROLE=client", "--json", signed)
     assert (built.returncode, done.returncode) == (0, 0), built.output + done.output
     assert json.loads(done.stdout)["artefacts"][-1]["path"] == str(work.dist / "cloud-init/user-data.yaml")
-    assert [file["content"] for file in written(work)["write_files"]][-1] == "ROLE=client\n"
+    contents = [file["content"] for file in written(work)["write_files"]]
+    assert contents == ["https://a.example/c/?sig=Zq9Zq9\n", "ROLE=client\n"]
     assert "Zq9" not in built.output + done.output
     files = [path for folder in (work.dist, work.build) for path in walk(folder) if b"Zq9Zq9" in path.read_bytes()]
     modes = {path.name: path.stat().st_mode & 0o777 for path in files}
-    assert modes == {"install.sh": 0o700, "package.yaml": 0o600, "user-data.yaml": 0o600}
+    assert modes == {"user-data.yaml": 0o600}
 
     packages = [line for line in (work.dist / "SHA256SUMS").read_text().splitlines() if line.endswith(("deb", "rpm"))]
-    plain = inv(work, "build", "--backend=nfpm", "--set=cloud_init.install_programs=true")
-    assert "user-data.yaml is from an earlier build" in plain.stderr
+    assert all(line.split()[0] in str(written(work)["runcmd"]) for line in packages)
+    assert inv(work, "build", "--backend=nfpm", "--set=cloud_init.install_programs=true").returncode == 0
     assert len(packages) == 2
     assert set(packages) < set((work.dist / "SHA256SUMS").read_text().splitlines()), "the packages are the same"
+    assert inv(work, "build.cloud-init", "--from=package", signed).returncode == 0
+    later = inv(work, "build", "--backend=nfpm", "--version=9.0.0", signed)
+    assert "user-data.yaml is from an earlier build" in later.stderr
