@@ -15,6 +15,7 @@ from consul_docker_host.compose.project_name import VARIABLE, name_in_env_file
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.programs import compose_programs, find_fpm, find_validator
+from consul_docker_host.core.report import warn
 from consul_docker_host.core.workspace import Workspace, content_key, file_digest, write_text
 from consul_docker_host.package.overlay_files import overlay_key
 from consul_docker_host.settings.sources import PROJECT_FILE, Source
@@ -175,18 +176,44 @@ def _digest_of(work: Workspace, name: str) -> str:
 def outdated(work: Workspace) -> str:
     """Return why dist/ is older than the project, with the remedy; empty if it is not, or has no record."""
     built = last_build(work)
-    if built is None:
-        return ""
+    return _why_outdated(work, built, _changes(work, built)) if built else ""
+
+
+def refuse_outdated(work: Workspace, packages: Iterable[Path]) -> None:
+    """Raise BuildError if one of these packages is from the last build, and the project has changed since.
+
+    Other packages, such as those that a pipeline has downloaded, cannot be judged. A new builder, or a format that the
+    last build has left out, is only a warning, because nothing that the user has edited need be missing.
+    """
+    built = last_build(work)
+    if built is None or not any(built.outputs.get(path.name) == file_digest(path) for path in packages):
+        return
+    changed = _changes(work, built)
+    if own := [name for name in changed if name != BUILDER]:
+        raise BuildError(_built_before(work, own), hint=f"run {command()} build first")
+    if reason := _why_outdated(work, built, changed):
+        warn(reason)
+
+
+def _changes(work: Workspace, built: Built) -> list[str]:
     changed = [name for name, digest in built.inputs.items() if _digest_of(work, name) != digest]
     changed += [f"{name}/" for name in _changed_directories(work, built)]
     changed += [work.shown(Path(name)) for name, digest in built.outside.items() if file_digest(Path(name)) != digest]
+    return changed
+
+
+def _built_before(work: Workspace, changed: Sequence[str]) -> str:
+    return f"{work.shown(work.dist)}/ was built before a change of {', '.join(changed)}"
+
+
+def _why_outdated(work: Workspace, built: Built, changed: Sequence[str]) -> str:
+    remedy = f"run {command()} build first"
+    if changed:
+        return f"{_built_before(work, changed)}; {remedy}"
     older = [
         name for name, key in built.trees.items() if name.endswith((".deb", ".rpm")) and built.tree not in ("", key)
     ]
-    place, remedy = work.shown(work.dist), f"run {command()} build first"
-    if changed:
-        return f"{place}/ was built before a change of {', '.join(changed)}; {remedy}"
-    return f"{place}/ has {', '.join(older)} of an earlier build; {remedy}" if older else ""
+    return f"{work.shown(work.dist)}/ has {', '.join(older)} of an earlier build; {remedy}" if older else ""
 
 
 def has_other_snippets(work: Workspace, built: Built) -> bool:

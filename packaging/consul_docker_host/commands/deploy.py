@@ -29,7 +29,7 @@ def deploy(
 
     It prints its plan first. Servers go one by one, the leader last; a wave that is not healthy stops the deploy.
     """
-    work = _project(uses_packages=True)
+    work = _project()
     allowed = _names(allow)
     fleet.start(work, "deploy", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, allow=allowed)
 
@@ -87,9 +87,10 @@ def deploy_rotate(*, inventory: str = "", expel: str = "", force: bool = False) 
 
 def deploy_status(*, inventory: str = "", limit: str = "", json: bool = False) -> None:
     """Show each host's health and drift, its applications, and who deployed."""
-    fleet.start(
-        _project(uses_packages=True), "status", inventory=inventory, limit=limit, waves="1", dry=True, as_json=json
-    )
+    work = _project()
+    if reason := last.outdated(work):
+        warn(reason)
+    fleet.start(work, "status", inventory=inventory, limit=limit, waves="1", dry=True, as_json=json)
 
 
 def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str = "", user: str = "") -> None:
@@ -115,11 +116,9 @@ def _names(allow: Sequence[str] | str | None) -> list[str]:
     return [name.strip() for value in repeated(allow) for name in value.split(",") if name.strip()]
 
 
-def _project(*, uses_packages: bool = False) -> Workspace:
+def _project() -> Workspace:
     """Return the workspace; raise BuildError for mistakes in its cdh.toml, which the deploy follows."""
     work = Workspace()
     if found := project_file():
         load_settings(work.packaging / "settings.toml", *Given(found=found).sources)
-    if uses_packages and (reason := last.outdated(work)):
-        warn(reason)
     return work

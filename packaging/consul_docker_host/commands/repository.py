@@ -33,15 +33,24 @@ def publish_repository(
     mistakes.refuse()
 
     def publish() -> dict[str, Any]:
-        if reason := last.outdated(work):
-            warn(reason)
-        elif former := last.last_build(work):
-            say(f"{work.shown(work.dist)}/ has packages of {former.settings}")
+        _check_packages(work)
         return publish_dist(
             work, chosen, channel=channel, key=key, with_consul=with_consul, passphrase_file=passphrase_file
         )
 
     reporting(publish, as_json=json)
+
+
+def _check_packages(work: Workspace) -> None:
+    """Refuse an outdated package, unless it is published already, so that a timer can always refresh the index."""
+    patterns = ("*.deb", "*.rpm")
+    published = {path.name for each in patterns for path in (work.dist / "repository").rglob(each)}
+    if new := [path for each in patterns for path in work.dist.glob(each) if path.name not in published]:
+        last.refuse_outdated(work, new)
+    elif reason := last.outdated(work):
+        warn(reason)
+    if former := last.last_build(work):
+        say(f"{work.shown(work.dist)}/ has packages of {former.settings}")
 
 
 def make_repository_key(*, folder: str = "", add: bool = False) -> None:

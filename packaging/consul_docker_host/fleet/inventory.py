@@ -13,6 +13,7 @@ from pyinfra.api.state import State as PyinfraState
 from pyinfra.context import ctx_state
 from pyinfra_cli.inventory import make_inventory_from_files
 
+from consul_docker_host.build import last
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.workspace import Workspace
@@ -63,7 +64,19 @@ def read_request(asked: Asked) -> tuple[Hosts, tuple[str, ...], Hosts]:
         # Other actions need no local file but those for ssh; of the other data, the names of keys and package matter.
         refuse_mistakes(hosts, asked, is_deploy=asked.action == "deploy")
     mistakes.refuse()
+    if asked.action == "deploy":
+        work = Workspace()
+        last.refuse_outdated(work, packages_from(work.dist, hosts))
     return hosts, sizes, everyone
+
+
+def packages_from(folder: Path, hosts: Hosts) -> Iterator[Path]:
+    """Yield the packages of this directory that a deploy may install on the hosts."""
+    local = (data for data in hosts.values() if not data.get("cdh_repository_url"))
+    for directory, name in {(str(data["cdh_packages"]), package_name(data)) for data in local}:
+        if Path(directory).resolve() == folder.resolve():
+            for family in ("deb", "rpm"):
+                yield from local_packages(directory, family, name)[-1:]
 
 
 def with_project(data: Mapping[str, Any]) -> dict[str, Any]:

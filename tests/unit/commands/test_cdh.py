@@ -91,7 +91,7 @@ def test_what_has_changed_since_the_build_is_named(cdh, tmp_path):
     (tmp_path / "files/etc/site.conf").touch()
     assert (
         "warning: dist/ was built before a change of files/; run cdh build first\n"
-        in cdh("deploy", "--inventory", "none.py")[2]
+        in cdh("deploy.status", "--inventory", "none.py")[2]
     )
     (tmp_path / "cdh.toml").write_text('overlay.directory = "files"\nconsul.datacenter = "b"\n')
     assert last.outdated(work).startswith("dist/ was built before a change of cdh.toml, files/;")

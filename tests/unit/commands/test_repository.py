@@ -67,12 +67,3 @@ def test_a_key_needs_a_directory() -> None:
 def test_consul_needs_a_version() -> None:
     with pytest.raises(BuildError, match=r"^--version: is missing"):
         repository.build_consul()
-
-
-def test_packages_that_are_older_than_the_project_are_published_with_a_warning(tmp_path, monkeypatch, capsys):
-    (tmp_path / "archive.asc").write_text(ARCHIVE_KEY)
-    pairs = ("repository.url=https://a.example", f"repository.key_file={tmp_path / 'archive.asc'}")
-    monkeypatch.setattr(repository.last, "outdated", lambda _: "dist/ was built before a change of cdh.toml")
-    monkeypatch.setattr(repository, "publish_dist", lambda *_, **__: {})
-    repository.publish_repository(key=str(tmp_path), settings=Given(pairs=pairs))
-    assert capsys.readouterr() == ("", "warning: dist/ was built before a change of cdh.toml\n")
