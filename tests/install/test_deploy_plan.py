@@ -36,7 +36,7 @@ UNPROTECT = """sed -i '/^SHARED = {/s/{/{"cdh_protect": False,/' fleet.py"""
 LEFT_BEHIND = f"db would start on {WEB} without its data, which stays on {DATABASE} (volume db_data)"
 ONLY_COPY = f"db would stop on {DATABASE} (volume db_data), and no other host runs it with that data"
 BY_CATALOG = f"db would start on {WEB} without its data, which was last on the node database"
-EMPTIED = "db needs DB_PASSWORD"
+EMPTIED = "db would lose the value of DB_PASSWORD"
 CODES = {
     LEFT_BEHIND: "data-left-behind",
     BY_CATALOG: "data-left-behind",

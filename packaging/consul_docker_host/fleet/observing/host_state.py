@@ -165,14 +165,15 @@ class HostState:
         return tuple(sorted(map(one_line, names)))
 
     def emptied(self, name: str) -> Names:
-        """Return the variables that an application needs, and that would lose their value."""
+        """Return the variables that would lose their value; only the line of an optional one may be deleted."""
         index = applications_index(self.data)
         # With a repository, the installed version is all that can tell what the application needs.
         installed = self._required() or {}
         required = installed if index is None else {each.name: each.variables for each in index}
         filled = self.stored.secrets.get(name, {}).get("filled", ())
         values = self.secrets[name]
-        return tuple(key for key in required.get(name, ()) if key in filled and not values.get(key, "").strip())
+        expected = dict.fromkeys((*required.get(name, ()), *values))
+        return tuple(key for key in expected if key in filled and not values.get(key, "").strip())
 
     def packages(self) -> Iterator[PackageChange]:
         """Yield the change of our package, and that of Consul's if the inventory names its version."""

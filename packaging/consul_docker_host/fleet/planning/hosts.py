@@ -88,7 +88,7 @@ class Observed:
     secrets: Mapping[str, Names] = field(default_factory=dict)  # those of them that are secrets
     required: Mapping[str, Names] | None = None  # the variables that the installed package needs, if that is known
     history: History | None = None
-    emptied: Mapping[str, Names] = field(default_factory=dict)  # the required secrets that lose their value
+    emptied: Mapping[str, Names] = field(default_factory=dict)  # the secrets that lose their value
     lacking: Names = ()  # a line for each application that would lack a variable
     packages: tuple[PackageChange, ...] = ()
     needs: Needs = field(default_factory=Needs)

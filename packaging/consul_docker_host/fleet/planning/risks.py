@@ -174,15 +174,15 @@ def only_copy_stops(fleet: Fleet, hosts: Iterable[str], name: str) -> Risk | Non
 
 
 def emptied_secrets(fleet: Fleet) -> Iterator[Risk]:
-    """Yield a risk for each application that would lose the value of a secret that it needs."""
+    """Yield a risk for each application that would lose the value of a secret."""
     found = (((name, names), host) for host in fleet.changing for name, names in fleet.observed[host].emptied.items())
     for (name, names), hosts in grouped(found):
         yield Risk(
             code=Code.SECRET_EMPTIED,
             subject=name,
             hosts=hosts,
-            text=f"{name} needs {', '.join(names)}, whose value on {listed(hosts)} would be replaced by an empty one",
-            remedy="write the value into its file of cdh_application_secrets",
+            text=f"{name} would lose the value of {', '.join(names)} on {listed(hosts)}",
+            remedy="write the value into its file of cdh_application_secrets, or delete the line of an optional one",
         )
 
 

@@ -125,14 +125,16 @@ SECRET = {"secrets": {"db": {"changed": ["OPTIONAL", "PASSWORD"], "filled": ["OP
 @pytest.mark.parametrize("line", ["PASSWORD=", "PASSWORD=''", 'export PASSWORD=" "', "PASSWORD=a\r\nPASSWORD=\r"])
 def test_a_needed_secret_that_becomes_empty_is_refused(host, line):
     rollout, _ = planned({"a": host(["db"], secrets=f"{line}\n", stored=SECRET)})
-    assert [risk.text for risk in rollout.plan.risks] == [
-        "db needs PASSWORD, whose value on @fake/a would be replaced by an empty one"
-    ]
+    assert [risk.text for risk in rollout.plan.risks] == ["db would lose the value of PASSWORD on @fake/a"]
     assert rollout.stopped == "stopped before the first host: the plan has 1 risk that you have not allowed"
 
 
-def test_an_optional_secret_may_become_empty(host):
-    rollout, lines = planned({"a": host(["db"], secrets="PASSWORD=made-up\nOPTIONAL=\n", stored=SECRET)})
+def test_a_secret_that_compose_does_not_need_may_be_deleted_but_not_emptied(host):
+    rollout, _ = planned({"a": host(["db"], secrets="PASSWORD=made-up\nOPTIONAL=\nNEW=\n", stored=SECRET)})
+    assert [(risk.code, risk.text) for risk in rollout.plan.risks] == [
+        (Code.SECRET_EMPTIED, "db would lose the value of OPTIONAL on @fake/a")
+    ]
+    rollout, lines = planned({"a": host(["db"], secrets="PASSWORD=made-up\n", stored=SECRET)})
     assert (rollout.stopped, lines[-1]) == ("", "      db restarts; changed variables: OPTIONAL, PASSWORD")
 
 
