@@ -14,7 +14,7 @@ from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import CONSUL_LATER
 from pyinfra_deploy.facts import ConsulPin, ConsulProgramVersion, Installed, OfferedConsul
 from pyinfra_deploy.instructions import instructions_in
-from pyinfra_deploy.versions import is_within, newest_within, version_key
+from pyinfra_deploy.versions import is_within, newest_within, series_between, version_key
 
 INSTALL, PIN = steps.INSTALL_CONSUL, steps.PIN_CONSUL
 
@@ -85,10 +85,15 @@ def require_change(have: Installed, source: str, *, is_setting: bool) -> None:
     keep = f'to keep it, set {key} = "{".".join(have.version.split(".")[:2])}"'
     if have.version and version_key(have.version) > version_key(source):
         raise refusal(have.version, source, f"{keep}; only a file or a release in cdh_consul downgrades Consul", key)
+    between = series_between(have.version, source)
+    if is_setting and have.version and not known(ConsulPin, family=have.family):
+        upgrade = f'to upgrade it, set cdh_consul = "{between or source}"'
+        raise refusal(have.version, source, f"it was never pinned: {keep}; {upgrade}")
+    if between:
+        step = f'Consul moves at most two series at a time, so first deploy {key} = "{between}"'
+        raise refusal(have.version, source, f"{step}; {keep}", key)
     if not is_setting:
         return
-    if have.version and not known(ConsulPin, family=have.family):
-        raise refusal(have.version, source, f'it was never pinned: {keep}; to upgrade it, set cdh_consul = "{source}"')
     # With the former key, the host cannot read which releases there are.
     if consul_key.is_outdated():
         return

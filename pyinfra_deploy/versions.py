@@ -6,6 +6,8 @@ from collections.abc import Iterable
 # A text without digits and the number after it; one of them may be empty, and both are empty at the end.
 PAIRS = re.compile(r"(?=.)(\D*)(\d*)")
 END = 0
+# Consul 2.0 follows 1.22.
+SERIES_OF_CONSUL_1 = 23
 
 
 def version_key(version: str) -> tuple[tuple[tuple[int, ...], int], ...]:
@@ -39,3 +41,12 @@ def is_within(version: str, wanted: str) -> bool:
 def newest_within(versions: Iterable[str], wanted: str) -> str:
     """Return the highest of the versions of a series or release; empty if there is none."""
     return max((version for version in versions if is_within(version, wanted)), key=version_key, default="")
+
+
+def series_between(version: str, wanted: str) -> str:
+    """Return the next series on the way if the wanted Consul is more than two series ahead; else an empty text."""
+    found = [re.match(r"([12])\.([0-9]+)", each) for each in (version, wanted)]
+    places = [(int(each[1]) - 1) * SERIES_OF_CONSUL_1 + int(each[2]) for each in found if each]
+    if not all(found) or (step := places[0] + 2) >= places[1]:
+        return ""
+    return f"1.{step}" if step < SERIES_OF_CONSUL_1 else f"2.{step - SERIES_OF_CONSUL_1}"

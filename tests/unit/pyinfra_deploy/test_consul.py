@@ -29,6 +29,8 @@ def planned(tmp_path, setting, *, have="", pin="", program="", family="deb", **d
         ("2.0", {"have": "2.0.1-1"}, ["consul's pin: none -> 2.0"]),
         ("2.0", {"have": "2.0.1-1", "pin": "2.0"}, []),
         ("2.0", {"have": "1.22.7-1", "pin": "1.22"}, ["consul: 1.22.7-1 -> 2.0", "consul's pin: 1.22 -> 2.0"]),
+        ("2.0", {"have": "1.21.5-1", "pin": "1.21"}, ["consul: 1.21.5-1 -> 2.0", "consul's pin: 1.21 -> 2.0"]),
+        ("", {"have": "1.16.4-1", "cdh_consul": "2.0.3"}, ["consul: 1.16.4-1 -> 2.0.3"]),
         ("2.0", {"have": "2.0.1-1", "family": "rpm zypper"}, []),
         ("2.0", {"program": "2.0.1+ent"}, []),
         ("2.0", {"have": "1.22.7-1", "cdh_consul": "none"}, []),
@@ -48,7 +50,15 @@ def test_the_plan(tmp_path, setting, host, differences):
 @pytest.mark.parametrize(
     ("setting", "host", "remedy"),
     [
-        ("2.0", {"have": "1.18.2-1"}, 'to keep it, set consul.version = "1.18"; to upgrade it, set cdh_consul = "2.0"'),
+        (
+            "2.0",
+            {"have": "1.18.2-1"},
+            'to keep it, set consul.version = "1.18"; to upgrade it, set cdh_consul = "1.20"',
+        ),
+        ("2.0", {"have": "1.21.5-1"}, 'to keep it, set consul.version = "1.21"; to upgrade it, set cdh_consul = "2.0"'),
+        ("2.0", {"have": "1.16.4-1", "pin": "1.16"}, 'two series at a time, so first deploy consul.version = "1.18"'),
+        ("2.1.0", {"have": "1.21.5-1", "pin": "1.21"}, 'first deploy consul.version = "2.0"'),
+        ("", {"have": "1.20.6-1", "cdh_consul": "2.0"}, 'first deploy cdh_consul = "1.22"'),
         ("2.0.3", {"have": "2.0.10-1", "pin": "2.0"}, "only a file or a release in cdh_consul downgrades Consul"),
         ("", {"have": "2.0.3-1", "cdh_consul": "1.22"}, 'to keep it, set cdh_consul = "2.0"'),
         ("2.0", {"program": "1.22.7"}, "it is not from the package consul"),
