@@ -13,6 +13,7 @@ from host_program import state
 from host_program.cluster import acl, fetch, keys_token, manage, renewal, rotation_record, store
 from host_program.consul import access, api, secret_files
 from host_program.consul.admin import maintenance
+from host_program.containers.registrar.options import read_options
 from host_program.health.checks import api as api_item
 from host_program.settings import FILE, LIBRARY, load_host, membership
 from host_program.system import netns
@@ -69,6 +70,12 @@ def test_keys_without_our_acls_only_reads_and_check_says_so(host, is_member, lin
     assert "warn: containers can only read, because the level keys needs the ACLs of a cluster of init" in finding(host)
 
 
+@pytest.mark.parametrize(("level", "may_redirect"), [("keys", False), ("read", False), ("open", True), ("full", True)])
+def test_checks_follow_redirects_only_where_containers_may_register(host, level, may_redirect):
+    host = write(as_member(host, "client"), FILE, f"CONSUL_ACCESS={level}\n")
+    assert (access.level(host), read_options(host).may_redirect) == (level, may_redirect)
+
+
 def test_keys_only_reads_until_the_cluster_has_its_token(host):
     host = write(as_older_member(host), FILE, "CONSUL_ACCESS=keys\n")
     assert default_token(host) == "read.token"
@@ -82,7 +89,7 @@ def test_an_older_member_keeps_open_until_a_level_is_chosen(host):
     assert "upgrade consul-docker-host on the servers" in finding(host)
     host = write(host, membership.path(membership.KEYS_TOKEN), "keys.token\n")
     assert default_token(host) == "open.token"
-    assert "TTL checks, run: consul-docker-host set CONSUL_ACCESS=keys" in finding(host)
+    assert "HTTP checks that redirect, run: consul-docker-host set CONSUL_ACCESS=keys" in finding(host)
     assert default_token(write(host, FILE, "CONSUL_ACCESS=kyes\n")) == "open.token"
     assert RECORD.exists(host)
     for level in ("open", "keys"):

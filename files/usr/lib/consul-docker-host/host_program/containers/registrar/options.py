@@ -65,8 +65,8 @@ def read_options(host: Host) -> Publisher:
         is_explicit=options.get("explicit") in ON,
         address_label=options.get("useIpFromLabel", ""),
         labels=tuple(label for label in options.get("label", "").split(",") if label),
-        # At this level a container registers any check itself, and the start page of many programs redirects.
-        may_redirect=access.level(host) in access.WRITING,
+        # At these levels a container registers any check itself, and the start page of many programs redirects.
+        may_redirect=access.level(host) in access.REGISTERING,
         health={} if options.get("healthcheck") in OFF else {**HEALTH, "starting": starting},
         is_at_container=options.get("ip-from-container") in ON,
         has_all_variables=options.get("env-meta") == "all" or host.values["REGISTRATOR_ENGINE"] == "image",

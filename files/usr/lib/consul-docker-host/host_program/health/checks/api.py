@@ -84,7 +84,8 @@ def _other_level(host: Host, text: str) -> Finding | None:
         first = "" if access.has_keys_token(host) else f"upgrade {PROGRAM} on the servers, wait 5 minutes, and "
         return ok(
             f"{text}; any container can redirect or hide any service, because this host has kept the former level open;"
-            f" unless containers register themselves or have TTL checks, {first}run: {SET} CONSUL_ACCESS=keys"
+            " unless containers register themselves, or have TTL checks or HTTP checks that redirect,"
+            f" {first}run: {SET} CONSUL_ACCESS=keys"
         )
     if host.values["CONSUL_ACCESS"] != access.KEYS:
         return None
