@@ -2,9 +2,12 @@
 # Runs in the root of an existing image, with the network.
 #   list        print the packages for which a security archive has a newer version
 #   install     install these updates, as far as that is possible without the image's disk
+# It exits with 75 if it cannot read the archive.
 set -eu
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 MENU=/boot/grub/grub.cfg
+# An image keeps the Docker and the Consul of its base, as a host does under unattended-upgrades.
+KEPT='consul(-enterprise)?$|containerd([.]io)?$|docker[.]io$|docker-(buildx|ce|cli|compose)'
 
 # installed [PATTERN]: prints the name and the version of each installed package.
 installed() {
@@ -32,7 +35,8 @@ list_installable() {
     needs_disk='grub|shim|systemd-boot'
     [ -e "$MENU" ] || needs_disk="$needs_disk|linux-"
     apt-mark showhold >/run/held
-    grep -Ev "^($needs_disk)" /run/pending | grep -Fvx -f /run/held >/run/installable || :
+    grep -Ev "^($needs_disk|$KEPT)" /run/pending |
+        grep -Fvx -f /run/held >/run/installable || :
 }
 
 upgrade() {
@@ -65,7 +69,7 @@ upgrade_with_kernel() {
     mv "$MENU.aside" "$MENU"
 }
 
-apt-get --quiet=2 -o APT::Update::Error-Mode=any update >&2
+apt-get --quiet=2 -o APT::Update::Error-Mode=any update >&2 || exit 75
 list_pending
 if [ "$1" = list ]; then
     cat /run/pending

@@ -129,12 +129,12 @@ def test_a_host_installs_security_updates_except_for_docker_and_consul(usual, ro
     assert versions(root.tree, "docker.io") == ["2"], "the administrator can still upgrade it"
 
 
-def updates_of(request, *, is_wanted):
-    return Updates(request=dataclasses.replace(request, base=Path("cloud.raw")), epoch=EPOCH, is_wanted=is_wanted)
+def updates_of(request, **options):
+    return Updates(request=dataclasses.replace(request, base=Path("cloud.raw")), epoch=EPOCH, **options)
 
 
 def test_the_security_updates_of_an_existing_image_are_counted_and_installed(usual, root, archive, tmp_path, capsys):
-    names = ("fixed", "superseded", "plain", "held", "grub-planted", "linux-image-planted")
+    names = ("fixed", "superseded", "plain", "held", "grub-planted", "linux-image-planted", "consul", "docker.io")
     first, second = ({name: build_deb(tmp_path, name, version) for name in names} for version in "12")
     sources = root.tree / "etc/apt/sources.list"
     sources.write_text(f"{archive.line('noble')}\n")
@@ -149,21 +149,22 @@ def test_the_security_updates_of_an_existing_image_are_counted_and_installed(usu
     archive.publish("noble-security", "2024-03-03", *second.values())
     counting.install(root)
     counting.count(root)
-    pending = "fixed, grub-planted, held, linux-image-planted, superseded"
-    assert f"--base cloud.raw: lacks 5 security updates ({pending}); --fresh installs" in words(capsys)
+    assert re.search(r"--base cloud.raw: lacks 7 security updates \(consul, .*\), because of --cached", words(capsys))
 
     installing.install(root)
     installing.count(root)
-    assert versions(root.tree, *names) == ["2", "3", "1", "1", "1", "1"]
-    assert "still lacks the security updates of grub-planted, held, linux-image-planted, which" in words(capsys)
+    assert versions(root.tree, *names) == ["2", "3", *["1"] * 6]
+    remaining = "consul, docker.io, grub-planted, held, linux-image-planted"
+    assert f"still lacks the security updates of {remaining}, which" in words(capsys)
     assert "fixed" in inside(root, "apt-mark showauto").split()
 
     archive.publish("noble-security", "2024-04-04", second["fixed"])
     archive.failing = "/noble-security/"
-    counting.count(root)
+    installing.install(root)
+    installing.count(root)
     assert re.search(r"may lack security fixes, which cannot be counted: .* 503 ", words(capsys))
-    with pytest.raises(BuildError, match=r"(?s)--fresh: cannot install the updates of cloud.raw.* 503 "):
-        installing.install(root)
+    with pytest.raises(BuildError, match=r"(?s)--base cloud.raw: cannot install its security updates.* 503 "):
+        updates_of(usual, is_wanted=True, needs_archive=True).install(root)
     assert (counting.date, installing.date) == ("", "")
 
     archive.failing = ""
@@ -219,7 +220,7 @@ def outdated(usual, tmp_path):
 @pytest.mark.needs("fdisk", "e2fsprogs", "dosfstools", "mtools", "qemu-utils", "qemu-system-x86", "ovmf")
 def test_an_existing_image_boots_the_kernel_of_its_update(outdated, project, tmp_path):
     disk, old, current = outdated
-    image, manifest = dated_image(project, f"--base={disk}", "--fresh", "--no-compress")
+    image, manifest = dated_image(project, f"--base={disk}", "--no-compress")
     assert [name for name in (*manifest["files"], *manifest["packages"]) if old in name] == []
     machine = new_machine(image, tmp_path / "machine", name="updated", settings={}, network=alone())
     machine.switch_on()

@@ -84,8 +84,9 @@ def make_image(  # noqa: PLR0913 - one for each option
                 hint = "use tcg, which works everywhere, or kvm"
                 raise BuildError(f"--accel {accel}: unknown accelerator", hint=hint)
         with mistakes.collected():
-            if cached:
-                _refuse_with_cached(fresh=fresh, base=options.base)
+            if cached and fresh:
+                reason = "--cached: cannot be combined with --fresh, which takes packages from the archive"
+                raise BuildError(reason, hint="leave one out")
         with mistakes.collected():
             request, directories = _read_options(work, options)
         mistakes.errors += of_settings.errors
@@ -120,17 +121,6 @@ class _Order(NamedTuple):
     is_emulated: bool
     cached: bool
     is_compressed: bool
-
-
-def _refuse_with_cached(*, fresh: bool, base: str) -> None:
-    """Raise BuildError for the options that always take packages from the archive."""
-    if fresh:
-        raise BuildError(
-            "--cached: cannot be combined with --fresh, which replaces the cached base", hint="leave one out"
-        )
-    if base:
-        hint = "leave --cached out; without --fresh, the image keeps the versions of its base"
-        raise BuildError("--cached: cannot be combined with --base, for which nothing is cached", hint=hint)
 
 
 def _packages_date(files: Sequence[Path]) -> str | None:

@@ -78,8 +78,8 @@ def make_image(  # noqa: PLR0913 - one for each option
 
     Its files appear in dist/images/ only when all are complete and the boot test has passed. ``has_boot_test``:
     it has one; ``is_emulated``: without hardware virtualisation. ``consul`` returns Consul's deb, for an existing image
-    that has no Consul. ``fresh`` makes the base again, or installs the security updates of an existing image;
-    ``cached`` keeps a base that has updates. ``is_compressed`` counts only for a qcow2.
+    that has no Consul. ``fresh`` makes the base again, and fails without the archive; ``cached`` keeps a base that has
+    updates, also an existing image. ``is_compressed`` counts only for a qcow2.
     """
     scratch, emulated = place.scratch, place.emulated
     begin = time.monotonic()
@@ -99,7 +99,7 @@ def make_image(  # noqa: PLR0913 - one for each option
     else:
         disk = copy_disk(request.base, image.with_suffix(".disk"), size=request.size)
         from_base = time.monotonic()
-        updates = Updates(request=request, epoch=epoch, is_wanted=fresh)
+        updates = Updates(request=request, epoch=epoch, is_wanted=not cached, needs_archive=fresh)
         made = fill_image(
             work,
             request,

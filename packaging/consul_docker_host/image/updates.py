@@ -1,4 +1,4 @@
-"""Count the security updates that an existing image lacks, and install them on request, by the image's own apt."""
+"""Install the security updates of an existing image, and count those that remain, by the image's own apt."""
 
 from dataclasses import dataclass
 
@@ -10,6 +10,8 @@ from consul_docker_host.image.bake import SCRIPT_SECONDS, SCRIPTS, Root, timeout
 from consul_docker_host.image.request import Request
 
 SCRIPT = SCRIPTS.parent / "updates.sh"
+# The script's exit code if it cannot read the archive, in which case it has changed no package.
+NO_ARCHIVE = 75
 
 
 @dataclass(slots=True, kw_only=True)
@@ -19,18 +21,20 @@ class Updates:
     request: Request
     epoch: int
     is_wanted: bool
+    needs_archive: bool = False
     date: str = ""
 
     def install(self, root: Root) -> None:
-        """Install the pending updates, if they are wanted."""
+        """Install the pending updates, if they are wanted. Of an archive that does not answer, `count` warns."""
         if not self.is_wanted:
             return
         with stage("installing security updates"):
             result = self.run(root, "install")
-        if result.returncode:
+        if result.returncode and (self.needs_archive or result.returncode != NO_ARCHIVE):
             tail = "".join(f"\n    {line}" for line in result.output.splitlines()[-TAIL_LINES:])
-            hint = "without --fresh, the image keeps the versions of its base"
-            raise BuildError(f"--fresh: cannot install the updates of {self.request.base}{tail}", hint=hint)
+            option = "--cached in place of --fresh" if self.needs_archive else "--cached"
+            hint = f"try again, or keep its versions with {option}"
+            raise BuildError(f"--base {self.request.base}: cannot install its security updates{tail}", hint=hint)
 
     def count(self, root: Root) -> None:
         """Report the updates that are pending."""
@@ -46,11 +50,11 @@ class Updates:
             )
         elif pending and self.is_wanted:
             warn_fitted(
-                f"{base}: still lacks the security updates of {', '.join(pending)}, which are held, pinned or need "
-                "the machine's disk; use a newer base, or upgrade them on the running host"
+                f"{base}: still lacks the security updates of {', '.join(pending)}, which are held or pinned, belong "
+                "to Docker or Consul, or need the machine's disk; use a newer base, or upgrade them on the running host"
             )
         elif pending:
-            warn_fitted(f"{base}: lacks {counted(pending, 'security update')}; --fresh installs what is pending")
+            warn_fitted(f"{base}: lacks {counted(pending, 'security update')}, because of --cached")
         else:
             say("no security update is pending")
             self.date = date_of(root.tree / LISTS)

@@ -36,7 +36,7 @@ def _in_a_copy(work: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
         ({"files": "none"}, "^--files none: no such directory"),
         ({"accel": "xen", "proof": False}, "^--accel xen: unknown"),
         ({"cached": True, "fresh": True}, "^--cached: cannot be combined with --fresh"),
-        ({"cached": True, "base": "none.raw"}, "^--cached: cannot be combined with --base"),
+        ({"cached": True, "base": "none.raw"}, "^--base none.raw: no such file"),
     ],
 )
 def test_a_mistake_comes_before_the_work(options: dict[str, str | bool], fault: str) -> None:
