@@ -124,7 +124,7 @@ class Site:
 def copy_commands() -> tuple[str, str]:
     """Return the documented two commands that copy a repository to where it is served."""
     guide = ROOT / "docs" / "build" / "publish.md"
-    first, second = re.findall(r'^(rsync .+ "\$site/")$', guide.read_text(), re.MULTILINE)
+    first, second = re.findall(r'^(rsync .+ "\$site/")(?: &&)?$', guide.read_text(), re.MULTILINE)
     return first, second
 
 

@@ -22,7 +22,6 @@
         mode: "0644"
       loop: ["{{ deb }}", "{{ deb | dirname }}/install.sh"]
 
-    # The apt module would start dnsmasq before it installs the package, which then keeps dnsmasq open to the network.
     - name: Install the package, and on a host without Consul also Docker and Consul
       ansible.builtin.shell:
         cmd: |

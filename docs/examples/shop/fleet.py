@@ -13,7 +13,6 @@ servers = (["10.0.0.1"], {**SHARED, "cdh_role": "server", "cdh_applications": []
 clients = (
     [
         ("10.0.0.2", {"cdh_applications": ["shop"]}),
-        # Only one host may have db: each further one would start its own, empty database.
         ("10.0.0.3", {"cdh_applications": ["db", "shop"]}),
     ],
     {**SHARED, "cdh_registry_logins": LOGIN},

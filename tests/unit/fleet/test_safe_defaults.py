@@ -115,6 +115,19 @@ def test_all_and_data_per_host_start_it_everywhere_without_a_warning(tmp_path, b
     assert "warning" not in str(result.report["messages"])
 
 
+@pytest.mark.parametrize("data_per_host", [False, True])
+def test_only_data_per_host_lets_a_second_host_start_empty_and_the_only_copy_still_stays(tmp_path, data_per_host):
+    fleet = unplaced_fleet(tmp_path, data_per_host=data_per_host)
+    set_keys(fleet, cdh_applications=["shop"])
+    fleet.project.more_data["a"] = {"cdh_applications": "all"}
+    ends(0, fleet.deploy())
+    fleet.project.more_data |= {"a": {"cdh_applications": ["shop"]}, "b": {"cdh_applications": "all"}}
+    assert ("db:only-copy-stops" if data_per_host else "db:data-left-behind") in refused(fleet.deploy(json=True))
+    fleet.project.more_data["a"] = {"cdh_applications": "all"}
+    ends(0 if data_per_host else 1, fleet.deploy())
+    assert hosts_of_db(fleet) == (["a", "b"] if data_per_host else ["a"])
+
+
 def test_a_database_stays_with_its_data_through_a_release_and_its_rollback(tmp_path):
     fleet = unplaced_fleet(tmp_path, variables=("PASSWORD",))
     fleet.project.secrets["db"] = {"PASSWORD": "first"}

@@ -101,7 +101,7 @@ def _wrong_data(fleet: Fleet, datacenter: str, name: str) -> list[Risk]:
     If several hosts each have their own data by intent, a further one or a replacement is no risk.
     """
     holding = recalled(fleet).get((datacenter, name)) or Holding(datacenter=datacenter, application=name)
-    if is_spread(fleet, holding):
+    if _has_data_per_host(fleet, datacenter, name) or is_spread(fleet, holding):
         return []
     where = listed([_holder(fleet, holding, host) for host in holding.holders])
     risks = [*_start_without(fleet, name, without_data(fleet, holding), where)] or [
@@ -109,6 +109,12 @@ def _wrong_data(fleet: Fleet, datacenter: str, name: str) -> list[Risk]:
     ]
     other = _by_hosts(fleet, datacenter, name, {host for each in risks for host in each.hosts})
     return [*risks, other] if other else risks
+
+
+def _has_data_per_host(fleet: Fleet, datacenter: str, name: str) -> bool:
+    """Return whether each package that has the application with data says that every host has its own."""
+    targets = [fleet.targets[host] for host in fleet.datacenters[datacenter] if name in fleet.targets[host].with_data]
+    return bool(targets) and not any(name in target.needing_host for target in targets)
 
 
 def _holder(fleet: Fleet, holding: Holding, host: str) -> str:
