@@ -110,6 +110,20 @@ def test_the_printed_command_closes_the_unconfigured_dnsmasq_that_the_last_relea
     assert json.loads(site.shell(STATUS).stdout)["ok"]
 
 
+def test_a_release_that_renames_the_volume_stops_the_deploy_and_its_printed_command_keeps_every_order(site):
+    site.shell("sed -i 's/data:/pgdata:/' db/compose.yaml && cdh build --version 1.2.0")
+    database = site.containers("db-postgres-1", "{{.Id}} {{.State.StartedAt}}")
+    with site.requests("renamed volume") as failed:
+        printed = site.shell(DEPLOY, code=1).stdout
+    assert "postgres would start with empty storage at /var/lib/postgresql/data" in printed
+    assert (failed, site.containers("db-postgres-1", "{{.Id}} {{.State.StartedAt}}")) == ([], database)
+    orders = set(site.sql("SELECT id, item FROM orders"))
+    site.database.run(printed.partition("to move the data: ")[2].partition("; to start without")[0], seconds=180)
+    site.shell(DEPLOY)
+    assert orders <= set(site.sql("SELECT id, item FROM orders"))
+    assert "db_pgdata" in site.database.output("docker inspect --format {{.Mounts}} db-postgres-1")
+
+
 def patch(site, addresses, code=0):
     """Run the runbook's loop, and return for each host whether it has rebooted."""
     for host in hosts(site):
