@@ -19,7 +19,7 @@ from host_program.consul.rendering import render as consul_render
 from host_program.consul.restarting import restart as consul_restart
 from host_program.containers import docker_dns
 from host_program.dns import plan as dns_plan
-from host_program.firewall import firewall_block
+from host_program.firewall import firewall_block, published
 from host_program.firewall import plan as firewall_plan
 from host_program.settings import Host, load_host, shell
 from host_program.system import changes, process_table, queries, scripts, systemd, unit_files
@@ -86,9 +86,10 @@ class Reconciliation:
         queries.forget()
         for change in queries.if_answered(self._configure_image() if self._is_image else self._configure()):
             # No unit depends on the guard's rules.
-            if change.subject != firewall_plan.SUBJECT:
+            if change.subject not in {firewall_plan.SUBJECT, "ports"}:
                 self._yielded.append(change)
-            yield _quietly(change) if self.mode is Mode.PACKAGE and change.subject != "consul" else change
+            is_quiet = self.mode is Mode.PACKAGE and change.subject not in {"consul", "ports"}
+            yield _quietly(change) if is_quiet else change
 
     def _configure_image(self) -> Iterator[Change]:
         """Write only what lasts. The files of Consul and dnsmasq would have the build machine's name and servers."""
@@ -144,6 +145,7 @@ class Reconciliation:
         if not scripts.ask(self.host, "link", "check", seconds=30).is_ok:
             yield self._script("address", f"add {built_in.address} to {built_in.interface}", "link", "up")
         yield from self._guard(dnsmasq)
+        yield from self._close_ports()
         yield from self._manager_environment()
         # A DNS server that listens at every address of this host has taken a new one as well by now.
         if self._yielded and not self.is_dry:
@@ -165,6 +167,12 @@ class Reconciliation:
                 yield from firewall_plan.make(
                     self.host, local_networks_only=dnsmasq.local_networks_only, retry_missing=not self.is_dry
                 ).changes
+
+    def _close_ports(self) -> Iterator[Change]:
+        if self.host.built_in.guard and (project.shipped(self.host) or published.recorded(self.host)):
+            from host_program.applications import closing  # noqa: PLC0415 - most hosts have no application
+
+            yield from closing.changes(self.host, is_dry=self.is_dry)
 
     def _restart(self, units: dict[str, systemd.Unit]) -> Iterator[Change]:
         """Restart what runs with other files, and start what is stopped."""
@@ -278,7 +286,7 @@ def _is_up(units: dict[str, systemd.Unit], name: str) -> bool:
 
 
 def _quietly(change: Change) -> Change:
-    """Return the change without its output; a package manager shows only what becomes of Consul, and what fails."""
+    """Return the change without its output; a package manager shows only Consul, closed ports, and what fails."""
 
     def execute() -> None:
         with contextlib.redirect_stdout(io.StringIO()):

@@ -143,6 +143,8 @@ GUARD_UNSUPPORTED = _runtime("guard-without", "firewall")  # the features that t
 GUARD_LOCK = _runtime("guard.lock", "firewall")
 DOCKER_BRIDGES = _runtime("docker-bridges", "firewall")  # the bridges that Docker has named
 CLUSTER_PORT_PUBLISHED = _runtime("published", "firewall")  # uptime when a container last had a port of the cluster
+PRIVATE_PORTS = _named(STATE, ".ports")  # by application: the ports that other networks do not reach
+PRIVATE_PORTS_SEEN = _stored("ports.seen", "firewall")  # the agent's address, and the ports that Docker has chosen
 FIREWALL_BLOCK = _stored("cut-off", "firewall")  # how another firewall drops DNS queries, and the remedy
 REFUSED_CONTAINERS = _stored("refused-containers", "firewall")  # marker: the guard rejects containers' DNS queries
 

@@ -16,13 +16,10 @@ from host_program.system.files import SUFFIX, replace_file
 from host_program.system.output import PROGRAM
 
 
-def preview(application: Application, reader: str = "") -> str:
-    """Return a directory in which Compose sees the package's version of the project with the host's secrets.
-
-    The unit of another application gives its own name as the ``reader``, so that it has the directory to itself.
-    """
+def preview(application: Application, directory: str = "") -> str:
+    """Return a directory in which Compose sees the package's version of the project with the host's secrets."""
     host = application.host
-    directory = host.path(state.APPLICATION_PREVIEW(reader or application.name))
+    directory = directory or host.path(state.APPLICATION_PREVIEW(application.name))
     shipped = host.path(application.shipped)
     _refuse_own_env(application, host.path(application.directory))
     shutil.rmtree(directory, ignore_errors=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 
+from host_program import state
 from host_program.applications import compose, directory, mounts, project, selection, serving, storage
 from host_program.applications.compose import StartError
 from host_program.applications.empty_storage import Successor
@@ -27,7 +28,8 @@ def keep_until_replaced(application: Application, former: list[Mount]) -> None:
 
 def _try_successor(application: Application, other: Application) -> None:
     try:
-        preview = directory.preview(other, application.name)
+        # The other unit may be using its own directory at this moment.
+        preview = directory.preview(other, other.host.path(state.APPLICATION_PREVIEW(application.name)))
         config = compose.read_config(other, preview)
         images, _ = compose.pull_images(other, preview, config)
         successor = Successor(other, mounts.as_run(other, preview, config), images, serving.containers(other))

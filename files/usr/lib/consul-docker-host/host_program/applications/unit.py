@@ -10,6 +10,7 @@ import traceback
 from collections.abc import Iterator
 
 from host_program.applications import (
+    closing,
     compose,
     left_data,
     left_images,
@@ -64,7 +65,8 @@ def start(application: Application) -> None:
         if former != progress.UP:
             application.error.remove(application.host)
         enter(progress.UP, awaited=compose.awaited_jobs(update.config))
-        update.start()
+        with closing.starting(application, update.config):
+            update.start()
     enter(progress.SERVE)
     application.error.remove(application.host)
     _publish_when_serving(application, update.services)
@@ -158,6 +160,7 @@ def _remove(application: Application) -> None:
         application.error.remove(application.host)
         _end(application, "down")
         os.unlink(application.host.path(application.started))
+        closing.record(application, None)
         variables.remove_copy(application.host.path(application.directory))
         say(f"{application.name} is removed; its volumes and {application.directory} stay")
         left_images.remove(application)

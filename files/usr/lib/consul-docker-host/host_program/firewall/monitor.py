@@ -1,7 +1,8 @@
 """The watch: restore interface, address and rules, and admit new bridges.
 
 It sleeps until the kernel reports a change. A container that starts or ends changes only the copy of the interfaces in
-memory; the host is observed again when the policy would differ, and once a minute.
+memory; the host is observed again when the policy would differ, and once a minute. A host with private
+ports also follows the answers of Docker and of the agent.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import time
 from collections.abc import Callable
 
 from host_program import state
-from host_program.firewall import facts, nft, plan
+from host_program.firewall import facts, nft, plan, published
 from host_program.firewall.events import Events, Subscription, replace_address
 from host_program.firewall.policy import decide
 from host_program.settings import LIBRARY, Host, load_host
@@ -26,11 +27,16 @@ SETTLE_SECONDS = 0.3
 # If another program keeps removing something within so many seconds, the pause grows to MAX_PAUSE.
 REPEAT_SECONDS = 10
 MAX_PAUSE = 3
+# Docker names a random port, and the agent its address, only a while after the start, and the kernel reports neither.
+ASK_SECONDS = 15
+# The pauses of a host with private ports: while it asks, and while it only looks for a start of the agent.
+ASK_PAUSE, START_PAUSE = 0.2, 2
 
 
 def reconcile(host: Host, *, retry_missing: bool = False) -> tuple[plan.Plan, bool]:
     """Give the host the wanted rules; return the plan, and whether it succeeded."""
     with locked(host.path(state.GUARD_LOCK)):
+        published.refresh(host)
         made = plan.make_if_answered(host, retry_missing=retry_missing)
         is_ok = changes.execute(made.changes)
         if is_ok:
@@ -47,7 +53,7 @@ def watch(host: Host, on_ready: Callable[[], object]) -> None:
     due = time.monotonic() + INTERVAL
     while True:
         events = Events()
-        subscription.receive(events, due - time.monotonic())
+        subscription.receive(events, min(due - time.monotonic(), monitor.pause))
         # A flush is undone at once, even while other notifications settle.
         end, is_table_changed = time.monotonic() + SETTLE_SECONDS, False
         while True:
@@ -60,7 +66,7 @@ def watch(host: Host, on_ready: Callable[[], object]) -> None:
         if _installation(host) != installation:
             return
         is_due = time.monotonic() >= due
-        if is_due or is_table_changed or monitor.needs_look(events):
+        if monitor.has_new_answers(events) or is_due or is_table_changed or monitor.needs_look(events):
             monitor.look()
         if is_due or events.has_deletion:
             monitor.report_address()
@@ -78,6 +84,8 @@ class Monitor:
         self._has_acted = False
         self._last_action = float("-inf")
         self._repeats = 0
+        self._agent_start = 0.0
+        self._ask_docker_until = self._ask_agent_until = time.monotonic() + ASK_SECONDS
         self.look()
         self.report_address()
 
@@ -92,6 +100,25 @@ class Monitor:
         # Beside the loopback interface, networkd may have put the address on the usual one.
         if not self._has_address() or self.host.built_in.interface == "lo":
             self._heal_link()
+
+    @property
+    def pause(self) -> float:
+        """How long the watch may sleep."""
+        if self.policy.ports == published.Published():
+            return INTERVAL
+        return ASK_PAUSE if time.monotonic() < max(self._ask_docker_until, self._ask_agent_until) else START_PAUSE
+
+    def has_new_answers(self, events: Events) -> bool:
+        """Return whether a random port or the agent's address has changed; ask only after a start or a stop."""
+        now = time.monotonic()
+        if events.interfaces and self.policy.ports.random:
+            self._ask_docker_until = now + ASK_SECONDS
+        with contextlib.suppress(OSError):
+            if (start := os.path.getctime(self.host.path(state.CONSUL_STARTED))) != self._agent_start:
+                self._agent_start, self._ask_agent_until = start, now + ASK_SECONDS
+        if self.pause != ASK_PAUSE:
+            return False
+        return published.ask(self.host, with_agent=now < self._ask_agent_until) != published.last_seen(self.host)
 
     def needs_look(self, events: Events) -> bool:
         """Apply the notifications to the known interfaces, and return whether anything of ours may have to change."""

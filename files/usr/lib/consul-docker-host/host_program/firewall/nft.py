@@ -24,6 +24,7 @@ SPELLINGS = (
     (r"(?m)reject( with tcp reset| with icmp (type )?port-unreachable)?$", "drop"),
     (r"flags != syn / syn,ack", "flags & (syn | ack) != syn"),
     (r"meta iifkind", "iifkind"),
+    (r"original ip6? daddr", "original daddr"),
 )
 
 

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from host_program.consul import access
 from host_program.firewall.bridges import Bridges, as_number, classify
 from host_program.firewall.facts import PUBLISHED_SECONDS, Facts
+from host_program.firewall.published import Published
 from host_program.settings import Host
 
 
@@ -34,6 +35,7 @@ class Policy(NamedTuple):
     names_listeners: bool
     accepts_source_routes: bool
     is_refusing: bool
+    ports: Published
 
 
 def decide(host: Host, facts: Facts) -> Policy:
@@ -67,4 +69,5 @@ def decide(host: Host, facts: Facts) -> Policy:
         names_listeners=facts.names_listeners,
         accepts_source_routes=facts.accepts_source_routes,
         is_refusing=facts.is_refusing,
+        ports=facts.ports,
     )

@@ -224,6 +224,42 @@ chain forward {
 }
 %end
 
+%if forged has_private_ports
+# Who reaches the private ports of applications. A connection from before the rules goes on.
+chain private {
+    tcp flags & (syn | ack) != syn return
+    iifname "lo" return
+    iifname "$interface" return
+    # Another network may have a route to the cluster's address, so the interface counts too.
+    %for device entrance in entrances
+    %if device
+    iifname "$device" ct original $family daddr $entrance return
+    %end
+    %if !device
+    ct original $family daddr $entrance return
+    %end
+    %end
+    iifname "$patterns" return
+    iifname "$outward" drop
+    meta iifkind "$container_kinds" return
+    drop
+}
+%if random
+# Docker chooses a random port when the container starts. Until the watch has seen it, a port on a network of Compose
+# counts as private if it leads to the same port of a container as a private one does.
+chain random {
+    type filter hook forward priority -310; policy accept;
+    ct state != new accept
+    %for bridge protocol target in not_private
+    oifname "$bridge" $protocol dport $target accept
+    %end
+    %for protocol target choice in random
+    oifname "br-*" $protocol dport $target ct status dnat ct original proto-dst $choice jump private
+    %end
+}
+%end
+%end
+
 %if forged
 # Keeps containers from answering in the place of an upstream server. dnsmasq takes the answer that has the right
 # address, port and ID, which a container finds by trying. It also takes broadcasts and multicasts.
@@ -260,6 +296,10 @@ PARTS = {
     "to_shared_chains": """
         %if forged
         udp sport 53 jump names
+        # Before Docker translates the port, or its proxy takes the connection, as it does for IPv6.
+        %for protocol number in private
+        $protocol dport $number ct state new fib daddr type != unicast jump private
+        %end
         %if !cluster_open
         %for port in cluster_ports
         tcp dport $port fib daddr type local jump cluster
@@ -299,6 +339,7 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
     values = {
         **policy._asdict(),
         **bridges._asdict(),
+        **policy.ports._asdict(),
         **PARTS,
         **has,
         "table": TABLE,
@@ -314,6 +355,7 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
         "container_kinds": ("bridge",) if policy.has_veth_uplinks else ("bridge", *pair_kinds),
         "gateway_set": f"{{ {', '.join(bridges.gateways)} }}" if bridges.gateways[1:] else policy.address,
         "local_networks_only": policy.local_networks is not None,
+        "has_private_ports": policy.ports.private or policy.ports.random,
         "has_uid": policy.uid is not None,
         "has_owner": policy.owner is not None,
     }
@@ -324,6 +366,7 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
             "family": family,
             "services": SERVICES6 if is_ipv6 else SERVICES,
             "local_networks": tuple(each for each in policy.local_networks or () if (":" in each) == is_ipv6),
+            "entrances": tuple(each for each in policy.ports.entrances if (":" in each[1]) == is_ipv6),
             "tracks_connections": has["connections"] and not is_ipv6,
         }
         return template.render(text, {**values, **own})

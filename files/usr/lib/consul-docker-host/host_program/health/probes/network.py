@@ -8,6 +8,7 @@ from typing import NamedTuple
 from host_program.consul import advertise
 from host_program.consul.private_network import INNER
 from host_program.firewall import plan
+from host_program.firewall.published import Published
 from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
 from host_program.system.process import have, run
 
@@ -45,6 +46,7 @@ class Guard(NamedTuple):
     open: tuple[str, ...] = ()
     stopped: tuple[str, ...] = ()
     is_refusing: bool = False
+    ports: Published = Published()
 
 
 def look(host: Host) -> Network:
@@ -80,4 +82,5 @@ def look_at_guard(host: Host) -> Guard:
         open=made.open,
         stopped=made.comparison.stopped,
         is_refusing=made.policy.is_refusing,
+        ports=made.policy.ports,
     )

@@ -1,0 +1,145 @@
+"""Observe the private ports of this host's applications, and the address of the cluster, at which they answer."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+from host_program import state
+from host_program.consul import advertise, api, private_network
+from host_program.firewall.interfaces import Network
+from host_program.firewall.private_ports import PUBLIC, Port, numbers
+from host_program.settings import Host
+from host_program.system import changes, docker
+from host_program.system.files import matching, read_text
+
+SECONDS = 1.0
+# The address that the registrar publishes in place of the agent's.
+OWN_ADDRESS = re.compile(r"""(?:^|\s)--?ip[=\s]+["']?([0-9a-f.:]+)""")
+
+
+class Seen(NamedTuple):
+    """The last answers of the agent and of Docker.
+
+    ``chosen`` has the protocol and the number of each random port. ``others`` has the bridge, the protocol and the
+    container's port of each port that looks like one of them, but is not private.
+    """
+
+    address: str = ""
+    chosen: Sequence[Sequence[str]] = ()
+    others: Sequence[Sequence[str]] = ()
+
+
+class Published(NamedTuple):
+    """What the rules need; rules.py says what each value does."""
+
+    private: tuple[tuple[str, ...], ...] = ()
+    random: tuple[tuple[str, ...], ...] = ()
+    not_private: tuple[tuple[str, ...], ...] = ()
+    # The cluster's addresses with their interfaces. That of an address on a loopback or dummy interface is empty.
+    entrances: tuple[tuple[str, str], ...] = ()
+
+
+def recorded(host: Host) -> dict[str, list[Port]]:
+    """Return the private ports of each application."""
+    paths = matching(host, state.PRIVATE_PORTS("*"))
+    return {os.path.basename(path).rpartition(".")[0]: [Port(*each) for each in _read(host, path)] for path in paths}
+
+
+def last_seen(host: Host) -> Seen:
+    """Return what `refresh` has stored."""
+    return Seen(*_read(host, state.PRIVATE_PORTS_SEEN))
+
+
+def observe(host: Host, network: Network) -> Published:
+    """Read only files and the network, so that every user and every unit comes to the same rules."""
+    ports = [port for each in recorded(host).values() for port in each]
+    if not ports:
+        return Published()
+    seen = last_seen(host)
+    fixed = [(port.protocol, port.published) for port in ports if not port.is_random]
+    random = [(port.protocol, port.target, _choice(host, port)) for port in ports if port.is_random]
+    return Published(
+        private=tuple(sorted({*fixed, *map(tuple, seen.chosen)})),
+        random=tuple(sorted(set(random))),
+        not_private=tuple(map(tuple, seen.others)),
+        entrances=tuple(sorted(set(_entrances(host, network, seen.address)))),
+    )
+
+
+def refresh(host: Host) -> None:
+    """Store the present answers. Hold state.GUARD_LOCK, and load the rules afterwards."""
+    if any(recorded(host).values()):
+        text = json.dumps(ask(host))
+        changes.execute(changes.optional(changes.write(host, "guard", state.PRIVATE_PORTS_SEEN, text.encode())))
+
+
+def ask(host: Host, *, with_agent: bool = True) -> Seen:
+    """Ask the agent and Docker; the last answer of a silent one stays."""
+    last = last_seen(host)
+    address = (_ask_agent(host) if with_agent else "") or last.address
+    random = [(name, port) for name, ports in recorded(host).items() for port in ports if port.is_random]
+    if not random:
+        return Seen(address, [], [])
+    containers = docker.ask_socket(host, "/containers/json", seconds=SECONDS) if docker.may_ask() else None
+    if not isinstance(containers, list):
+        return last._replace(address=address)
+    chosen, others = set(), set()
+    for container in containers:
+        owner = [(container.get("Labels") or {}).get(f"com.docker.compose.{key}") for key in ("project", "service")]
+        networks = ((container.get("NetworkSettings") or {}).get("Networks") or {}).values()
+        for each in container.get("Ports") or ():
+            protocol, target, number = each["Type"], str(each["PrivatePort"]), each.get("PublicPort")
+            alike = [
+                [name, port.service]
+                for name, port in random
+                if (port.protocol, port.target) == (protocol, target) and number in numbers(_choice(host, port))
+            ]
+            if owner in alike and str(number) not in PUBLIC:
+                chosen.add((protocol, str(number)))
+            elif alike:
+                others.update((f"br-{network['NetworkID'][:12]}", protocol, target) for network in networks)
+    return Seen(address, sorted(map(list, chosen)), sorted(map(list, others)))
+
+
+def _ask_agent(host: Host) -> str:
+    itself = api.ask(host, "agent/self", seconds=SECONDS)
+    bound, advertised = itself.text("DebugConfig", "BindAddr"), itself.text("Member", "Addr")
+    if bound not in {"", advertise.ANY_IPV4, "::"}:
+        return bound
+    # A cloud translates an advertised address that the host lacks.
+    network = advertise.Network(host)
+    return advertised and (advertised if network.has(advertised) else network.default_address)
+
+
+def _entrances(host: Host, network: Network, running: str) -> Iterator[tuple[str, str]]:
+    """Yield the address that the agent has, and the one that it gets at its next start."""
+    started = state.CONSUL_ADDRESS.read(host).strip()
+    is_selected = private_network.is_used(host)
+    wanted = {running, started, host.fixed_address}
+    if is_selected:
+        wanted.add(private_network.choose(host, network.addresses, started))
+    present = [*network.addresses, *(advertise.listed("-6") if any(":" in each for each in wanted) else ())]
+    # An address that somebody has chosen may belong to a VPN that is down, and no other one takes its place.
+    is_chosen = is_selected or host.fixed_address or (running and not started)
+    if not is_chosen and wanted.isdisjoint(address for _, address in present):
+        wanted.add(advertise.Network(host).default_address)
+    wanted.update(OWN_ADDRESS.findall(f"{host.built_in.registrator_flags} {host.values['REGISTRATOR_OPTIONS']}"))
+    virtual = {"lo", *(each.name for each in network.interfaces.values() if each.kind == "dummy")}
+    yield from (("" if name in virtual else name, address) for name, address in present if address in wanted)
+
+
+def _choice(host: Host, port: Port) -> str:
+    """Return the range from which Docker chooses a port."""
+    usual = read_text(host.path("/proc/sys/net/ipv4/ip_local_port_range"), 100) or "32768 60999"
+    return port.published or "-".join(usual.split())
+
+
+def _read(host: Host, path: str) -> Any:
+    try:
+        return json.loads(read_text(host.path(path)))
+    except ValueError:
+        return ()
