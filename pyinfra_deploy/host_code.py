@@ -22,6 +22,7 @@ MODULES = (
     "containers.registrar.contract",
     "containers.registrar.keys",
     "dns.options",
+    "firewall.private_ports",
     "firewall.rules",
     "health.checks",
     "health.codes",
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
     from host_program.containers.registrar import contract as contract
     from host_program.containers.registrar import keys as keys
     from host_program.dns import options as options
+    from host_program.firewall import private_ports as private_ports
     from host_program.firewall import rules as rules
     from host_program.health import checks as checks
     from host_program.health import codes as codes

@@ -22,6 +22,8 @@ class Stored:
     variables: dict[str, str] = field(default_factory=dict)  # the installed package's variables, as an env file
     index: list[dict[str, Any]] = field(default_factory=list)  # that of the installed package
     built_in: dict[str, Any] = field(default_factory=dict)  # the settings that the installed package was built with
+    closed_ports: dict[str, list[list[str]]] = field(default_factory=dict)  # the ports that its guard closes
+    open_ports: dict[str, dict[str, Any]] = field(default_factory=dict)  # or else its services, with their `ports`
     past: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)  # its secrets, as salted digests
 
     @property

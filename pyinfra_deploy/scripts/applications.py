@@ -24,7 +24,8 @@ STATE = Path(f"{ROOT}/var/lib/consul-docker-host-applications")
 SECRETS = Path(f"{ROOT}/etc/consul-docker-host/applications")
 PAST = Path(f"{ROOT}/var/lib/consul-docker-host-secrets")
 BUILT_IN = Path(f"{ROOT}/usr/lib/consul-docker-host/defaults.json")
-PROJECT = "com.docker.compose.project"
+GUARD = Path(f"{ROOT}/var/lib/consul-docker-host")
+PROJECT, SERVICE = "com.docker.compose.project", "com.docker.compose.service"
 DOCKER_SECONDS = 30.0
 # Volumes of these types are in memory, or on a server that all hosts share.
 NOT_ON_DISK = ("tmpfs", "nfs", "nfs4", "cifs")
@@ -134,6 +135,30 @@ def files_below(top: Path) -> Iterator[Path]:
         yield from (Path(parent, name) for name in names)
 
 
+def closed_ports() -> dict[str, Any]:
+    """Return the ports that the guard closes, unless release 0.8.0 has started the application since."""
+    pairs = ((GUARD / f"{path.stem}.ports", path) for path in STATE.glob("*.started"))
+    current = (own for own, started in pairs if own.is_file() and own.stat().st_mtime >= started.stat().st_mtime)
+    return {path.stem: json.loads(read(path) or "[]") for path in current}
+
+
+def published_ports(containers: list[dict[str, Any]], name: str) -> dict[str, Any]:
+    """Return the services of a project with the `ports` of their containers, as `docker compose config` has them."""
+    services = {}
+    for container in (each for each in containers if project_of(each) == name):
+        # The list of containers has 0.0.0.0 also for a port without an address.
+        settings = (ask_docker(f"/containers/{container['Id']}/json") or {}).get("HostConfig") or {}
+        ports = [
+            {"host_ip": each["HostIp"], "published": each["HostPort"], "target": target, "protocol": protocol}
+            for key, bindings in (settings.get("PortBindings") or {}).items()
+            for target, _, protocol in [key.partition("/")]
+            for each in bindings or ()
+        ]
+        if ports:
+            services[container["Labels"].get(SERVICE, "")] = {"ports": ports}
+    return services
+
+
 def compare_secrets(env_file: ModuleType, name: str, wanted: dict[str, str]) -> dict[str, list[str]]:
     """Return the names of the variables that would change, and of those that have a value now."""
     values = {each.name: each.value for each in env_file.entries(read(SECRETS / f"{name}.env"))}
@@ -171,8 +196,11 @@ def main(source: str) -> None:
     index = json.loads(read(SHIPPED / "index.json") or "[]")
     storage = Storage({each["name"]: each["data"] for each in index})
     with_secrets = (*SECRETS.glob("*.env"), *STATE.glob("*.watched"), *PAST.glob("*.json"))
+    started, closed = sorted(path.stem for path in STATE.glob("*.started")), closed_ports()
     answer = {
-        "started": sorted(path.stem for path in STATE.glob("*.started")),
+        "started": started,
+        "closed_ports": closed,
+        "open_ports": {name: published_ports(storage.containers, name) for name in started if name not in closed},
         "data": {name: data for name in sorted(storage.projects()) if (data := storage.data_of(name))},
         "resumable": storage.resumable(),
         "secrets": {name: compare_secrets(env_file, name, digests) for name, digests in wanted.items()},

@@ -1,12 +1,15 @@
 """A host with two networks is upgraded from the last release, and looked at from a machine on each network."""
 
 import sys
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 
 import pytest
 
 from consul_docker_host.core.run import run
+from consul_docker_host.fleet.observing import closed_ports
 from consul_docker_host.testbed import lab as testbed
+from host_program.firewall.private_ports import Port
+from pyinfra_deploy.plan_facts import StoredApplications
 from tests.install import compose_kit
 from tests.install.compose_kit import SECRETS
 from tests.support.packages import NAME, wait_for_consul
@@ -37,6 +40,8 @@ services:
 """
 CLOSED = ["0.0.0.0:5432:80", "0.0.0.0:5433:80", "0.0.0.0:5434:80", "0.0.0.0:7000-7001:7000-7001/udp", "0.0.0.0::80"]
 OTHER, OTHER6 = "10.77.0.1", "fd77::1"
+# Docker binds [::] only if the loopback interface has IPv6, which that of a test host lacks.
+WITH_IPV6 = "[Service]\nExecStartPre=sh -c 'echo 0 >/proc/sys/net/ipv6/conf/lo/disable_ipv6'\n"
 # Prints the ports that answer. Nothing listens at the UDP port of the container, so its answer is a refusal.
 ASK = """
 import socket, sys
@@ -89,26 +94,33 @@ class Site:
             each.run(f"ip address add 10.77.0.{number}/24 dev eth1 && ip address add fd77::{number}/64 dev eth1 nodad")
         self.stranger.run(f"ip route replace {self.host.address()} via {OTHER}")
 
-    def port_of(self, container):
-        return self.host.output(f"docker port {container} 80/tcp").split()[0].rpartition(":")[2]
+    def port_of(self, container, address=""):
+        """Return a random port at an address; the first line is for IPv4, and the second for IPv6."""
+        return self.host.output(f"docker port {container} 80/tcp").split()[":" in address].rpartition(":")[2]
 
-    def private(self):
-        return ["5432", "5433", "5434", "7001", self.port_of("shop-web-1")]
+    def private(self, address=""):
+        """Return the ports that only the cluster may reach."""
+        return ["5432", "5433", "5434", "7001", self.port_of("shop-web-1", address)]
 
-    def public(self):
-        return ["80", "8080", "9000", self.port_of("plain"), self.port_of("own-web-1")]
+    def public(self, address=""):
+        """Return those that keep Docker's meaning."""
+        return ["80", "8080", "9000", self.port_of("plain", address), self.port_of("own-web-1", address)]
 
-    def reached(self, machine, address, ports=None):
-        return machine.output(["python3", "-c", ASK, address, *(ports or (*self.private(), *self.public()))]).split()
+    def reached(self, machine, address, ports=None, before=()):
+        """Return the ports that answer a machine at an address."""
+        ports = ports or (*self.private(address), *self.public(address))
+        return machine.output([*before, "python3", "-c", ASK, address, *ports]).split()
 
     def assert_closed(self):
+        """Look at the host from both networks."""
         everything, cluster = [*self.private(), *self.public()], self.host.address()
         assert self.reached(self.member, cluster) == everything
         assert self.reached(self.stranger, OTHER) == self.public()
         assert self.reached(self.stranger, cluster) == self.public()
-        assert self.reached(self.stranger, OTHER6) == [port for port in self.public() if port != "8080"]
+        assert self.reached(self.stranger, OTHER6) == [port for port in self.public(OTHER6) if port != "8080"]
 
     def starts(self):
+        """Return each container with the time of its start."""
         return self.host.output("docker inspect --format '{{.Id}} {{.State.StartedAt}}' $(docker ps -q) | sort")
 
 
@@ -131,6 +143,9 @@ def site(lab, upstream, installer, tmp_path_factory):
         with lab.host(image, name="member") as member, lab.host(image, name="stranger") as stranger:
             made = Site(host, member, stranger, project)
             made.connect()
+            host.run("mkdir -p /etc/systemd/system/docker.service.d")
+            host.put("/etc/systemd/system/docker.service.d/ipv6.conf", WITH_IPV6)
+            host.run("systemctl daemon-reload && systemctl restart docker")
             host.run(f"mkdir -p {SECRETS} /root/own && echo HOST_INTERFACE=eth0 >>/etc/default/{NAME}")
             host.put(f"{SECRETS}/shop.env", "PORT=5433\n", mode=0o600)
             compose_kit.install(host, package)
@@ -151,16 +166,24 @@ def lines_in(output):
     return [line.partition('ports: ["')[2].rstrip('"]\r') for line in output.splitlines() if "keep it open" in line]
 
 
+def planned_by_deploy(host):
+    stored = StoredApplications().process(host.output(f"echo {{}} | {StoredApplications().command()}").splitlines())
+    return [Port(*astuple(each)[1:]).opened for each in closed_ports.of_containers(stored, "shop")]
+
+
 def test_the_upgrade_closes_the_ports_and_keeps_containers_and_connections(site):
     host, stranger = site.host, site.stranger
     assert site.reached(stranger, OTHER) == [*site.private(), *site.public()]
-    assert site.reached(stranger, OTHER6, ["5432"]) == ["5432"]
+    ports = ["5432", site.port_of("shop-web-1", OTHER6)]
+    assert site.reached(stranger, OTHER6, ports) == ports
     package, before = compose_kit.build(site.project, "1.1.0", ["shop"]), site.starts()
     stranger.put("/run/hold.py", HOLD)
     stranger.run("systemd-run python3 /run/hold.py")
     stranger.wait_until(lambda: stranger.file("/run/go-on").exists, 20)
 
+    assert planned_by_deploy(host) == CLOSED
     assert lines_in(compose_kit.install(host, package)) == CLOSED
+    assert planned_by_deploy(host) == []
 
     stranger.run("rm /run/go-on")
     stranger.wait_until(lambda: "200" in stranger.run("cat /run/answer", check=False).stdout, 20)
@@ -174,8 +197,10 @@ def test_the_host_its_containers_and_consul_reach_the_ports(site):
     for address in ("127.0.0.1", "169.254.1.1", cluster, OTHER):
         assert site.reached(host, address, ports) == ports
     for container in ("plain", "shop-proxy-1"):
-        for address in ("169.254.1.1", "web.service.consul"):
-            assert host.output(f"docker exec {container} busybox wget -T 5 -qO- http://{address}:{ports[1]}") == "web"
+        process = host.output(["docker", "inspect", "--format={{.State.Pid}}", container])
+        for address in ("169.254.1.1", cluster):
+            assert site.reached(host, address, ports, ("nsenter", "--net", f"--target={process}")) == ports
+    assert host.output("getent ahostsv4 web.service.consul").split()[0] == cluster
     states = [each["state"] for item in ("guard", "services") for each in compose_kit.lines_of(host, item)]
     assert set(states) == {"ok"}
     assert lines_in(host.output([NAME, "plan"])) == []
@@ -190,7 +215,7 @@ def test_a_new_random_port_is_closed_before_the_watch_has_seen_it(site):
         assert site.reached(site.stranger, OTHER) == site.public()
     finally:
         host.run(f"systemctl kill --signal=CONT {NAME}-watch.service")
-    host.wait_until(lambda: not site.reached(site.stranger, OTHER6, site.private()), 10)
+    host.wait_until(lambda: not site.reached(site.stranger, OTHER6, site.private(OTHER6)), 10)
 
 
 def test_the_plan_names_a_new_port_and_apply_closes_it(site):

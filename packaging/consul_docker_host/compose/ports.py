@@ -3,6 +3,7 @@
 https://docs.docker.com/reference/compose-file/services/#ports
 """
 
+import contextlib
 import ipaddress
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -30,10 +31,12 @@ class Binding:
     ports: range
     targets: range
     value: Value = field(compare=False)
+    is_ipv4_only: bool = field(default=False, compare=False)  # the entry names 0.0.0.0
 
     def shared(self, other: Binding) -> range:
         """Return the ports that both need."""
         meets = self.protocol == other.protocol and len({self.address, other.address} - {""}) < 2
+        meets &= not any(one.is_ipv4_only and ":" in two.address for one, two in ((self, other), (other, self)))
         return range(max(self.ports.start, other.ports.start), min(self.ports.stop, other.ports.stop) if meets else 0)
 
 
@@ -58,12 +61,37 @@ def read_bindings(project: Project) -> list[Binding]:
     return list(dict.fromkeys(found))
 
 
+def resolved_services(project: Project) -> dict[str, dict[str, object]]:
+    """Return the services with their `ports` as `docker compose config` prints them; variables stay in the texts."""
+    return {
+        name: {
+            "network_mode": service.get("network_mode").text,
+            "ports": [each for value in service.get("ports").items for each in _resolved(value)],
+        }
+        for name, service in project.services.items()
+    }
+
+
+def _resolved(value: Value) -> Iterator[dict[str, str]]:
+    address, published, target, protocol = _parts(value)
+    pairs = [(published, target)]
+    with contextlib.suppress(ValueError):
+        if len(targets := _range(target)) > 1:
+            ports = _range(published) if published else [0] * len(targets)
+            pairs = [(str(one), str(other)) for one, other in zip(ports, targets, strict=True)]
+    for pair in pairs:
+        yield dict(zip(PARTS, (address, *pair, protocol), strict=True))
+
+
+def _parts(value: Value) -> list[str]:
+    match = value.kind != "mapping" and SHORT.fullmatch(value.text)
+    return [(match[key] or "") if match else value.get(key).text for key in PARTS]
+
+
 def _binding(service: str, value: Value) -> Binding | None:
-    parts = [value.get(key).text for key in PARTS]
+    parts = _parts(value)
     if "$" in "".join((value.text, *parts)) or value.kind not in {"string", "number", "mapping"}:
         return None
-    if match := value.kind != "mapping" and SHORT.fullmatch(value.text):
-        parts = [match[key] or "" for key in PARTS]
     address, published, target, protocol = parts
     targets, ports = _range(target), _range(published or "0")
     if protocol.lower() not in {"", "tcp", "udp", "sctp"} or (published and len(targets) not in {1, len(ports)}):
@@ -71,9 +99,16 @@ def _binding(service: str, value: Value) -> Binding | None:
     parsed = ipaddress.ip_address(address.strip("[]") or 0)
     if not ports.start or len(ports) != len(targets):
         return None
-    address = "" if not address or (parsed.is_unspecified and parsed.version == 4) else str(parsed)
-    protocol = protocol.lower() or "tcp"
-    return Binding(service=service, address=address, protocol=protocol, ports=ports, targets=targets, value=value)
+    is_ipv4_only = bool(address) and parsed.is_unspecified and parsed.version == 4
+    return Binding(
+        service=service,
+        address="" if not address or is_ipv4_only else str(parsed),
+        protocol=protocol.lower() or "tcp",
+        ports=ports,
+        targets=targets,
+        value=value,
+        is_ipv4_only=is_ipv4_only,
+    )
 
 
 def _range(text: str) -> range:

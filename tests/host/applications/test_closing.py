@@ -7,7 +7,7 @@ import pytest
 
 from host_program.applications import closing, unit
 from host_program.applications.compose import StartError
-from host_program.firewall import monitor, published
+from host_program.firewall import monitor, port_facts
 from host_program.system import changes
 from tests.host.applications.kit import COPY, remove, ship
 
@@ -21,7 +21,7 @@ def guard(host, docker, monkeypatch):
     """Put the ports with which the guard is loaded among Docker's events."""
 
     def load(loaded):
-        ports = [port.published for each in published.recorded(loaded).values() for port in each]
+        ports = [port.published for each in port_facts.recorded(loaded).values() for port in each]
         docker.events.append(" ".join(("guard", *ports)))
         return None, "guard" not in docker.failing
 

@@ -40,6 +40,13 @@ CASES = {
         {"proc/sys/kernel/osrelease": "5.10.0\n", "proc/sys/net/mptcp/enabled": "1\n"}, refused="ct count|arp saddr"
     ),
     "cloud": Case({SETTINGS: "RETRY_JOIN='provider=aws'\n", "proc/sys/net/ipv4/conf/all/accept_source_route": "0\n"}),
+    "private-ports": Case(
+        {
+            SETTINGS: "HOST_INTERFACE=uplink\n",
+            f"{STATE}/shop.ports": '[["db", "udp", "7000-7009", "7000-7009"], ["web", "tcp", "", "80"]]',
+            f"{STATE}/ports.seen": '["", [["ip", "tcp", "32768"]], [["br-0123456789ab", "tcp", "80"]]]',
+        }
+    ),
     "container-host": Case({"run/systemd/container": "lxc\n"}),
 }
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from host_program.consul import api
-from host_program.firewall import private_ports, published
+from host_program.firewall import port_facts, private_ports
 from host_program.firewall.private_ports import Port
 from host_program.settings import load_host
 from host_program.system import docker
@@ -75,13 +75,13 @@ def test_docker_names_the_random_ports_and_its_last_answer_stays(host, monkeypat
     monkeypatch.setattr(docker, "ask_socket", lambda *_, **__: running)
     monkeypatch.setattr(api, "ask", lambda *_, **__: api.Answer(200, {"DebugConfig": {"BindAddr": CLUSTER}}))
     loaded = load_host(str(host.root))
-    published.refresh(loaded)
-    wanted = published.Seen(CLUSTER, [["tcp", "32768"]], [["br-bbbbbbbbbbbb", "tcp", "80"]])
-    assert published.last_seen(loaded) == wanted
+    port_facts.refresh(loaded)
+    wanted = port_facts.Seen(CLUSTER, [["ip6", "tcp", "32768"]], [["br-bbbbbbbbbbbb", "tcp", "80"]])
+    assert port_facts.last_seen(loaded) == wanted
 
     running = None
     monkeypatch.setattr(api, "ask", lambda *_, **__: api.Answer(0, None))
-    assert published.ask(loaded) == wanted
+    assert port_facts.ask(loaded) == wanted
 
 
 @pytest.fixture

@@ -4,8 +4,10 @@ import json
 
 import pytest
 
-from host_program.health.checks import worst
+from host_program.firewall.port_facts import PortFacts
+from host_program.health.checks import exposure, worst
 from host_program.health.examination import examine
+from host_program.health.probes.published import Published
 from host_program.settings import load_host
 from tests.host.faults_docker import table
 from tests.host.healthy import DATA, in_process
@@ -75,6 +77,23 @@ def test_a_public_network_is_opened_only_to_the_members(services, healthy):
     ((_, _, remedy),) = services(table("DROP"), state="broken", members=["198.51.101.8"], Address="198.51.101.7")
     assert remedy.startswith("iptables -I INPUT -s 198.51.101.8 -p tcp --dport 32768 -j ACCEPT;")
     assert services(table("DROP"), state="ok", members=(), Address="198.51.101.7") == []
+
+
+@pytest.mark.parametrize(("cluster", "warnings"), [("10.0.0.5", 0), ("198.51.101.7", 1)])
+def test_a_private_port_is_exposed_only_if_the_cluster_has_the_public_address(services, healthy, cluster, warnings):
+    def exposed():
+        facts, _ = examine(load_host(str(healthy.host.root)))
+        guard = facts.guard._replace(ports=ports, is_current=True)
+        facts = facts._replace(guard=guard, published=Published(ports=frozenset({32768})))
+        return [each.text for each in exposure.check(facts) if "services are open" in each.text]
+
+    healthy.set_answer("addresses", f"{ADDRESSES}3: eth1    inet 198.51.101.7/24 scope global eth1\n")
+    healthy.set_answer("ps", "db\tbridge\t0.0.0.0:32768->80/tcp\n")
+    services(table("ACCEPT"), state="ok")
+    ports = PortFacts(private=(("ip", "udp", "32768"), ("ip6", "tcp", "32768")))
+    assert len(exposed()) == 1
+    ports = PortFacts(private=(("ip", "tcp", "32760-32769"),), entrances=(("eth0", cluster),))
+    assert len(exposed()) == warnings
 
 
 def test_an_unknown_condition_is_not_reported_as_a_fact(services):

@@ -26,6 +26,7 @@ class Root:
 
     def __init__(self, path):
         self.path, self.volumes, self.mounts = path, [], []
+        self.bindings = None
         self.write("run/.keep")
         self.write(f"{STATE}/db.started")
         self.write(f"{STATE}/db.files", "0644 0 conf/db.conf\n")
@@ -56,8 +57,9 @@ def root():
     class Docker(socketserver.StreamRequestHandler):
         def handle(self):
             request, _ = self.rfile.readline(), self.rfile.readline()
-            containers = [{"Labels": PROJECT, "Mounts": made.mounts}]
+            containers = [{"Id": "1", "Labels": PROJECT | {"com.docker.compose.service": "sql"}, "Mounts": made.mounts}]
             answer = {"Volumes": made.volumes} if b"/volumes" in request else containers
+            answer = {"HostConfig": {"PortBindings": made.bindings}} if b"/containers/1/" in request else answer
             self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(answer).encode())
 
     # The path of a socket must be short.
@@ -103,6 +105,24 @@ def test_data_stays_known_after_a_removal_and_while_docker_is_stopped(root):
     root.write("usr/share/consul-docker-host/applications/index.json", '[{"name": "db", "data": ["volume data"]}]')
     fake_program(root.path / "bin", "systemctl", "exit 3")
     assert data_of(root) == {"db": ["volume data"]}
+
+
+def test_the_ports_of_containers_are_listed_until_the_guard_has_them(root):
+    root.bindings = {"80/tcp": [{"HostIp": "", "HostPort": "5432"}], "53/udp": [{"HostIp": "::", "HostPort": ""}]}
+    entries = [
+        {"host_ip": "", "published": "5432", "target": "80", "protocol": "tcp"},
+        {"host_ip": "::", "published": "", "target": "53", "protocol": "udp"},
+    ]
+    stored = root.ask(StoredApplications, {})
+    assert (stored.closed_ports, stored.open_ports) == ({}, {"db": {"sql": {"ports": entries}}})
+
+    record = root.write("var/lib/consul-docker-host/db.ports", '[["sql", "tcp", "5432", "80"]]')
+    stored = root.ask(StoredApplications, {})
+    assert (stored.closed_ports, stored.open_ports) == ({"db": [["sql", "tcp", "5432", "80"]]}, {})
+
+    # Release 0.8.0 has started the containers since.
+    os.utime(record, (1, 1))
+    assert root.ask(StoredApplications, {}).closed_ports == {}
 
 
 def test_secrets_are_compared_by_name_and_neither_a_value_nor_its_digest_is_printed(root):

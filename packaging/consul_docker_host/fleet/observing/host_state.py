@@ -8,10 +8,11 @@ from typing import Any
 
 from pyinfra.context import host
 
+from consul_docker_host.fleet.observing import closed_ports
 from consul_docker_host.fleet.observing.host_secrets import found_secrets, with_wanted
 from consul_docker_host.fleet.observing.new_package import APPLICATIONS, NewPackage, application_at, new_package
 from consul_docker_host.fleet.outcome import Outcome, State
-from consul_docker_host.fleet.planning.hosts import Names, Observed, PackageChange
+from consul_docker_host.fleet.planning.hosts import ClosedPort, Names, Observed, PackageChange
 from pyinfra_deploy import application_secrets, consul_key, host_code, operations
 from pyinfra_deploy.additions import SUBJECTS, Addition, Kind, Needs
 from pyinfra_deploy.check_report import lines_of
@@ -37,6 +38,7 @@ from pyinfra_deploy.releases import read_history
 from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.script import one_line
 from pyinfra_deploy.secret_owners import ENV_FILE
+from pyinfra_deploy.versions import version_key
 
 # By application, the value of each variable.
 Values = dict[str, dict[str, str]]
@@ -110,12 +112,30 @@ class HostState:
             lacking=tuple(application_secrets.missing_variables(self.data)),
             packages=tuple(self.packages()),
             needs=self._needs(),
+            closes=tuple(self._closed_ports(files or set())),
             keeps_programs=files is not None and self.keeps_programs(files),
             keeps_settings=self._keeps_host_settings(),
             keeps_consul=self.keeps_consul(files),
             upgrades_unmanaged_server=self._upgrades_unmanaged_server(),
             secret_values=with_wanted(found, self.data, self.secrets, self.differences),
         )
+
+    def _closed_ports(self, files: set[str]) -> Iterator[ClosedPort]:
+        """Yield the ports that the host closes for each application, if it is to run that one."""
+        if self.package is None:
+            version = self.data["cdh_version"]
+            is_newer = not version or version_key(str(version)) > version_key(self.installed.version or "0")
+            if "package" in self.differences and is_newer and self.stored.built_in.get("guard", True):
+                for name in self.stored.started:
+                    yield from closed_ports.of_containers(self.stored, name)
+        elif closed_ports.closes_ports(self.package):
+            unchanged = set(self.stored.started).difference(self.restarts(files))
+            for name in self.package.applications:
+                if name in unchanged:
+                    yield from closed_ports.of_containers(self.stored, name)
+                else:
+                    values = values_in(self.package.variables_of(name)) | self.secrets.get(name, {})
+                    yield from closed_ports.of_package(self.stored, name, self.package, values)
 
     def _needs(self) -> Needs:
         needs = needs_of(self.data, self.installed.family)

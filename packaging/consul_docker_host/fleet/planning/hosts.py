@@ -76,6 +76,17 @@ class RemovedPackage:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ClosedPort:
+    """A port or a range that a host will close to its other networks; ``published`` is empty for a random one."""
+
+    application: str
+    service: str
+    protocol: str
+    published: str
+    target: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Observed:
     """The state of a host, and what a deploy would change there; each mapping is by application."""
 
@@ -93,6 +104,7 @@ class Observed:
     packages: tuple[PackageChange, ...] = ()
     needs: Needs = field(default_factory=Needs)
     removes: tuple[RemovedPackage, ...] = ()
+    closes: tuple[ClosedPort, ...] = ()
     unsimulated: Names = ()  # the packages of which it is unknown what their installation removes
     keeps_programs: bool = False  # Consul, dnsmasq and the registrar keep running
     keeps_settings: bool = False  # no host setting changes but the choice of applications

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from consul_docker_host.fleet.outcome import State, bad_names
 from consul_docker_host.fleet.planning.drift import stopped_risks
 from consul_docker_host.fleet.planning.fleet_warnings import FleetWarning
-from consul_docker_host.fleet.planning.hosts import Fleet, Names, PackageChange, RemovedPackage
+from consul_docker_host.fleet.planning.hosts import ClosedPort, Fleet, Names, PackageChange, RemovedPackage
 from consul_docker_host.fleet.planning.quorum import FEWEST, leaderless_servers, quorum_of, why_none_to_spare
 from consul_docker_host.fleet.planning.risks import Risk, Verdict, data_on, grouped, listed, risks_of
 from consul_docker_host.fleet.planning.schedule import Wave, after, gets_only_release, removal_waves, waves_of
@@ -56,6 +56,7 @@ class HostChange:
     is_quiet: bool
     additions: tuple[Addition, ...] = ()
     removes: tuple[RemovedPackage, ...] = ()
+    closes: tuple[ClosedPort, ...] = ()
 
 
 class Refusal(NamedTuple):
@@ -197,6 +198,7 @@ def change_of(fleet: Fleet, host: str, staying: Collection[str]) -> HostChange:
         differences=seen.compared.differences,
         packages=seen.packages,
         removes=seen.removes,
+        closes=tuple(each for each in seen.closes if each.application in staying),
         applications=tuple(applications),
         is_quiet=fleet.is_quiet(host),
         additions=seen.needs.additions,

@@ -7,6 +7,7 @@ from typing import Any
 from consul_docker_host.fleet.planning.plan import Action, ApplicationChange, HostChange, Plan
 from consul_docker_host.fleet.planning.risks import Risk, Verdict, grouped
 from consul_docker_host.fleet.planning.schedule import count_of
+from pyinfra_deploy import host_code
 from pyinfra_deploy.script import printable
 
 
@@ -28,6 +29,9 @@ def change_lines(change: HostChange) -> Iterator[str]:
     if change.removes:
         yield f"removed packages: {', '.join(each.name for each in change.removes)}"
     yield from map(application_line, change.applications)
+    for each in change.closes:
+        port = host_code.private_ports.Port(each.service, each.protocol, each.published, each.target)
+        yield f"{each.application} closes {port.describe()}"
     if not change.differences and not change.applications:
         yield ", ".join(change.steps)
     if change.is_quiet:

@@ -19,7 +19,7 @@ from host_program.consul.rendering import render as consul_render
 from host_program.consul.restarting import restart as consul_restart
 from host_program.containers import docker_dns
 from host_program.dns import plan as dns_plan
-from host_program.firewall import firewall_block, published
+from host_program.firewall import firewall_block, port_facts
 from host_program.firewall import plan as firewall_plan
 from host_program.settings import Host, load_host, shell
 from host_program.system import changes, process_table, queries, scripts, systemd, unit_files
@@ -169,7 +169,7 @@ class Reconciliation:
                 ).changes
 
     def _close_ports(self) -> Iterator[Change]:
-        if self.host.built_in.guard and (project.shipped(self.host) or published.recorded(self.host)):
+        if self.host.built_in.guard and (project.shipped(self.host) or port_facts.recorded(self.host)):
             from host_program.applications import closing  # noqa: PLC0415 - most hosts have no application
 
             yield from closing.changes(self.host, is_dry=self.is_dry)

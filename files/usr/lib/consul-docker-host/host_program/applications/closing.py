@@ -12,7 +12,7 @@ from functools import partial
 from host_program import state
 from host_program.applications import compose, directory, project, selection
 from host_program.applications.project import Application
-from host_program.firewall import monitor, private_ports, published
+from host_program.firewall import monitor, port_facts, private_ports
 from host_program.firewall.private_ports import Port
 from host_program.settings import Host
 from host_program.system.changes import Change
@@ -50,7 +50,7 @@ def record(application: Application, ports: Sequence[Port] | None) -> None:
 
 def changes(host: Host, *, is_dry: bool) -> Iterator[Change]:
     """Close the ports of containers that an earlier release has started. A plan also names those that a unit closes."""
-    for name in sorted({*project.shipped(host), *published.recorded(host)}):
+    for name in sorted({*project.shipped(host), *port_facts.recorded(host)}):
         application = Application(host, name)
         wanted, started = selection.wanted_fingerprint(application), application.record()
         is_running = started is not None and started.fingerprint == wanted
@@ -81,7 +81,7 @@ def _close(application: Application, *, is_dry: bool) -> Iterator[Change]:
 
 
 def _recorded(application: Application) -> list[Port]:
-    return published.recorded(application.host).get(application.name, [])
+    return port_facts.recorded(application.host).get(application.name, [])
 
 
 def _is_recorded(application: Application) -> bool:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from host_program import state
 from host_program.consul import access
-from host_program.firewall import bridges, consul_needs, engines, interfaces, published
+from host_program.firewall import bridges, consul_needs, engines, interfaces, port_facts
 from host_program.settings import Host
 from host_program.system import sockets
 from host_program.system.files import read_text
@@ -44,7 +44,7 @@ class Facts(NamedTuple):
     accepting_local: frozenset[str] = frozenset()
     accepts_source_routes: bool = False
     names_listeners: bool = True
-    ports: published.Published = published.Published()
+    ports: port_facts.PortFacts = port_facts.PortFacts()
 
 
 def observe(host: Host, *, local_networks_only: bool | None = None) -> Facts:
@@ -81,7 +81,7 @@ def observe(host: Host, *, local_networks_only: bool | None = None) -> Facts:
         ),
         accepts_source_routes=_sysctl(host, "net/ipv4/conf/all/accept_source_route") != "0",
         names_listeners=_names_listeners(host),
-        ports=published.observe(host, network),
+        ports=port_facts.observe(host, network),
     )
 
 

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 
 from host_program import state
-from host_program.firewall import facts, nft, plan, published
+from host_program.firewall import facts, nft, plan, port_facts
 from host_program.firewall.events import Events, Subscription, replace_address
 from host_program.firewall.policy import decide
 from host_program.settings import LIBRARY, Host, load_host
@@ -36,7 +36,7 @@ ASK_PAUSE, START_PAUSE = 0.2, 2
 def reconcile(host: Host, *, retry_missing: bool = False) -> tuple[plan.Plan, bool]:
     """Give the host the wanted rules; return the plan, and whether it succeeded."""
     with locked(host.path(state.GUARD_LOCK)):
-        published.refresh(host)
+        port_facts.refresh(host)
         made = plan.make_if_answered(host, retry_missing=retry_missing)
         is_ok = changes.execute(made.changes)
         if is_ok:
@@ -104,7 +104,7 @@ class Monitor:
     @property
     def pause(self) -> float:
         """How long the watch may sleep."""
-        if self.policy.ports == published.Published():
+        if self.policy.ports == port_facts.PortFacts():
             return INTERVAL
         return ASK_PAUSE if time.monotonic() < max(self._ask_docker_until, self._ask_agent_until) else START_PAUSE
 
@@ -118,7 +118,7 @@ class Monitor:
                 self._agent_start, self._ask_agent_until = start, now + ASK_SECONDS
         if self.pause != ASK_PAUSE:
             return False
-        return published.ask(self.host, with_agent=now < self._ask_agent_until) != published.last_seen(self.host)
+        return port_facts.ask(self.host, with_agent=now < self._ask_agent_until) != port_facts.last_seen(self.host)
 
     def needs_look(self, events: Events) -> bool:
         """Apply the notifications to the known interfaces, and return whether anything of ours may have to change."""

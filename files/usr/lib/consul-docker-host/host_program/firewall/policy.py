@@ -7,7 +7,7 @@ from typing import NamedTuple
 from host_program.consul import access
 from host_program.firewall.bridges import Bridges, as_number, classify
 from host_program.firewall.facts import PUBLISHED_SECONDS, Facts
-from host_program.firewall.published import Published
+from host_program.firewall.port_facts import PortFacts
 from host_program.settings import Host
 
 
@@ -35,7 +35,7 @@ class Policy(NamedTuple):
     names_listeners: bool
     accepts_source_routes: bool
     is_refusing: bool
-    ports: Published
+    ports: PortFacts
 
 
 def decide(host: Host, facts: Facts) -> Policy:

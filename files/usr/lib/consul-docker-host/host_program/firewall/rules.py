@@ -366,6 +366,7 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
             "family": family,
             "services": SERVICES6 if is_ipv6 else SERVICES,
             "local_networks": tuple(each for each in policy.local_networks or () if (":" in each) == is_ipv6),
+            "private": tuple(each[1:] for each in policy.ports.private if each[0] == family),
             "entrances": tuple(each for each in policy.ports.entrances if (":" in each[1]) == is_ipv6),
             "tracks_connections": has["connections"] and not is_ipv6,
         }

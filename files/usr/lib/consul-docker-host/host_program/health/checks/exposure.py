@@ -13,7 +13,7 @@ from host_program.settings import SET
 from host_program.system.output import shorten
 
 # A published port, or a range, as `docker ps` prints it.
-BINDING = re.compile(r"(?:^| )\[?([0-9a-f.:]+?)\]?:([0-9]+)(?:-([0-9]+))?->")
+BINDING = re.compile(r"(?:^| )\[?([0-9a-f.:]+?)\]?:([0-9]+)(?:-([0-9]+))?->[0-9-]+/(\w+)")
 EVERY = {"0.0.0.0", "::"}  # noqa: S104 - nothing is bound
 
 
@@ -47,11 +47,13 @@ def _pending(facts: Facts) -> str:
 def _ports(facts: Facts, public: list[str]) -> tuple[list[str], list[str]]:
     """Return the registered ports at a public address: those bound to every address, and those bound to that one."""
     registered = facts.published.ports if facts.published else frozenset()
+    guard = facts.guard if facts.guard and facts.guard.is_current else None
     by_default: dict[tuple[str, str], str] = {}
     chosen: dict[tuple[str, str], str] = {}
     for container in facts.docker.containers if public else ():
-        for address, first, last in BINDING.findall(container.ports):
-            at = _reached(address, [each for each in public if (":" in each) == (":" in address)])
+        for address, first, last, protocol in BINDING.findall(container.ports):
+            reachable = (each for each in public if not (guard and guard.ports.closes(each, protocol, int(first))))
+            at = _reached(address, [each for each in reachable if (":" in each) == (":" in address)])
             if at and not registered.isdisjoint(range(int(first), int(last or first) + 1)):
                 (by_default if address in EVERY else chosen).setdefault((container.name, first), at)
     return _listed(by_default), _listed(chosen)

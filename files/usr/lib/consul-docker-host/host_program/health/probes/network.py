@@ -8,7 +8,7 @@ from typing import NamedTuple
 from host_program.consul import advertise
 from host_program.consul.private_network import INNER
 from host_program.firewall import plan
-from host_program.firewall.published import Published
+from host_program.firewall.port_facts import PortFacts
 from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
 from host_program.system.process import have, run
 
@@ -46,7 +46,7 @@ class Guard(NamedTuple):
     open: tuple[str, ...] = ()
     stopped: tuple[str, ...] = ()
     is_refusing: bool = False
-    ports: Published = Published()
+    ports: PortFacts = PortFacts()
 
 
 def look(host: Host) -> Network:

@@ -17,6 +17,8 @@ from host_program.system import changes, docker
 from host_program.system.files import matching, read_text
 
 SECONDS = 1.0
+# As nft names them, by whether an address has a colon.
+FAMILIES = ("ip", "ip6")
 # The address that the registrar publishes in place of the agent's.
 OWN_ADDRESS = re.compile(r"""(?:^|\s)--?ip[=\s]+["']?([0-9a-f.:]+)""")
 
@@ -24,8 +26,8 @@ OWN_ADDRESS = re.compile(r"""(?:^|\s)--?ip[=\s]+["']?([0-9a-f.:]+)""")
 class Seen(NamedTuple):
     """The last answers of the agent and of Docker.
 
-    ``chosen`` has the protocol and the number of each random port. ``others`` has the bridge, the protocol and the
-    container's port of each port that looks like one of them, but is not private.
+    ``chosen`` has the family, the protocol and the number of each random port; Docker may choose one for each
+    family. ``others`` has the bridge, the protocol and the container's port of each one that is alike, but not private.
     """
 
     address: str = ""
@@ -33,14 +35,22 @@ class Seen(NamedTuple):
     others: Sequence[Sequence[str]] = ()
 
 
-class Published(NamedTuple):
+class PortFacts(NamedTuple):
     """What the rules need; rules.py says what each value does."""
 
+    # The family, the protocol, and the host's port or range.
     private: tuple[tuple[str, ...], ...] = ()
+    # The protocol, the container's port, and the range from which Docker chooses the host's.
     random: tuple[tuple[str, ...], ...] = ()
     not_private: tuple[tuple[str, ...], ...] = ()
     # The cluster's addresses with their interfaces. That of an address on a loopback or dummy interface is empty.
     entrances: tuple[tuple[str, str], ...] = ()
+
+    def closes(self, address: str, protocol: str, number: int) -> bool:
+        """Return whether other machines get no answer from a port at this address of the host."""
+        kind = (FAMILIES[":" in address], protocol)
+        is_private = any(each[:2] == kind and number in numbers(each[2]) for each in self.private)
+        return is_private and all(address != each for _, each in self.entrances)
 
 
 def recorded(host: Host) -> dict[str, list[Port]]:
@@ -54,15 +64,15 @@ def last_seen(host: Host) -> Seen:
     return Seen(*_read(host, state.PRIVATE_PORTS_SEEN))
 
 
-def observe(host: Host, network: Network) -> Published:
+def observe(host: Host, network: Network) -> PortFacts:
     """Read only files and the network, so that every user and every unit comes to the same rules."""
     ports = [port for each in recorded(host).values() for port in each]
     if not ports:
-        return Published()
+        return PortFacts()
     seen = last_seen(host)
-    fixed = [(port.protocol, port.published) for port in ports if not port.is_random]
+    fixed = [(family, each.protocol, each.published) for each in ports if not each.is_random for family in FAMILIES]
     random = [(port.protocol, port.target, _choice(host, port)) for port in ports if port.is_random]
-    return Published(
+    return PortFacts(
         private=tuple(sorted({*fixed, *map(tuple, seen.chosen)})),
         random=tuple(sorted(set(random))),
         not_private=tuple(map(tuple, seen.others)),
@@ -87,7 +97,8 @@ def ask(host: Host, *, with_agent: bool = True) -> Seen:
     containers = docker.ask_socket(host, "/containers/json", seconds=SECONDS) if docker.may_ask() else None
     if not isinstance(containers, list):
         return last._replace(address=address)
-    chosen, others = set(), set()
+    chosen: set[tuple[str, ...]] = set()
+    others: set[tuple[str, ...]] = set()
     for container in containers:
         owner = [(container.get("Labels") or {}).get(f"com.docker.compose.{key}") for key in ("project", "service")]
         networks = ((container.get("NetworkSettings") or {}).get("Networks") or {}).values()
@@ -99,7 +110,7 @@ def ask(host: Host, *, with_agent: bool = True) -> Seen:
                 if (port.protocol, port.target) == (protocol, target) and number in numbers(_choice(host, port))
             ]
             if owner in alike and str(number) not in PUBLIC:
-                chosen.add((protocol, str(number)))
+                chosen.add((FAMILIES[":" in each["IP"]], protocol, str(number)))
             elif alike:
                 others.update((f"br-{network['NetworkID'][:12]}", protocol, target) for network in networks)
     return Seen(address, sorted(map(list, chosen)), sorted(map(list, others)))
