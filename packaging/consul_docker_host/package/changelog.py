@@ -12,6 +12,8 @@ from consul_docker_host.core.errors import BuildError
 
 # gzip and rpm have 32 bits for a time stamp.
 LATEST = 2**32 - 1
+# An rpm has its changelog in the header, uncompressed, so it leaves out older releases.
+RPM_RELEASES = 5
 HEADING = re.compile(r"## (?P<version>[0-9][^ ]*) - (?P<date>[0-9]{4}-[0-9]{2}-[0-9]{2})")
 
 
@@ -124,7 +126,7 @@ def headline(note: str) -> str:
 def as_spec(releases: tuple[Release, ...], *, maintainer: str, revision: str) -> str:
     """Return the text of a spec file's changelog section."""
     entries = []
-    for release in releases:
+    for release in releases[:RPM_RELEASES]:
         # A percent sign would be a macro to rpmbuild.
         notes = "\n".join(f"- {headline(note)}".replace("%", "%%") for note in release.notes)
         day = release.day.strftime("%a %b %d %Y")
@@ -142,6 +144,6 @@ def as_chglog(releases: tuple[Release, ...], *, maintainer: str, revision: str) 
                 "packager": maintainer,
                 "changes": [{"note": headline(note)} for note in release.notes],
             }
-            for release in releases
+            for release in releases[:RPM_RELEASES]
         ]
     )
