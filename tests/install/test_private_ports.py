@@ -177,8 +177,8 @@ def test_the_upgrade_closes_the_ports_and_keeps_containers_and_connections(site)
     ports = ["5432", site.port_of("shop-web-1", OTHER6)]
     assert site.reached(stranger, OTHER6, ports) == ports
     package, before = compose_kit.build(site.project, "1.1.0", ["shop"]), site.starts()
-    stranger.put("/run/hold.py", HOLD)
-    stranger.run("systemd-run python3 /run/hold.py")
+    stranger.put("/root/hold.py", HOLD)
+    stranger.run("systemd-run python3 /root/hold.py")
     stranger.wait_until(lambda: stranger.file("/run/go-on").exists, 20)
 
     assert planned_by_deploy(host) == CLOSED

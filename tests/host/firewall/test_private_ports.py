@@ -1,6 +1,7 @@
 """The guard keeps the host's other networks from the ports that applications publish without an address."""
 
 import json
+import shutil
 
 import pytest
 
@@ -9,7 +10,7 @@ from host_program.firewall import port_facts, private_ports
 from host_program.firewall.private_ports import Port
 from host_program.settings import load_host
 from host_program.system import docker
-from tests.host.conftest import FakeHost, needs_root
+from tests.host.conftest import HOST_PATH, FakeHost, needs_root
 from tests.host.firewall.common import BRIDGE, GUARD, attach
 from tests.host.wires import Network, ip, make_network
 
@@ -88,7 +89,8 @@ def test_docker_names_the_random_ports_and_its_last_answer_stays(host, monkeypat
 def stranger(host: FakeHost, routed: Network):
     """Give a machine on a second network of the host, which routes everything to the host."""
     host.write("run/systemd/container", "lxc\n")
-    host.write(RECORD, json.dumps([["db", "tcp", "5432", "80"], ["db", "udp", "7000-7002", "7000-7002"]]))
+    ports = [["db", "tcp", "5432", "80"], ["db", "udp", "7000-7002", "7000-7002"], ["web", "tcp", "", "80"]]
+    host.write(RECORD, json.dumps(ports))
     host.replace("systemctl", "exit 1")
     attach(routed, BRIDGE)
     with make_network("-other") as other:
@@ -120,6 +122,15 @@ def test_a_port_answers_only_at_the_address_of_the_cluster_and_follows_it(host, 
     host.configure("HOST_INTERFACE=second\n")
     host.call(GUARD, "heal", netns=routed.host)
     assert reached() == ["cluster", "other", "host", "container"]
+
+
+@needs_root
+@pytest.mark.usefixtures("stranger")
+def test_a_kernel_that_refuses_these_rules_gets_all_others(host, routed):
+    real = shutil.which("nft", path=HOST_PATH)
+    host.replace("nft", f'[ $1 = list ] && exec {real} "$@"; sed s/proto-dst/unknown/ | {real} "$@"')
+    host.call(GUARD, "up", netns=routed.host)
+    assert host.call(GUARD, "blocked", netns=routed.host).stdout == "missing applications\n"
 
 
 @pytest.mark.long

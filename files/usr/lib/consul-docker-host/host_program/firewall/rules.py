@@ -15,7 +15,7 @@ from host_program.firewall.policy import Policy
 
 TABLE = "consul_docker_host"
 # The parts that a kernel or nft may refuse, each the name of a condition below.
-FEATURES = ("forged", "options", "connections", "metadata", "questions", "gateways", "reject")
+FEATURES = ("forged", "options", "connections", "metadata", "questions", "gateways", "reject", "applications")
 # The clouds' metadata services. Amazon (instances, tasks, pods), Google, Azure and most others; Azure's agent; Alibaba;
 # Tencent.
 SERVICES = ("169.254.169.254", "169.254.170.2", "169.254.170.23", "168.63.129.16", "100.100.100.200", "169.254.0.23")
@@ -224,7 +224,7 @@ chain forward {
 }
 %end
 
-%if forged has_private_ports
+%if applications has_private_ports
 # Who reaches the private ports of applications. A connection from before the rules goes on.
 chain private {
     tcp flags & (syn | ack) != syn return
@@ -247,7 +247,7 @@ chain private {
 %if random
 # Docker chooses a random port when the container starts. Until the watch has seen it, a port on a network of Compose
 # counts as private if it leads to the same port of a container as a private one does.
-chain random {
+chain unseen {
     type filter hook forward priority -310; policy accept;
     ct state != new accept
     %for bridge protocol target in not_private
@@ -296,15 +296,17 @@ PARTS = {
     "to_shared_chains": """
         %if forged
         udp sport 53 jump names
-        # Before Docker translates the port, or its proxy takes the connection, as it does for IPv6.
-        %for protocol number in private
-        $protocol dport $number ct state new fib daddr type != unicast jump private
-        %end
         %if !cluster_open
         %for port in cluster_ports
         tcp dport $port fib daddr type local jump cluster
         udp dport $port fib daddr type != unicast jump cluster
         %end
+        %end
+        %end
+        %if applications
+        # Before Docker translates the port, or its proxy takes the connection, as it does for IPv6.
+        %for protocol number in private
+        $protocol dport $number ct state new fib daddr type != unicast jump private
         %end
         %end
     """,

@@ -47,7 +47,7 @@ def _pending(facts: Facts) -> str:
 def _ports(facts: Facts, public: list[str]) -> tuple[list[str], list[str]]:
     """Return the registered ports at a public address: those bound to every address, and those bound to that one."""
     registered = facts.published.ports if facts.published else frozenset()
-    guard = facts.guard if facts.guard and facts.guard.is_current else None
+    guard = facts.guard if facts.guard and facts.guard.is_current and not facts.guard.missing else None
     by_default: dict[tuple[str, str], str] = {}
     chosen: dict[tuple[str, str], str] = {}
     for container in facts.docker.containers if public else ():

@@ -22,6 +22,7 @@ OPEN = {
     "connections": "a container that keeps 20 connections to dnsmasq open ends the answers by TCP for all others",
     "gateways": "a container can take the host's place for others on its bridge, and gets their DNS queries and tokens",
     "questions": "a container that floods dnsmasq with queries keeps all others from resolving names",
+    "applications": "the host's other networks reach the private ports of applications",
 }
 
 # Why all containers reach agents on other hosts.
