@@ -49,7 +49,7 @@ class Successor:
 
     def _find_mounts(self) -> Iterator[Mount]:
         """Yield the mounts with the volumes of the images. Compose hands anonymous volumes on to the next container."""
-        running = storage.of_containers(self._containers)
+        running = storage.of_containers(self._application, self._containers)
         inherited = {each[::2]: each.source for each in running if storage.ANONYMOUS.fullmatch(each.source)}
         found = {
             (name, target): Mount(name, "", target, is_writable=True)

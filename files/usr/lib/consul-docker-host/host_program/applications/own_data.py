@@ -32,19 +32,14 @@ def is_here(application: Application) -> bool:
 
 def is_first(application: Application, containers: list[Container], wanted: list[Mount]) -> bool:
     """Return whether the ``wanted`` mounts are the first in which a running application keeps data."""
-    sources = (each.source.removeprefix(application.host.root) for each in wanted if each.is_writable)
-    if not (containers and any(map(_is_data, sources))):
+    if not (containers and any(each.is_writable and storage.may_be_data(application, each.source) for each in wanted)):
         return False
-    has_written = any(map(_is_data, memory.read(application)._writable or ()))
+    has_written = any(storage.may_be_data(application, each) for each in memory.read(application)._writable or ())
     return not (has_written or _has_own_files(application) or _has_storage(application, containers))
 
 
-def _is_data(source: str) -> bool:
-    return not storage.NO_DATA.fullmatch(source)
-
-
 def _has_storage(application: Application, containers: list[Container]) -> bool:
-    if storage.of_containers(containers):
+    if storage.of_containers(application, containers):
         return True
     path = f'/volumes?filters={{"label":["{held.PROJECT}={application.name}"]}}'
     listed = docker.ask_socket(application.host, path, seconds=docker.SECONDS * timeout_factor())

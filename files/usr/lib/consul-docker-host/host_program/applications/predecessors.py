@@ -41,7 +41,7 @@ def _of_twins(application: Application, config: Config) -> Iterator[tuple[str, M
     for name in sorted(each for each in names if each and is_foreign(application, each)):
         containers = serving.containers(Application(application.host, name))
         if {(serving.label(each, held.SERVICE), TAG.sub("", each["Config"]["Image"])) for each in containers} == wanted:
-            yield from ((name, each) for each in storage.of_containers(containers))
+            yield from ((name, each) for each in storage.of_containers(application, containers))
 
 
 def is_foreign(application: Application, name: str) -> bool:

@@ -14,7 +14,7 @@ from host_program.applications.stored_data import digest_of, files_below
 from host_program.containers.registrar import engine, held
 
 ANONYMOUS = re.compile("[0-9a-f]{64}")
-# Sockets, devices and the host's own state, which the build does not count as data either.
+# The build does not count these as data either.
 NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|/etc/(localtime|timezone)|.*\.sock(et)?")
 
 
@@ -23,13 +23,18 @@ def source_of(mount: dict[str, Any]) -> str:
     return str(mount.get("Name") or mount.get("Source"))
 
 
-def of_containers(containers: list[Container]) -> list[Mount]:
+def may_be_data(application: Application, source: str) -> bool:
+    """Return False for a socket, a device or the host's own state."""
+    return not NO_DATA.fullmatch(source.removeprefix(application.host.root))
+
+
+def of_containers(application: Application, containers: list[Container]) -> list[Mount]:
     """Return the volumes and paths in which these containers can keep data."""
     return [
         Mount(serving.label(container, held.SERVICE), source_of(each), each["Destination"], is_writable=True)
         for container in containers
         for each in container.get("Mounts") or ()
-        if each.get("RW") and each["Type"] in {"bind", "volume"} and not NO_DATA.fullmatch(source_of(each))
+        if each.get("RW") and each["Type"] in {"bind", "volume"} and may_be_data(application, source_of(each))
     ]
 
 
@@ -37,7 +42,7 @@ def of_application(application: Application, containers: list[Container]) -> lis
     """Return the same, with what each service had whose containers somebody has removed."""
     present = {serving.label(each, held.SERVICE) for each in containers}
     remembered = (Mount(*each) for each in memory.read(application).storage)
-    return [*of_containers(containers), *(each for each in remembered if each.service not in present)]
+    return [*of_containers(application, containers), *(each for each in remembered if each.service not in present)]
 
 
 def volumes_of(application: Application) -> list[str]:

@@ -118,7 +118,9 @@ class Update:
     def _refuse_shared_storage(self, successor: empty_storage.Successor) -> None:
         """Keep a renamed application from the data to which its former containers still write."""
         for other in project.dropped(self.application.host):
-            if any(each.source in successor.sources for each in storage.of_containers(serving.containers(other))):
+            if any(
+                each.source in successor.sources for each in storage.of_containers(other, serving.containers(other))
+            ):
                 raise StartError(f"{other.name} still runs with the same storage", f"journalctl -u {other.unit}")
 
     def _choose_labels(self, plan: CopyPlan) -> set[str]:
