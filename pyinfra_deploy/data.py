@@ -93,7 +93,10 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
         (),
         'Logins for Docker: {"registry.example:5000": {"username": "deploy", "password_file": "secrets/registry"}}.',
     ),
-    OPEN_GOSSIP: (False, "True: gossip is not encrypted. No key is made, and one from an earlier deploy is removed."),
+    OPEN_GOSSIP: (
+        False,
+        "True: sets OPEN_GOSSIP=yes, so that anybody may join. No gossip key is made, and an earlier one is removed.",
+    ),
     "cdh_manager": ("", "The package format, deb or rpm; empty: rpm if rpm has installed the host's shell."),
     "cdh_may_break": ((), 'A list of checks that may be broken on a healthy host, such as ["docker"].'),
     "cdh_patience": (90, "The timeout in seconds for a host to become healthy."),
@@ -111,6 +114,8 @@ CHOICES = {
     "cdh_manager": ("", "deb", "rpm"),
     "cdh_channel": CHANNELS,
 }
+# In an inventory it is a switch.
+del CHOICES[OPEN_GOSSIP]
 LINKS: tuple[str, ...] = host_code.items.NAMES
 SWITCHES = (SECURE, PROTECT, INSTALL_MISSING, OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")
@@ -159,6 +164,7 @@ def settings_lines(data: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the host's lines in a fixed order; keys without a value are left out, so the package's value applies."""
     # With ROLE=server, Consul would create a server's data before the host has joined, and `join` refuses those.
     names = [name for name in SETTINGS if name != "cdh_role" or not has_membership(data)]
+    data = {**data, OPEN_GOSSIP: "yes" if data[OPEN_GOSSIP] else ""}
     own = [line_of(SETTINGS[name], text_of(data[name])) for name in names if data[name] not in NOT_SET]
     return (*own, *(f"{SECRETS[name]}={secret_target(name)}" for name in SECRETS if data[name]))
 

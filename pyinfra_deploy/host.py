@@ -26,9 +26,11 @@ from pyinfra_deploy.content import package_files
 from pyinfra_deploy.data import (
     CONSUL_LATER,
     DEFAULTS,
+    OPEN_GOSSIP,
     SECRETS,
     SECRETS_FOLDER,
     SECURE,
+    SETTINGS,
     applications_of,
     kept_secrets,
     mistakes,
@@ -151,6 +153,8 @@ def consul_docker_host(**arguments: object) -> None:
         done.append(operations.secret_file(path=target, source=source, name=f"Write {Path(target).name}"))
     kept = kept_secrets(data)
     lines, keys = settings_lines(data), tuple(SECRETS[name] for name in kept)
+    # Without a key, a host that loses this line would lose its cluster as well.
+    keys += (SETTINGS[OPEN_GOSSIP],) if kept else ()
     done.append(operations.settings_block(lines=lines, kept=keys, name=SET))
     removed = tuple(secret_target(name) for name in SECRETS if not data[name] and name not in kept)
     done.append(operations.absent(paths=removed, name="Remove secrets that are no longer named"))

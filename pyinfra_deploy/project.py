@@ -30,6 +30,7 @@ class Project:
     selection: str = ""  # docker.applications
     secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the hosts, each with its user ID
     describes_cluster: bool = False  # its settings configure a cluster manually
+    decides_gossip: bool = False  # its settings name a gossip key or a join token, or allow open gossip
     consul_mirror: str = ""
     consul_keys: tuple[str, ...] = ()  # the fingerprints of the keys that may sign Consul's repository
 
@@ -60,6 +61,7 @@ def read_project(directory: Path | None) -> Project:
         reason = f'{consul["version"]!r} is neither a series such as "2.0" nor a release such as "2.0.3"'
         raise ProjectError(f"{FILE}: consul.version: {reason}")
     selection = docker["applications"]
+    is_open = str(consul["open_gossip"]).lower() == "yes"
     return Project(
         package_name=str(package["name"]),
         datacenter=str(consul["datacenter"]),
@@ -67,7 +69,8 @@ def read_project(directory: Path | None) -> Project:
         applications=applications,
         secret_owners=tuple(owners.items()),
         selection=" ".join(map(str, selection)) if isinstance(selection, list) else str(selection),
-        describes_cluster=any(map(consul.get, _OF_MANUAL_CLUSTER)) or str(consul["acl"]).lower() != "off",
+        decides_gossip=is_open or any(map(consul.get, ("gossip_key_file", "join_token_file", "join_token_command"))),
+        describes_cluster=is_open or any(map(consul.get, _OF_MANUAL_CLUSTER)) or str(consul["acl"]).lower() != "off",
         consul_mirror=str(cloud_init["consul_mirror"]).partition("#")[0].rstrip("/"),
         consul_keys=_fingerprints(cloud_init["consul_key_fingerprint"]),
     )

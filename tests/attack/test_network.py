@@ -246,7 +246,7 @@ REJOIN = "systemctl stop consul && systemctl start consul"
 @pytest.fixture(scope="module")
 def client(lab: Lab, settled: str, server: Host) -> Iterator[Host]:
     """Give a host in the clouds, which name the server to whoever has the credentials; Consul is real."""
-    files = {SETTINGS: b"RETRY_JOIN=192.0.2.1\n"}
+    files = {SETTINGS: b"RETRY_JOIN=192.0.2.1\nOPEN_GOSSIP=yes\n"}
     with lab.host(settled, name="client", resolv_conf=RESOLV_CONF, files=files) as host:
         put_into_cloud(host, server.address())
         yield host
@@ -256,7 +256,7 @@ def client(lab: Lab, settled: str, server: Host) -> Iterator[Host]:
 def test_a_consul_that_joins_with_the_clouds_help_gets_no_credentials(client: Host, server: Host, cloud: str) -> None:
     request, words = CLOUDS[cloud]
     fetch = f"curl -s -m 2 {request}"
-    client.put(SETTINGS, "RETRY_JOIN=192.0.2.1\n")
+    client.put(SETTINGS, "RETRY_JOIN=192.0.2.1\nOPEN_GOSSIP=yes\n")
     client.run([NAME, "apply"])
     client.run(REJOIN)
     server.wait_until("! consul members | grep '^client .* alive '", 20, what="the client has left")

@@ -10,7 +10,7 @@ from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.speed import scaled
 from tests.deploy.kit import DEPLOY_SECONDS, fleet_of, pids, ready_ssh_image, trouble
 from tests.install.release_kit import SETTINGS, install_release, wait_for_upgrade
-from tests.support.packages import NAME, SERVER_SETTINGS, wait_for_consul
+from tests.support.packages import FORMER_SERVER_SETTINGS, NAME, wait_for_consul
 from tests.support.releases import OLDEST_VERSION
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
@@ -25,7 +25,7 @@ def fleet(lab, tmp_path):
         server, client = fleet.hosts
         install_release(server, "0.3.0", Family.DEB)
         install_release(client, OLDEST_VERSION, Family.RPM)
-        for host, settings in ((server, SERVER_SETTINGS), (client, f"RETRY_JOIN={server.address()}\n")):
+        for host, settings in ((server, FORMER_SERVER_SETTINGS), (client, f"RETRY_JOIN={server.address()}\n")):
             host.put(SETTINGS, host.file(SETTINGS).text + settings)
             host.run([NAME, "apply"], seconds=120)
         wait_for_consul(server)

@@ -34,12 +34,13 @@ def fleet(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]
 
 def test_an_unencrypted_cluster_gets_no_gossip_key_and_keeps_its_server(fleet: Fleet) -> None:
     fleet.write()
-    planned = fleet.inv("deploy", "--dry")
-    reason = "gossip is not encrypted; no key is made, because server runs Consul"
-    assert reason in planned.stdout, planned.output
+    refused = fleet.report("deploy")
+    assert "client: a new host joins no cluster without a gossip key" in refused["stopped"], trouble(refused)
+    assert "gossip is not encrypted; no key is made, because server runs Consul" in refused["messages"]
+    assert not fleet.clients[0].file("/usr/bin/consul-docker-host").exists
+    fleet.write({"cdh_open_gossip": True})
     report = fleet.report("deploy")
     assert report["ok"], trouble(report)
-    assert reason in report["messages"]
     assert not (fleet.folder / "gossip-keys").exists()
     members = fleet.clients[0].output("consul members")
     assert members.count(" alive ") == 2, members

@@ -182,7 +182,7 @@ def make_cluster(directory, settings=""):
         host.replace(program, "exit 1")
     # `check` would let it test the files of this machine.
     host.replace("dnsmasq", "exit 0")
-    host.configure(f"HOST_IP={CLIENT}\nRETRY_JOIN={SERVER}\nNODE_NAME=client\n")
+    host.configure(f"HOST_IP={CLIENT}\nRETRY_JOIN={SERVER}\nNODE_NAME=client\nOPEN_GOSSIP=yes\n")
     host.write("etc/consul.d/site.hcl", 'retry_interval = "1s"\n')
     host.write("etc/resolv.conf", f"nameserver {SITE}\n")
     host.write("etc/dnsmasq.conf", "")

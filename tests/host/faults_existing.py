@@ -60,7 +60,7 @@ def not_joined(reason: str, text: str, remedy: str, *, own: str = "RETRY_JOIN=10
         text=f"not joined: {text}",
         remedy=remedy,
         answers=failed(reason),
-        files=(*settings(own), *(existing(site) if site else ())),
+        files=(*settings(f"{own}OPEN_GOSSIP=yes\n"), *(existing(site) if site else ())),
         also_not_ok=AFTER_JOINED,
     )
 
@@ -384,7 +384,7 @@ FAULTS = {
                 CONFLICT,
             ),
         ),
-        files=settings("RETRY_JOIN=10.0.0.9\n"),
+        files=settings("RETRY_JOIN=10.0.0.9\nOPEN_GOSSIP=yes\n"),
         also_not_ok=AFTER_JOINED,
     ),
     "cloud auto-join with an unknown provider": Fault(
@@ -399,7 +399,7 @@ FAULTS = {
                 PROVIDER,
             ),
         ),
-        files=existing('retry_join = ["provider=foo secret_key=abc"]\n'),
+        files=(*settings("OPEN_GOSSIP=yes\n"), *existing('retry_join = ["provider=foo secret_key=abc"]\n')),
         also_not_ok=AFTER_JOINED,
     ),
     "systemd has locked the cloud's metadata": Fault(
@@ -408,7 +408,7 @@ FAULTS = {
         text="provider=aws tag_key=consul tag_value=server: systemd keeps programs from the cloud's metadata",
         remedy="systemd.imds.network=unlocked",
         answers=(*NOT_JOINED, ("journal", LOCKED), ("route-of-metadata", "prohibit 169.254.169.254 proto static \n")),
-        files=settings("RETRY_JOIN='provider=aws tag_key=consul tag_value=server'\n"),
+        files=settings("RETRY_JOIN='provider=aws tag_key=consul tag_value=server'\nOPEN_GOSSIP=yes\n"),
         also_not_ok=AFTER_JOINED,
     ),
     "a cluster without a leader": Fault(

@@ -287,6 +287,18 @@ def test_a_cluster_that_every_neighbour_can_join_is_reported(
     assert joined.startswith("ok"), "a key alone on this host would divide the cluster"
 
 
+@pytest.mark.parametrize(("lines", "state"), [("", "warn"), ("OPEN_GOSSIP=yes\n", "ok")])
+def test_open_gossip_that_an_upgrade_has_kept_is_a_warning(connected: HealthyHost, lines: str, state: str) -> None:
+    answer = json.loads((connected.data / "agent.self").read_text())
+    answer.setdefault("Stats", {})["serf_lan"] = {"encrypted": "false"}
+    connected.set_answer("agent.self", json.dumps(answer))
+    connected.host.write("var/lib/consul-docker-host/former-choices/OPEN_GOSSIP", "yes\n")
+    connected.host.configure(lines)
+    items = json.loads(connected.run("check", "--json", code=int(state == "warn")).stdout)["links"]
+    assert [item["state"] for item in items if "OPEN_GOSSIP=yes" in item["text"] + item["remedy"]] == [state]
+    assert [item["state"] for item in items if item["name"] == "joined"] == ["ok"], "a deploy requires that"
+
+
 def test_a_pipe_that_takes_a_files_place_meanwhile_ends_nothing(
     healthy: HealthyHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -157,7 +157,7 @@ def test_a_line_that_overrides_our_exceptions_from_the_proxy_is_completed(host):
     ],
 )
 def test_settings_with_the_wanted_values_stay(host, text, words):
-    assert_untouched = managed(host, SETTINGS, text)
+    assert_untouched = managed(host, SETTINGS, f"OPEN_GOSSIP=yes\n{text}")
     host.call(COMMAND, *words, "--no-apply")
     assert_untouched()
 
@@ -167,7 +167,7 @@ def test_settings_with_the_wanted_values_stay(host, text, words):
     [
         ("", ["set", "ROLE=client"], "ROLE=client\n"),
         ("ROLE=client\n", ["unset", "ROLE"], ""),
-        ("ROLE=wrong\nROLE=server\n", ["set", "ROLE=server"], "ROLE=server\n"),
+        ("ROLE=wrong\nROLE=client\n", ["set", "ROLE=client"], "ROLE=client\n"),
     ],
 )
 def test_a_default_is_still_pinned_and_a_wrong_line_corrected(host, text, words, after):

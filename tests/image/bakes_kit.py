@@ -101,8 +101,8 @@ def running_cluster(image, folder, *, is_bios):
     """Give a server and a client that were switched on a moment ago, each with a copy of the disk."""
     with running_lan(folder) as lan, contextlib.ExitStack() as stack:
         lan.lease = 24 * 3600
-        server = new_instance(image, lan, 1, "ROLE=server\nBOOTSTRAP_EXPECT=1\n", is_bios=is_bios)
-        client = new_instance(image, lan, 2, f"RETRY_JOIN={server.address}\n", is_bios=is_bios)
+        server = new_instance(image, lan, 1, "ROLE=server\nBOOTSTRAP_EXPECT=1\nOPEN_GOSSIP=yes\n", is_bios=is_bios)
+        client = new_instance(image, lan, 2, f"RETRY_JOIN={server.address}\nOPEN_GOSSIP=yes\n", is_bios=is_bios)
         for instance in (server, client):
             stack.callback(instance.machine.cut_power)
             instance.machine.switch_on()

@@ -60,13 +60,13 @@ def pair(made: Made, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]
     """Give both machines, switched on a moment ago; the client had no power for a moment of its first boot."""
     folder = tmp_path_factory.mktemp("pair")
     with running_lan(folder) as lan, contextlib.ExitStack() as stack:
-        joins = {"RETRY_JOIN": address_of(1)}
+        joins = {"RETRY_JOIN": address_of(1), "OPEN_GOSSIP": "yes"}
         machines = (
             new_machine(
                 made.image,
                 folder / "server",
                 name="server",
-                settings={"ROLE": "server", "BOOTSTRAP_EXPECT": "1"},
+                settings={"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"},
                 network=place(lan, 1),
                 question=SERVES,
             ),

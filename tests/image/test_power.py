@@ -19,7 +19,7 @@ def test_an_image_boots_healthy_after_each_power_cut(made: Made, tmp_path: Path)
         made.image,
         tmp_path / "cut",
         name="cut",
-        settings={"ROLE": "server", "BOOTSTRAP_EXPECT": "1"},
+        settings={"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"},
         network=alone(),
         question=OFF,
     )

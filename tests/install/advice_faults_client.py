@@ -70,7 +70,7 @@ def advised_cluster(lab, upstream, installer):
     """Give a server and a client, which share a gossip key."""
     with two_hosts(lab, application.settled_with(lab, "docker", installer), upstream, "advised") as made:
         key = gossip_key(made)
-        roles = (SERVER_SETTINGS, f"RETRY_JOIN={made.server.address()}\n")
+        roles = (SERVER_SETTINGS, f"RETRY_JOIN={made.server.address()}\nOPEN_GOSSIP=yes\n")
         for host, role in zip(made.hosts, roles, strict=True):
             host.run(f"mkdir -m 0750 {FOLDER} && chgrp consul {FOLDER}")
             host.run("systemctl stop consul && rm -rf /opt/consul/*")

@@ -107,7 +107,7 @@ FAULTS = {
         f" echo NODE_NAME=advised >>{SETTINGS}",
         by_hand=f"printf 'server = true\\nbootstrap_expect = 1\\n' >{FILE}",
         command=THEN,
-        undo=f"{restore('consul')}; {NAME} set ROLE=server BOOTSTRAP_EXPECT=1; {NO_FILE}",
+        undo=f"{restore('consul')}; {NAME} set ROLE=server BOOTSTRAP_EXPECT=1 OPEN_GOSSIP=yes; {NO_FILE}",
     ),
     "a drained host": Fault(item="maintenance", text="drained", damage=f"{NAME} drain --yes", command=r"done: (.+)"),
     "services of a Docker that has ended": Fault(

@@ -128,6 +128,7 @@ def write_version(project, number):
         'overlay.directory = "overlay"',
         'consul.role = "server"',
         "consul.bootstrap_expect = 1",
+        'consul.open_gossip = "yes"',
     )
     # Tables follow the plain keys.
     return "\n".join((*shared, *sorted((side.settings for side in sides), key=lambda text: text.startswith("["))))

@@ -252,7 +252,7 @@ def test_after_a_rotation_a_new_token_works(site):
 
 def test_a_host_with_the_data_of_another_cluster_joins_after_the_remedy(site):
     host, token = site.newcomer, members.token(site.server)
-    host.run(f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=1", seconds=members.SECONDS)
+    host.run(f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=1 OPEN_GOSSIP=yes", seconds=members.SECONDS)
     wait_for_consul(host)
     leave = command_in(refusal(host, token, "has the data of another cluster"), r"up here: (.+)")
     host.run(f"echo yes | script --quiet --return --command '{leave}' /dev/null", seconds=members.SECONDS)

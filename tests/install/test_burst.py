@@ -36,7 +36,10 @@ def test_a_burst_is_published_to_the_last_container(lab, upstream, installer, re
         busybox = Path(shutil.which("busybox")).read_bytes()
         load(host, TINY, image_tar({"busybox": busybox}), "/busybox", "httpd", "-f")
         load(host, REGISTRATOR_IMAGE, registrator_tar(registrator), "/registrator")
-        host.run(f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=1 REGISTRATOR_ENGINE={program}", seconds=members.SECONDS)
+        host.run(
+            f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=1 OPEN_GOSSIP=yes REGISTRATOR_ENGINE={program}",
+            seconds=members.SECONDS,
+        )
         wait_for_consul(host)
         host.wait_until(f"docker ps | grep {NAME}-registrator" if program == "image" else "pgrep -f 'registrar$'", 60)
 

@@ -29,7 +29,7 @@ STEPS = {
     Family.DEB: ("dpkg --install {}", "dpkg --install {}", f"dpkg --remove {NAME}", f"dpkg --purge {NAME}"),
     Family.RPM: ("rpm -i --force-debian {}", "rpm -U --force --force-debian {}", f"rpm -e --force-debian {NAME}"),
 }
-CONFIGURE = f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=3; {NAME} apply; {NAME} docker-dns on"
+CONFIGURE = f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=3 OPEN_GOSSIP=yes; {NAME} apply; {NAME} docker-dns on"
 
 
 @pytest.fixture(scope="module")
@@ -76,7 +76,7 @@ def with_package(machine, installer, expected):
     """Let the build machine run the package itself, with settings that an image must not get."""
     machine.put("/etc/consul.d/moved.json", '{"ports": {"http": 8400}}')
     installer.install(machine)
-    machine.run([NAME, "set", "ROLE=server", "BOOTSTRAP_EXPECT=1"], seconds=120)
+    machine.run([NAME, "set", "ROLE=server", "BOOTSTRAP_EXPECT=1", "OPEN_GOSSIP=yes"], seconds=120)
     machine.wait_until(f"test -s /run/{NAME}/api-moved && systemctl is-active consul dnsmasq", 60)
 
 
@@ -118,7 +118,7 @@ def test_install_sh_leaves_the_docker_of_the_build_machine_alone(lab, bases, dis
         put_file(machine.container, "/var/tmp/install.sh", DIST / "install.sh")
         machine.run(COPY, seconds=300)
         machine.run("sh /var/tmp/install.sh", seconds=400)
-        machine.run([NAME, "set", "ROLE=server", "BOOTSTRAP_EXPECT=1"], seconds=120)
+        machine.run([NAME, "set", "ROLE=server", "BOOTSTRAP_EXPECT=1", "OPEN_GOSSIP=yes"], seconds=120)
         # A question to its socket would start it again.
         machine.run("systemctl stop docker.service && systemctl start docker.socket")
         before = quiet_state_of(machine)

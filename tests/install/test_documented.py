@@ -167,8 +167,8 @@ def test_both_hosts_leave_and_make_a_cluster_by_hand(reader: Reader) -> None:
     server, client = reader.hosts
     for host in (client, server):
         run(host, f"{NAME} leave --yes")
-    run(server, f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=1")
-    run(client, f"{NAME} set RETRY_JOIN={server.address()}")
+    run(server, f"{NAME} set ROLE=server BOOTSTRAP_EXPECT=1 OPEN_GOSSIP=yes")
+    run(client, f"{NAME} set RETRY_JOIN={server.address()} OPEN_GOSSIP=yes")
     for host in reader.hosts:
         host.wait_until(BOTH_ALIVE, 60, what="both hosts are members")
 

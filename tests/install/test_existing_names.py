@@ -279,7 +279,7 @@ def test_the_sites_servers_answer_consuls_names_until_the_agent_has_joined(
         assert_answers(host, {question: "10.8.8.1"}, "before it has joined")
         assert "the site's name servers answer Consul's names" in host.run([NAME, "plan"]).stdout
         host.run("nft flush ruleset")
-        host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
+        host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\nOPEN_GOSSIP=yes\n")
         host.run([NAME, "apply"])
         host.wait_until(f'[ "$({question})" = {host.address()} ]', 60, what="the agent answers")
         host.run("systemctl restart dnsmasq consul")

@@ -107,7 +107,7 @@ def test_names_are_found_beside_the_package_and_after_it(
     consul = "getent hosts consul.service.consul | cut -d ' ' -f 1"
     with existing_host(lab, owners, "owned", upstream, existing) as host:
         assert_answers(host, existing.answers, "before")
-        host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
+        host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\nOPEN_GOSSIP=yes\n")
         installer.install(host)
         host.wait_until(f'[ "$({consul})" = {host.address()} ]', 60, what="the host finds Consul's names")
         ours = {f"{DIG} {name} @{ADDRESS}": address for name, address in existing.ours.items()}
@@ -153,7 +153,7 @@ def test_a_site_server_that_programs_ask_before_resolved_is_named_and_the_remedy
         answers={},
     )
     with existing_host(lab, owners, "direct", upstream, existing) as host:
-        host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
+        host.put(f"/etc/default/{NAME}", "ROLE=server\nBOOTSTRAP_EXPECT=1\nOPEN_GOSSIP=yes\n")
         installer.install(host)
         wait_for_consul(host)
         output = host.run([NAME, "check"], check=False).stdout

@@ -157,7 +157,7 @@ def caller(lab, installer, upstream, host):
     image = ready_image(lab, engine_image(lab, ENGINE), RECIPES[ENGINE].name, installer)
     with lab.host(image, name="caller", resolv_conf=upstream.resolv_conf, files={FIREWALLD: b""}) as caller:
         installer.install(caller)
-        caller.run([NAME, "set", f"RETRY_JOIN={host.address()}"], seconds=90)
+        caller.run([NAME, "set", f"RETRY_JOIN={host.address()}", "OPEN_GOSSIP=yes"], seconds=90)
         for name in PORTS:
             caller.wait_until(f"{DIG} {name}.service.consul @{ADDRESS} | grep -Fx {host.address()}", 60)
         yield caller

@@ -90,7 +90,7 @@ def test_foreign_addresses_and_routes_of_the_uplink_stay(lab, image, upstream, i
             host.wait_until(f"ip -4 -o address show dev dummy0 up | grep -qF {ADDRESS}/32", 30)
 
         assert_harmless("installation", lambda: installer.install(host))
-        host.put(f"/etc/default/{NAME}", f"ROLE=server\nBOOTSTRAP_EXPECT=1\nHOST_IP={address}\n")
+        host.put(f"/etc/default/{NAME}", f"ROLE=server\nBOOTSTRAP_EXPECT=1\nOPEN_GOSSIP=yes\nHOST_IP={address}\n")
         assert_harmless("apply", lambda: host.run(f"{NAME} apply"))
         assert_resolves(host, address, "after the installation")
         assert_harmless("upgrade", lambda: Deb(host).dpkg("--install", installer.target))

@@ -108,7 +108,7 @@ def test_nothing_is_started_where_that_is_forbidden(denied: Host, installer: Ins
 
 def test_the_next_boot_starts_what_the_install_could_not(denied: Host, installer: Installer) -> None:
     path = f"/etc/default/{NAME}"
-    denied.put(path, denied.file(path).text + "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
+    denied.put(path, denied.file(path).text + "ROLE=server\nBOOTSTRAP_EXPECT=1\nOPEN_GOSSIP=yes\n")
     # What the next boot does: systemd reads its units anew and starts what is wanted.
     denied.run("systemctl daemon-reload && systemctl --no-block isolate multi-user.target")
     wait_for_consul(denied)

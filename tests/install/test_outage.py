@@ -45,9 +45,9 @@ def hosts(lab, settled, upstream):
         for host in (server, member):
             run(host, "set CONSUL_ACCESS=open")
         form([server], [member])
-        run(own_server, "set ROLE=server BOOTSTRAP_EXPECT=1")
+        run(own_server, "set ROLE=server BOOTSTRAP_EXPECT=1 OPEN_GOSSIP=yes")
         point_name(by_hand, own_server)
-        run(by_hand, f"set RETRY_JOIN={SERVERS}")
+        run(by_hand, f"set RETRY_JOIN={SERVERS} OPEN_GOSSIP=yes")
         yield Hosts(made)
 
 

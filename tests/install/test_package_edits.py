@@ -138,7 +138,7 @@ def test_an_edited_file_is_kept_and_named_until_it_is_removed(new_host, packages
 @pytest.mark.needs("history")
 def test_from_the_last_release_and_back_to_it(new_host, packages, expected, distribution, tmp_path):
     source = export_last_release(tmp_path / "source")
-    (source / "own.toml").write_text(write_version(source, 0))
+    (source / "own.toml").write_text(write_version(source, 0).replace('consul.open_gossip = "yes"', ""))
     run_task(source, f"build.{distribution.family}", "--backend=nfpm", "--settings=own.toml")
     (released,) = source.glob(f"dist/*.{distribution.family}")
     with new_host(released) as host:

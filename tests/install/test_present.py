@@ -273,13 +273,14 @@ def test_an_expelled_client_returns_with_a_new_join_token(hosts):
 def test_hosts_without_init_find_each_other_as_advised(lab, settled, upstream):
     with members.fresh_hosts(lab, settled, upstream, "one", "two") as (one, two):
         with refused(one, 8301):
-            one.run([NAME, "set", f"RETRY_JOIN={two.address()}"], seconds=members.SECONDS)
+            one.run([NAME, "set", f"RETRY_JOIN={two.address()}", "OPEN_GOSSIP=yes"], seconds=members.SECONDS)
             wait_for_log(one, "Failed to join")
         assert remedy_for(one, "answers now; before: connection refused").startswith("Consul tries again within 30 s")
         one.wait_until("consul members | grep two", 35)
         for host in (one, two):
             host.run(
-                f"{DIE}; rm -rf /opt/consul/*; {NAME} set ROLE=server BOOTSTRAP_EXPECT=2 RETRY_JOIN=", seconds=SECONDS
+                f"{DIE}; rm -rf /opt/consul/*; {NAME} set ROLE=server BOOTSTRAP_EXPECT=2 OPEN_GOSSIP=yes RETRY_JOIN=",
+                seconds=SECONDS,
             )
             host.run("systemctl start consul")
         command = re.findall("on each server: (.*)ADDRESSES", remedy_for(one, "no leader yet"))[0]

@@ -253,7 +253,12 @@ def test_a_lone_server_works_after_its_address_has_changed(server):
 def test_servers_without_acls_take_turns_as_well(lab, settled, upstream, capsys):
     """They have Consul's default timing, block the handover's endpoint, and remove a server that starts slowly."""
     with fresh_hosts(lab, settled, upstream, "open-1", "open-2", "open-3") as servers:
-        lines = ["ROLE=server", "BOOTSTRAP_EXPECT=3", f"RETRY_JOIN={','.join(host.address() for host in servers)}"]
+        lines = [
+            "ROLE=server",
+            "BOOTSTRAP_EXPECT=3",
+            "OPEN_GOSSIP=yes",
+            f"RETRY_JOIN={','.join(host.address() for host in servers)}",
+        ]
         at_once(servers, lambda host: host.run([NAME, "set", *lines], seconds=SECONDS))
         servers[0].wait_until(lambda: len(voters(servers[0])) == 3, 90)
         slow = next(host for host in servers if host.address() != leader(host))

@@ -99,7 +99,7 @@ def test_an_upgrade_removes_the_files_and_units_that_it_no_longer_has(
 ) -> None:
     """A service of the old version's stays in Consul until Consul is told after the old files have gone."""
     Rpm(host).run("--upgrade", EVEN_EARLIER)
-    host.put(CONFIG, host.file(CONFIG).text + "ROLE=server\nBOOTSTRAP_EXPECT=1\n")
+    host.put(CONFIG, host.file(CONFIG).text + "ROLE=server\nBOOTSTRAP_EXPECT=1\nOPEN_GOSSIP=yes\n")
     host.put(EDITED, host.file(EDITED).text + "# own\n")
     host.run([NAME, "apply"])
     wait_for_consul(host)

@@ -203,9 +203,12 @@ def test_a_cluster_without_acls_is_backed_up_recovered_and_restored(hosts):
     for host in hosts:
         run(host, "leave --yes")
     run(heir, "unset NODE_NAME")
-    run(second, "set ROLE=server BOOTSTRAP_EXPECT=2")
-    run(first, f"set ROLE=server BOOTSTRAP_EXPECT=2 RETRY_JOIN={second.address()} BACKUP_DIR=/tmp/backups")
-    run(client, f"set RETRY_JOIN={first.address()}")
+    run(second, "set ROLE=server BOOTSTRAP_EXPECT=2 OPEN_GOSSIP=yes")
+    run(
+        first,
+        f"set ROLE=server BOOTSTRAP_EXPECT=2 OPEN_GOSSIP=yes RETRY_JOIN={second.address()} BACKUP_DIR=/tmp/backups",
+    )
+    run(client, f"set RETRY_JOIN={first.address()} OPEN_GOSSIP=yes")
     client.wait_until(lambda: has_leader(client), 60)
     write_keys(client)
     assert "is of another cluster" in refusal(first, f"restore {BACKUP} --yes")
@@ -234,7 +237,7 @@ def strangers(lab, settled, upstream):
 @pytest.mark.long
 def test_a_cluster_with_acls_by_hand_is_restored(strangers):
     first, new = strangers
-    run(first, "set ROLE=server BOOTSTRAP_EXPECT=1")
+    run(first, "set ROLE=server BOOTSTRAP_EXPECT=1 OPEN_GOSSIP=yes")
     wait_for_consul(first)
     write_keys(first)
     first.run(ACLS_BY_HAND, seconds=SECONDS)

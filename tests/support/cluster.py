@@ -88,7 +88,7 @@ def links(host: Host, *, user: str = "") -> dict[str, dict[str, str]]:
 
 def base_lines(cluster: Cluster, host: Host) -> str:
     role = "ROLE=server\nBOOTSTRAP_EXPECT=1\n" if host is cluster.server else f"RETRY_JOIN={cluster.server.address()}\n"
-    return f"{role}ACL=deny\n"
+    return f"{role}OPEN_GOSSIP=yes\nACL=deny\n"
 
 
 def all_lines(cluster: Cluster, host: Host) -> str:

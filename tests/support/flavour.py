@@ -56,7 +56,7 @@ def built_in(package: Path, folder: Path) -> dict[str, Any]:
 
 def cluster_of_one(values: Mapping[str, Any]) -> dict[str, str]:
     """Return the keys of a host's own file that make it a server by itself, without what only a site has."""
-    keys = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "RETRY_JOIN": ""}
+    keys = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes", "RETRY_JOIN": ""}
     if needs_site(values):
         keys |= PLAIN | {name: "" for name in values["keys"] if name.endswith("_TOKEN_FILE")}
     return keys

@@ -10,7 +10,7 @@ SECONDS = 240
 # The settled image is a cluster of one. This leaves what a new installation has: an idle client.
 MAKE_FRESH = f"""
 systemctl kill --signal=KILL consul; systemctl stop consul; rm -rf /opt/consul/*
-{NAME} unset ROLE BOOTSTRAP_EXPECT
+{NAME} unset ROLE BOOTSTRAP_EXPECT OPEN_GOSSIP
 """
 
 

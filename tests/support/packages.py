@@ -32,7 +32,9 @@ READY_SECONDS = 60.0
 DIG = "dig +short +time=2 +tries=2"
 # Without an answer dig prints its complaint to the standard output.
 DNS_ANSWERS = f"{DIG} chaos txt cachesize.bind @{ADDRESS} | grep -q '^\"'"
-SERVER_SETTINGS = "ROLE=server\nBOOTSTRAP_EXPECT=1\n"
+# Releases up to 0.8.0 refuse the key OPEN_GOSSIP.
+FORMER_SERVER_SETTINGS = "ROLE=server\nBOOTSTRAP_EXPECT=1\n"
+SERVER_SETTINGS = f"{FORMER_SERVER_SETTINGS}OPEN_GOSSIP=yes\n"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,7 +94,8 @@ class Installer:
     def become_server(self, host: Host) -> None:
         """Make the host a cluster of one, as the file's own comments tell, and wait until it answers."""
         path = f"/etc/default/{NAME}"
-        host.put(path, host.file(path).text + SERVER_SETTINGS)
+        is_current = host.run(["grep", "-q", "^OPEN_GOSSIP=", f"/usr/lib/{NAME}/defaults"], check=False).returncode == 0
+        host.put(path, host.file(path).text + (SERVER_SETTINGS if is_current else FORMER_SERVER_SETTINGS))
         host.run([NAME, "apply"])
         wait_for_consul(host)
 

@@ -17,7 +17,7 @@ from tests.support.machines.lan import address_of
 from tests.vm.conftest import Lab
 
 pytestmark = pytest.mark.timeout(3600)
-SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
+SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
 BARE_NUMBER = 8
 # What an administrator would write without the package. HashiCorp's unit is ready when it has joined: itself is enough.
 BARE_AGENT = json.dumps(

@@ -71,7 +71,11 @@ def pair(lab: Lab) -> Pair:
         assert guest.wait_for_boot() == "running", guest.report()
         load_images(guest)
         install(guest)
-        settings = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"} if guest is a else {"RETRY_JOIN": a.address}
+        settings = (
+            {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
+            if guest is a
+            else {"RETRY_JOIN": a.address, "OPEN_GOSSIP": "yes"}
+        )
         # The agent may be downloading its image, so `apply` ends with a wait of a minute.
         configure(guest, seconds=180, **settings)
 

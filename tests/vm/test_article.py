@@ -53,9 +53,9 @@ def settle(guests: Sequence[Guest]) -> None:
 @pytest.fixture(scope="module")
 def pair(lab: Lab) -> Pair:
     """Give the two hosts, made from images with the package in them: B joins A without a hand."""
-    server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
+    server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
     a = lab.plan("host-a", 2, distribution="debian-12", uplink=ifupdown(2), is_baked=True, settings=server)
-    joins = {"RETRY_JOIN": address_of(a.number)}
+    joins = {"RETRY_JOIN": address_of(a.number), "OPEN_GOSSIP": "yes"}
     b = lab.plan("host-b", 3, distribution="debian-13", uplink=networkd(3), is_baked=True, settings=joins)
     return Pair(*lab.resumed("article", a, b, settle=settle))
 

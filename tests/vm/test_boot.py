@@ -121,7 +121,7 @@ def test_a_boot_brings_interface_address_and_guard(host: Guest) -> None:
 
 
 def test_one_line_of_settings_makes_a_cluster_of_one(host: Guest) -> None:
-    configure(host, ROLE="server", BOOTSTRAP_EXPECT="1")
+    configure(host, ROLE="server", BOOTSTRAP_EXPECT="1", OPEN_GOSSIP="yes")
     wait_for_leader(host)
     host.wait_until(f"{DIG} consul.service.consul | grep -qFx {host.address}", 30)
     assert host.output("getent hosts consul.service.consul").split()[0] == host.address

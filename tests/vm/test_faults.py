@@ -41,7 +41,7 @@ DuplicateAddressDetection=ipv4
 @pytest.fixture(scope="module")
 def host(lab: Lab) -> Guest:
     """Give a cluster of one with a waiting container, after a first boot that needed no hand."""
-    server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
+    server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
     guest = lab.guest(
         lab.plan("faulty", 5, distribution="debian-13", uplink=networkd(5), is_baked=True, settings=server)
     )

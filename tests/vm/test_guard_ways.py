@@ -171,7 +171,7 @@ def settle(guests: Sequence[Guest]) -> None:
 @pytest.fixture(scope="module", params=["debian-12", "debian-13"])
 def host(request: pytest.FixtureRequest, lab: Lab) -> Iterator[Guest]:
     """Give a cluster of one with all ways to it, whose guard nobody restores."""
-    server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
+    server = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
     name = f"ways-{request.param.rpartition('-')[2]}"
     with contextlib.ExitStack() as stack:
         # The other kernel's machine is switched on when this one is off.

@@ -41,7 +41,7 @@ def settle(guests: Sequence[Guest]) -> None:
 @pytest.fixture(scope="module")
 def host(lab: Lab) -> Guest:
     """Give the host, made from an image with the package in it."""
-    settings = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
+    settings = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
     plan = lab.plan("host", 3, distribution="debian-13", uplink=networkd(3), is_baked=True, settings=settings)
     (guest,) = lab.resumed("host", plan, settle=settle)
     return guest

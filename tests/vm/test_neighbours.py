@@ -47,7 +47,7 @@ def host(lab: Lab) -> Guest:
     install_consul(guest)
     load_images(guest)
     install(guest)
-    configure(guest, ROLE="server", BOOTSTRAP_EXPECT="1")
+    configure(guest, ROLE="server", BOOTSTRAP_EXPECT="1", OPEN_GOSSIP="yes")
     wait_for_leader(guest)
     client(guest)
     return guest

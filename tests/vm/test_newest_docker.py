@@ -24,7 +24,7 @@ from tests.support.programs.docker_release import PROGRAMS, VERSION, docker_fold
 from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
-SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
+SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
 ENGINE = "/usr/local/bin/dockerd -H fd:// --containerd=/run/containerd/containerd.sock"
 FILES = {
     "/etc/systemd/system/docker.service.d/newest.conf": f"[Service]\nExecStart=\nExecStart={ENGINE}\n",

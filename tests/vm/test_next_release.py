@@ -25,7 +25,7 @@ from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.sequence]
 CONSUL = "consul.service.consul"
-SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
+SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
 
 
 @pytest.fixture(scope="module")

@@ -20,8 +20,8 @@ from tests.vm.conftest import boot
 pytestmark = [pytest.mark.timeout(1800), pytest.mark.long, pytest.mark.sequence]
 TUNNEL = ("10.99.0.1", "10.99.0.2")
 SETTINGS = (
-    {"HOST_INTERFACE": "wg0", "ROLE": "server", "BOOTSTRAP_EXPECT": "1"},
-    {"HOST_IP": "10.99.0.0/16", "RETRY_JOIN": TUNNEL[0]},
+    {"HOST_INTERFACE": "wg0", "ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"},
+    {"HOST_IP": "10.99.0.0/16", "RETRY_JOIN": TUNNEL[0], "OPEN_GOSSIP": "yes"},
 )
 # It exists only in the guests' own network.
 PUBLIC = "198.51.101.7"

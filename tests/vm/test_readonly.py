@@ -88,7 +88,7 @@ def test_ignition_s_files_make_a_host_whose_usr_is_merged(host: Guest, plan: Pla
     assert f"{NAME}.target" in units
     host.run(f"systemctl daemon-reload && systemctl enable {NAME}.target && systemctl start --no-block {NAME}.target")
     host.wait_until(f"ip -4 -o address show dev dummy0 | grep -qF {ADDRESS}/32", 60)
-    configure(host, ROLE="server", BOOTSTRAP_EXPECT="1")
+    configure(host, ROLE="server", BOOTSTRAP_EXPECT="1", OPEN_GOSSIP="yes")
     wait_for_leader(host)
     broken = [item for item in ask_check(host) if item["state"] == "broken" and item["name"] != "registrator"]
     assert broken == []

@@ -59,7 +59,7 @@ def host(lab: Lab) -> Guest:
     load_images(guest)
     load_tiny_image(guest)
     install(guest)
-    configure(guest, ROLE="server", BOOTSTRAP_EXPECT="1", REGISTRATOR_ENGINE="image")
+    configure(guest, ROLE="server", BOOTSTRAP_EXPECT="1", OPEN_GOSSIP="yes", REGISTRATOR_ENGINE="image")
     wait_for_leader(guest)
     wait_for_registrator(guest)
     return guest
@@ -174,7 +174,7 @@ def test_the_packages_own_program_takes_over_and_gives_back(host: Guest) -> None
     start(host, "stays")
     seconds_until_equal(host)
     for engine in ("native", "image"):
-        configure(host, ROLE="server", BOOTSTRAP_EXPECT="1", REGISTRATOR_ENGINE=engine)
+        configure(host, ROLE="server", BOOTSTRAP_EXPECT="1", OPEN_GOSSIP="yes", REGISTRATOR_ENGINE=engine)
         start(host, f"with-{engine}")
         print(f"{engine}: {seconds_until_equal(host):.1f} s")
         is_container = f"docker ps --format '{{{{.Names}}}}' | grep -qx {CONTAINER}"

@@ -162,7 +162,7 @@ def milliseconds(host: Guest, lan: Lan, question: str) -> int:
 def test_host_and_containers_find_all_names(host: Guest, owner: Owner, before: str) -> None:
     assert ADDRESS not in before
     install(host)
-    configure(host, ROLE="server", BOOTSTRAP_EXPECT="1")
+    configure(host, ROLE="server", BOOTSTRAP_EXPECT="1", OPEN_GOSSIP="yes")
     wait_for_leader(host)
     assert_all_resolve(host)
     assert owner.decision in host.output("/usr/lib/consul-docker-host/resolver path")

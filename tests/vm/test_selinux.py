@@ -24,7 +24,7 @@ from tests.vm.conftest import Lab
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.sequence]
 CONSUL = "consul.service.consul"
-SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1"}
+SERVER = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "OPEN_GOSSIP": "yes"}
 # Each change of the policy compiles all of it: ten seconds of a processor, and minutes of an emulated one.
 BOOT_SECONDS, POLICY_SECONDS = 600, 600
 # The programs that the package starts run in the first domains; everything else of it has its name.

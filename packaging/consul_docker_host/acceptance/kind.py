@@ -20,9 +20,10 @@ CLUSTER_KEY = re.compile(
     r'(?m)(?:^|[{,])\s*"?(acl|auto_config|auto_encrypt|bootstrap(?:_expect)?|datacenter|encrypt|retry_join|tls'
     r'|(?:ca|cert|key)_(?:file|path))"?\s*[=:{]'
 )
+# Without a key or OPEN_GOSSIP, a server would be rendered as a client.
 ROLES = {
-    "client": "ROLE=client\nBOOTSTRAP_EXPECT=\n",
-    "server": "ROLE=server\nBOOTSTRAP_EXPECT=1\nJOIN_TOKEN_FILE=\nJOIN_TOKEN_COMMAND=\n",
+    "client": "ROLE=client\nBOOTSTRAP_EXPECT=\nOPEN_GOSSIP=yes\n",
+    "server": "ROLE=server\nBOOTSTRAP_EXPECT=1\nJOIN_TOKEN_FILE=\nJOIN_TOKEN_COMMAND=\nOPEN_GOSSIP=yes\n",
 }
 
 

@@ -103,6 +103,8 @@ def agent_image(consul_version: str) -> str:
 def host_keys(settings: Mapping[str, Any], consul_version: str = "") -> dict[str, str]:
     """Return the keys of /etc/default/consul-docker-host that replace what only the user's site has."""
     keys = {"ROLE": "server", "BOOTSTRAP_EXPECT": "1", "RETRY_JOIN": ""}
+    if not settings["consul"]["gossip_key_file"]:
+        keys["OPEN_GOSSIP"] = "yes"
     keys |= {key: "" for key, (table, name) in SWITCHED_OFF.items() if settings[table][name]}
     if settings["dns"]["upstreams"]:
         keys["UPSTREAMS"] = GATEWAY
@@ -122,6 +124,7 @@ def keys_of(host: InstalledHost, joining: str = "") -> dict[str, str]:
     if host.subject.is_init:
         for key in ("ROLE", "BOOTSTRAP_EXPECT", *(() if consul["retry_join"] else ("RETRY_JOIN",))):
             del keys[key]
+        keys.pop("OPEN_GOSSIP", None)
     elif host.role == "client":
         keys |= {"ROLE": "client", "BOOTSTRAP_EXPECT": "", "RETRY_JOIN": joining}
     if host.role == "client":

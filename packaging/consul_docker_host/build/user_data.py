@@ -22,6 +22,7 @@ from consul_docker_host.package.standalone_settings import with_host_keys
 from consul_docker_host.settings.host_values import (
     host_values,
     refuse_join_conflicts,
+    refuse_keyless_cluster,
     refuse_unknown_applications,
     settings_text,
 )
@@ -54,6 +55,7 @@ def read_order(settings: Settings, *, snippet: str, pairs: Sequence[str], file: 
         host = host_values(pairs, settings.link.address)
         refuse_join_conflicts(host, settings)
         refuse_unknown_applications(host, settings)
+        refuse_keyless_cluster(host, settings)
     with mistakes.collected():
         if file:
             refuse_incomplete(Path(file), f"--user-data {file}")

@@ -16,7 +16,7 @@ def rows() -> Iterator[tuple[str, str, str]]:
         name = name_in_inventory(key["name"])
         if name in SECRETS:
             yield name, "", f"A local file that is copied to the host, for {key['name']}."
-        else:
+        elif name not in DEPLOY_KEYS:
             meaning = " ".join((key.get("meaning") or key["comment"]).split())
             choices = f" Values: {', '.join(key['choices'])}." if "choices" in key else ""
             yield name, "", f"Sets {key['name']}. {meaning}{choices}"

@@ -29,6 +29,13 @@ ENVIRONMENT = "etc/environment"
 BRIDGES = ("docker0", "docker_gwbridge", "br-*")
 DEFAULT_ROUTE = '{{ GetDefaultInterfaces | include "type" "IPv4" | limit 1 | attr "address" }}'
 AUTO_JOIN = "provider="
+# User data is small, so it leaves out these values, which Consul has anyway.
+CONSUL_DEFAULTS = (
+    ("datacenter", "dc1"),
+    ("domain", "consul"),
+    ("log_level", "INFO"),
+    ("ports", {"http": 8500, "dns": 8600, "serf_lan": 8301, "serf_wan": 8302, "server": 8300}),
+)
 
 
 class UnsupportedError(BuildError):
@@ -86,7 +93,8 @@ def render_standalone(plan: Plan, work: Workspace, family: Format, host_keys: Ma
 
 
 def _compact(text: str) -> str:
-    return json.dumps(json.loads(text), separators=(",", ":")) + "\n"
+    document = {key: value for key, value in json.loads(text).items() if (key, value) not in CONSUL_DEFAULTS}
+    return json.dumps(document, separators=(",", ":")) + "\n"
 
 
 def _templates(settings: Settings, *, prepares: bool) -> Iterator[tuple[str, str]]:

@@ -30,7 +30,7 @@ HONOURED = frozenset(
         *(f"dns.{key}" for key in ("ttl", "cache_size", "upstreams", "reverse_zones")),
         *(f"registrator.{key}" for key in ("enabled", "image", "resync", "ttl", "ttl_refresh", "deregister")),
         *(f"registrator.{key}" for key in ("internal", "tags", "options", "token_file")),
-        "docker.dns_if_new",
+        *("docker.dns_if_new", "consul.open_gossip"),
         *("consul.extra", "consul.version", "cloud_init.consul_mirror", "cloud_init.consul_key_fingerprint"),
     }
 )

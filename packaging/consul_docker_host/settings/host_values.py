@@ -58,6 +58,17 @@ def refuse_join_conflicts(found: Mapping[str, str], settings: Settings) -> None:
     mistakes.refuse()
 
 
+def refuse_keyless_cluster(found: Mapping[str, str], settings: Settings) -> None:
+    """Raise BuildError if a host with these values over the package's is to have a cluster, but would admit nobody."""
+    values = {key.name: key.built_in(settings) for key in read_host_keys()} | dict(found)
+    has_key = any(values[name] for name in ("GOSSIP_KEY_FILE", "JOIN_TOKEN_FILE", "JOIN_TOKEN_COMMAND"))
+    if (values["ROLE"] == "server" or values["RETRY_JOIN"]) and not has_key and values["OPEN_GOSSIP"] != "yes":
+        raise BuildError(
+            "--host: a server, or a host with RETRY_JOIN, needs a gossip key",
+            hint="add --host GOSSIP_KEY_FILE=FILE, or --host OPEN_GOSSIP=yes, which lets anybody join who reaches it",
+        )
+
+
 def refuse_unknown_applications(found: Mapping[str, str], settings: Settings) -> None:
     """Raise BuildError if APPLICATIONS names one that the package does not have."""
     known = [*(each.name for each in settings.applications), *SELECTIONS]

@@ -10,6 +10,7 @@ SOURCES = ("join_token_file", "join_token_command")
 DECIDED = {
     "role": "client",
     "acl": "off",
+    "open_gossip": "no",
     **{f"{name}_file": "" for name in ("gossip_key", "ca", "cert", "key")},
     **{f"{name}_token_file": "" for name in ("agent", "dns", "services", "management")},
 }

@@ -169,6 +169,7 @@ class Consul(Table):
     access: Literal["", "full", "open", "keys", "read", "dns"]
     local_script_checks: StrictBool
     gossip_key_file: v.HostFile
+    open_gossip: Literal["yes", "no"] = "no"
     ca_file: v.HostFile
     cert_file: v.HostFile
     key_file: v.HostFile
@@ -187,6 +188,11 @@ class Consul(Table):
         """The systemd unit of the agent."""
         return "consul.service" if self.run == "package" else "consul-docker-host-agent.service"
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether the agent admits nobody until its host gets a gossip key."""
+        return not self.gossip_key_file and self.open_gossip == "no"
+
     def faults(self) -> Iterator[Fault]:
         """Yield keys that contradict each other."""
         tls = {"ca_file": self.ca_file, "cert_file": self.cert_file, "key_file": self.key_file}
@@ -200,6 +206,14 @@ class Consul(Table):
         if self.role == "client" and self.bootstrap_expect:
             reason = f'is {self.bootstrap_expect} with role = "client"; set it to 0, or role to "server"'
             yield Fault("bootstrap_expect", reason, ("role",))
+        has_cluster = self.role == "server" or self.retry_join
+        if has_cluster and self.is_closed and not (self.join_token_file or self.join_token_command):
+            reason = (
+                "needs a gossip key; set gossip_key_file to the path of the key on the hosts,"
+                ' or open_gossip = "yes", which lets anybody join who reaches a host'
+            )
+            others = ("gossip_key_file", "open_gossip", *join_tokens.SOURCES)
+            yield Fault("role" if self.role == "server" else "retry_join", reason, others)
         if self.alt_domain and self.alt_domain == self.domain:
             yield Fault("alt_domain", f"{self.alt_domain!r} is the same as domain; leave it empty", ("domain",))
         for name, remedy in decided_keys(self.extra):

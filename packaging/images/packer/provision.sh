@@ -35,8 +35,9 @@ sh /tmp/bake/install.sh
 
 # The machine is its own cluster's only server while the check runs.
 cp "$settings" /tmp/settings
+(umask 077 && head -c 32 /dev/urandom | base64 >/run/bake.key)
 consul-docker-host set ROLE=server BOOTSTRAP_EXPECT=1 RETRY_JOIN= JOIN_TOKEN_FILE= \
-    JOIN_TOKEN_COMMAND= BACKUP_DIR=
+    JOIN_TOKEN_COMMAND= BACKUP_DIR= GOSSIP_KEY_FILE=/run/bake.key
 end=$(($(date +%s) + 600))
 until is_healthy; do
     if [ "$(date +%s)" -ge "$end" ]; then

@@ -63,6 +63,14 @@ remove_leftovers() {
         "$root"/etc/docker/daemon.json.consul-docker-host-*
 }
 
+# hide_open_gossip: release 0.8.0 refuses that key, and its gossip is open without it
+hide_open_gossip() {
+    set -- "$root/usr/lib/consul-docker-host/defaults" "$root/etc/default/consul-docker-host"
+    [ -e "$1" ] && ! grep -q ^OPEN_GOSSIP= "$1" && grep -qs ^OPEN_GOSSIP= "$2" || return 0
+    sed -i --follow-symlinks 's/^OPEN_GOSSIP=/#&/' "$2" || :
+    echo 'consul-docker-host: this version has no OPEN_GOSSIP, so that line is now a comment'
+}
+
 # forget_name_servers: only after stop_dnsmasq, which a repeated removal may still have to do
 forget_name_servers() {
     rm -f "$root/var/lib/consul-docker-host/loopback-server" \

@@ -245,6 +245,22 @@ note_open_dnsmasq() {
     echo unconfigured-open >"$marker" || :
 }
 
+# note_open_gossip: up to release 0.8.0 an agent without a key admitted anybody. The next rendering
+# keeps that if this host has a cluster: see consul/admission.py.
+note_open_gossip() {
+    choices="$root/var/lib/consul-docker-host/former-choices"
+    if [ -e "$root/usr/bin/consul-docker-host" ]; then
+        ! grep -qs ^OPEN_GOSSIP= "$root/usr/lib/consul-docker-host/defaults" || return 0
+    elif is_standalone; then
+        ! grep -qs serf-lan-bind "$root"/etc/systemd/system/consul.service.d/*-standalone.conf ||
+            return 0
+    else
+        # The removal of such a release has left this marker empty.
+        [ -e "${choices%/*}/served-consul" ] && [ ! -s "${choices%/*}/served-consul" ] || return 0
+    fi
+    mkdir -p "$choices" && echo unknown >"$choices/OPEN_GOSSIP"
+}
+
 # note_dnsmasq: a dnsmasq without interface= or listen-address= answers at all addresses, and
 # continues to do so if somebody has configured it and it served this host before. One that nobody
 # has configured may have been installed for us a moment ago, as Ansible does. Its marker only keeps

@@ -25,12 +25,12 @@ def test_the_file_is_written_and_then_applied(host):
     (host.root / FILE).chmod(0o640)
     template = host.read(FILE)
 
-    done = host.call(COMMAND, "set", "role=Server", "RETRY_JOIN=10.0.0.1,10.0.0.2", code=7)
+    done = host.call(COMMAND, "set", "role=Server", "RETRY_JOIN=10.0.0.1,10.0.0.2", "OPEN_GOSSIP=yes", code=7)
 
-    assert done.stdout == '0\nRETRY_JOIN="10.0.0.1 10.0.0.2"\nROLE=server\n'
+    assert done.stdout == '0\nRETRY_JOIN="10.0.0.1 10.0.0.2"\nROLE=server\nOPEN_GOSSIP=yes\n'
     assert "\n#ROLE=\nROLE=server\n" in host.read(FILE)
     assert (host.root / FILE).stat().st_mode & 0o777 == 0o640
-    host.call(COMMAND, "unset", "ROLE", "retry_join", "ACL", code=7)
+    host.call(COMMAND, "unset", "ROLE", "retry_join", "OPEN_GOSSIP", "ACL", code=7)
     assert host.read(FILE) == template
 
 
@@ -83,12 +83,12 @@ def test_a_protection_in_the_middle_of_a_line_is_not_dropped(host, command):
 
 
 def test_a_password_makes_the_file_private(host, command):
-    code, output = command("set", "--no-apply", "RETRY_JOIN=provider=os password=hunter2")
+    code, output = command("set", "--no-apply", "RETRY_JOIN=provider=os password=hunter2", "OPEN_GOSSIP=yes")
     assert (code, (host.root / FILE).stat().st_mode & 0o777, "hunter2" in output) == (0, 0o600, False)
 
 
 def test_of_several_commands_at_once_none_is_lost(host):
-    pairs = {"ROLE": "server", "ACL": "deny", "NODE_NAME": "a", "DATACENTER": "b", "BRIDGES": "c"}
+    pairs = {"DISPOSABLE": "yes", "ACL": "deny", "NODE_NAME": "a", "DATACENTER": "b", "BRIDGES": "c"}
     with ThreadPoolExecutor(len(pairs)) as pool:
         list(pool.map(lambda key: host.call(COMMAND, "set", "--no-apply", f"{key}={pairs[key]}"), pairs))
     assert load_host(str(host.root)).values.items() >= pairs.items()

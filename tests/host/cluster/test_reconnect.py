@@ -105,12 +105,12 @@ def test_an_election_or_one_failed_poll_is_no_outage(world):
     ("path", "text"),
     [
         (state.EXISTING_CONSUL, ""),
-        (FILE, f"ROLE=server\nRETRY_JOIN={LEADER}\n"),
+        (FILE, f"ROLE=server\nRETRY_JOIN={LEADER}\nOPEN_GOSSIP=yes\n"),
         ("/etc/consul.d/a.hcl", "server = true"),
     ],
 )
 def test_a_server_or_a_pre_existing_consul_is_left_alone(world, rendered, tmp_path, path, text):
-    host = new_host(rendered, tmp_path / "by-hand", f"RETRY_JOIN={LEADER}\n")
+    host = new_host(rendered, tmp_path / "by-hand", f"RETRY_JOIN={LEADER}\nOPEN_GOSSIP=yes\n")
     world.host, world.reachable = write(host, path, text), [LEADER]
     rendering(world.host)
     assert world.upkeep() == []

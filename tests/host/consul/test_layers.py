@@ -22,6 +22,7 @@ BUILT_IN = """
 datacenter = "built"
 node_name = "built"
 retry_join = ["10.0.0.7"]
+open_gossip = "yes"
 domain = "built"
 log_level = "WARN"
 

@@ -8,11 +8,12 @@ import json
 import shutil
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from host_program import state
-from host_program.consul import releases, secret_files, version
+from host_program.consul import admission, releases, secret_files, version
 from host_program.consul.rendering import render
 from host_program.settings import FILE, load_host, membership
 from host_program.system import process
@@ -32,7 +33,7 @@ def by_hand(host):
         write(host, f"/etc/{name}", f"token-of-{name}\n")
         Path(host.path(f"/etc/{name}")).chmod(0o600)
     lines = "".join(f"{name}_TOKEN_FILE=/etc/{name}\n" for name in TOKENS)
-    return write(host, FILE, f"{ADDRESS}ROLE=server\nBOOTSTRAP_EXPECT=3\nACL=deny\n{lines}")
+    return write(host, FILE, f"{ADDRESS}ROLE=server\nBOOTSTRAP_EXPECT=3\nOPEN_GOSSIP=yes\nACL=deny\n{lines}")
 
 
 HOSTS = {
@@ -53,6 +54,8 @@ def install(tmp_path, monkeypatch):
     # openssl would refuse the dummy certificate.
     monkeypatch.setattr(secret_files, "have", lambda _: False)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    # The key of a new host is random.
+    monkeypatch.setattr(admission, "os", SimpleNamespace(urandom=bytes))
 
     def install(number):
         (tmp_path / "new").write_text(f"#!/bin/sh\necho 'Consul v{number}'\n")
@@ -109,7 +112,7 @@ def test_a_token_without_effect_is_reported_with_its_line_but_not_that_of_a_memb
     planned = render.plan(by_hand(new_host(rendered, tmp_path / "by hand")), mode="now")
     assert planned.is_ok
     assert "\n".join(planned.problems) == (
-        f"{FILE}:6: DNS_TOKEN_FILE: has no effect, because this Consul answers DNS queries with the default token;"
+        f"{FILE}:7: DNS_TOKEN_FILE: has no effect, because this Consul answers DNS queries with the default token;"
         " upgrade to Consul 1.17 or later, which has acl.tokens.dns"
     )
     assert render.plan(as_member(new_host(rendered, tmp_path / "member", ADDRESS), "client"), mode="now").problems == ()

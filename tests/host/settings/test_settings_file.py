@@ -24,7 +24,8 @@ def rendered(host: FakeHost) -> dict[str, Any]:
     return merged
 
 
-def test_an_unconfigured_host_overrides_no_value_of_the_administrator(host: FakeHost) -> None:
+def test_a_host_with_only_open_gossip_overrides_no_value_of_the_administrator(host: FakeHost) -> None:
+    host.configure("OPEN_GOSSIP=yes\n")
     host.script("render", "consul")
     assert rendered(host) == {}
     below = json.loads(host.read("run/consul-docker-host/base.d/host.json"))
@@ -32,7 +33,10 @@ def test_an_unconfigured_host_overrides_no_value_of_the_administrator(host: Fake
 
 
 def test_every_form_of_a_line_is_read(host: FakeHost) -> None:
-    host.configure("  HOST_IP = \n# c\n\n;c\nDATACENTER=\"dc-2\"\nNODE_NAME='n-1'  \nROLE=server\r\nBOOTSTRAP_EXPECT=3")
+    host.configure(
+        "OPEN_GOSSIP=yes\n"
+        "  HOST_IP = \n# c\n\n;c\nDATACENTER=\"dc-2\"\nNODE_NAME='n-1'  \nROLE=server\r\nBOOTSTRAP_EXPECT=3"
+    )
 
     output = host.script("render", "consul").stderr
 
@@ -51,7 +55,7 @@ def test_of_a_start_and_an_apply_at_once_the_newer_settings_stay(host: FakeHost,
         deadline = time.monotonic() + scaled(20)
         while not held.exists() and time.monotonic() < deadline:
             time.sleep(0.05)
-        host.configure("ROLE=server\n")
+        host.configure("ROLE=server\nOPEN_GOSSIP=yes\n")
         apply = pool.submit(host.script, "render", "consul", "--now")
         wait((apply,), timeout=2)
         go.touch()

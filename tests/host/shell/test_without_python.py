@@ -1,6 +1,7 @@
 """A host whose Python is missing, broken or hangs: what a boot depends on works, and Consul starts on what it had."""
 
 import base64
+import json
 import os
 import signal
 import subprocess
@@ -220,6 +221,15 @@ def test_a_key_that_was_never_rendered_keeps_consul_from_starting(
     assert "Consul is not started: its gossip key or certificates have never been rendered" in output
 
 
+def test_a_host_without_a_key_stays_closed(host: FakeHost, take_python: Take) -> None:
+    host.script("render", "consul")
+    boot(host)
+    host.configure("ROLE=server\n")
+    start_consul(host, take_python("missing"))
+    closed = json.loads(host.read(f"{RUN}/consul.d/encrypt.json"))
+    assert (closed["server"], len(closed["encrypt"])) == (False, 44)
+
+
 def test_a_host_that_never_rendered_does_not_start_consul(host: FakeHost, take_python: Take) -> None:
     output = start_consul(host, take_python("missing"), code=78)
     assert len(output.splitlines()) == 1
@@ -240,7 +250,7 @@ def test_the_copy_follows_the_settings_and_is_private(host: FakeHost) -> None:
     copy = host.root / COPY
     assert files_below(copy) == files_below(host.root / RUN)
     assert copy.stat().st_mode & 0o777 == 0o750
-    host.configure("")
+    host.configure("OPEN_GOSSIP=yes\n")
 
     host.script("render", "consul", "--now")
 

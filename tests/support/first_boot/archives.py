@@ -24,6 +24,7 @@ PROJECT = """
 [consul]
 role = "server"
 bootstrap_expect = 1
+open_gossip = "yes"
 
 [repository]
 url = "{url}/repository"

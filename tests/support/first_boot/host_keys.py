@@ -73,6 +73,7 @@ SERVER = {
 }
 CLIENT = {
     "RETRY_JOIN": Effect("192.0.2.9", agent_has('.RetryJoinLAN == ["192.0.2.9"]')),
+    "OPEN_GOSSIP": Effect("yes", f"{SELF} | jq -e '.Stats.serf_lan.encrypted == \"false\"'"),
     "HOST_INTERFACE": Effect("second0", agent_has('.AdvertiseAddrLAN == "192.0.2.7"')),
     "DISPOSABLE": Effect("yes", agent_has('.AdvertiseReconnectTimeout != "0s"')),
     "ACL": Effect("allow", agent_has(".ACLsEnabled")),

@@ -33,6 +33,16 @@ def test_a_host_s_settings_need_a_snippet_to_start_from(shared_work):
     assert "add --from repository or --from package" in str(raised.value)
 
 
+@pytest.mark.parametrize("snippet", ["standalone", "inline"])
+@pytest.mark.parametrize("pair", ["ROLE=server", "RETRY_JOIN=10.0.0.1"])
+def test_a_server_or_peers_need_a_gossip_key_or_open_gossip(shared_work, snippet, pair):
+    settings = project_settings(shared_work)
+    with pytest.raises(BuildError, match="needs a gossip key"):
+        read_order(settings, snippet=snippet, pairs=[pair], file="")
+    for other in ("GOSSIP_KEY_FILE=/etc/key", "OPEN_GOSSIP=yes"):
+        assert len(read_order(settings, snippet=snippet, pairs=[pair, other], file="").host) == 2
+
+
 def test_standalone_refuses_a_settings_file_that_it_would_not_read(shared_work, tmp_path):
     (tmp_path / "a").write_text(f"#cloud-config\nwrite_files: [{{path: {SETTINGS}}}]\n")
     with pytest.raises(BuildError, match="which a standalone host does not read"):
@@ -49,6 +59,7 @@ def test_standalone_gets_the_host_s_settings_at_build_time(work):
         "--host",
         "RETRY_JOIN=10.0.0.9",
         "--host=NODE_NAME=a",
+        "--host=OPEN_GOSSIP=yes",
         "--user-data=my.yaml",
         "--set=registrator.image=a/b:1",
     )

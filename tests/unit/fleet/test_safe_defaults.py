@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from consul_docker_host.fleet import TERMINAL
+from pyinfra_deploy.operations import with_block
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import SECRETS, SETTINGS
 from tests.support.simulation.judged import JudgedFleet
@@ -171,12 +172,32 @@ def test_the_shortest_inventory_starts_a_secure_cluster_and_later_hosts_join_it(
 
 @pytest.mark.parametrize(
     "keys",
-    [{"cdh_secure_cluster": False}, {"cdh_bootstrap_expect": 1}, {"cdh_join": ["s1"]}, {"cdh_open_gossip": True}],
+    [{"cdh_secure_cluster": False, "cdh_bootstrap_expect": 1}, {"cdh_bootstrap_expect": 1}, {"cdh_open_gossip": True}],
 )
 def test_an_inventory_that_describes_a_cluster_gets_that_one(tmp_path, keys):
     fleet = SimulatedFleet(tmp_path)
     set_keys(fleet, **{"cdh_secure_cluster": None, **keys})
     assert 'ROLE="server"' in ends(0, fleet.deploy(dry=True)).text
+
+
+@pytest.mark.parametrize("keys", [{"cdh_secure_cluster": False}, {"cdh_join": ["s1"]}])
+def test_a_new_host_without_a_gossip_key_is_refused_until_the_inventory_allows_open_gossip(tmp_path, keys):
+    fleet = SimulatedFleet(tmp_path)
+    set_keys(fleet, **{"cdh_secure_cluster": None, **keys})
+    refusal = ends(1, fleet.deploy()).text
+    assert "stopped before the first host: s1" in refusal
+    assert '"cdh_open_gossip": True' in refusal
+    set_keys(fleet, **{"cdh_secure_cluster": None, "cdh_open_gossip": True, **keys})
+    assert '+OPEN_GOSSIP="yes"' in ends(0, fleet.deploy(dry=True)).text
+
+
+@pytest.mark.parametrize("line", ['RETRY_JOIN="s1"', 'OPEN_GOSSIP="yes"'])
+def test_a_deployed_host_of_an_open_cluster_is_not_refused_and_stays_open(tmp_path, line):
+    fleet = SimulatedFleet(tmp_path)
+    set_keys(fleet, cdh_secure_cluster=None, cdh_join=["s1"])
+    for host in fleet.hosts.values():
+        host.write(SETTINGS, with_block("", [line]).encode())
+    assert f"-{line}" not in ends(0, fleet.deploy(dry=True)).text
 
 
 @pytest.mark.parametrize("sign", ["setting", "data"])
@@ -189,7 +210,9 @@ def test_a_host_of_a_manually_configured_cluster_prevents_a_new_one(tmp_path, mo
     else:
         signs = {host: ["has data of Consul in /opt/consul"]}
         monkeypatch.setattr(Scripts, "signs_sh", lambda self: ["asked", *signs.get(self.host.name, ())])
-    assert 'ROLE="server"' in ends(0, fleet.deploy(dry=True, limit="s1")).text
+    # A new server would have no key for that cluster.
+    code, text = (0, 'ROLE="server"') if host == "s1" else (1, "s1: a new host joins no cluster without a gossip key")
+    assert text in ends(code, fleet.deploy(dry=True, limit="s1")).text
 
 
 def test_no_cluster_is_started_while_a_server_may_have_one(tmp_path):

@@ -90,6 +90,23 @@ def test_a_failed_preparation_has_an_exit_code_that_keeps_consul_from_starting(p
     assert json.loads((tmp_path / "encrypt.json").read_text())["encrypt"] == "a2V5"
 
 
+@pytest.mark.parametrize(
+    ("keys", "own", "is_closed"),
+    [
+        ({}, '#encrypt = "..."\nauto_encrypt { tls = true }\nencrypt = ""', True),
+        ({}, f'{{"data_dir": "/a", "encrypt": "{"A" * 43}="}}', False),
+        ({"OPEN_GOSSIP": "yes"}, "", False),
+        ({"GOSSIP_KEY_FILE": "/etc/key"}, "", False),
+    ],
+)
+def test_without_a_key_the_agent_is_a_client_on_the_loopback(plan, shared_work, tmp_path, keys, own, is_closed):
+    (tmp_path / "own.hcl").write_text(own)
+    unit = files_of(plan, shared_work, keys)["etc/systemd/system/consul.service.d/50-consul-standalone.conf"]
+    command = unit.rpartition("ExecStart=")[2].replace("\\\\", "\\").replace("$$", "$")
+    command = command.replace("/etc/consul.d", str(tmp_path)).replace("consul agent", "echo")
+    assert run(["sh", "-c", command]).stdout.endswith(" -serf-lan-bind=127.0.0.1 -hcl=server=false\n") is is_closed
+
+
 def prepared(plan, work, folder, path):
     """Run prepare.sh with all three tokens; return the keys that it has written, and what it has printed."""
     (folder / "secret").write_text("s3cret\n")

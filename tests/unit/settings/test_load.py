@@ -172,7 +172,7 @@ def test_an_empty_file_changes_nothing(load: Load) -> None:
             "2: consul.key_file: is empty; set all of ca_file, cert_file and key_file",
         ),
         (
-            '[consul]\nrole = "server"',
+            '[consul]\nrole = "server"\nopen_gossip = "yes"',
             '2: consul.bootstrap_expect: is 0; with role = "server" set it to the number of servers',
         ),
         (
@@ -315,7 +315,7 @@ def test_a_rule_between_keys_names_the_file_that_broke_it(load: Load) -> None:
     ],
 )  # fmt: skip
 def test_addresses_names_and_cloud_auto_join_are_accepted(load: Load, joined: str) -> None:
-    assert load(f'[consul]\nretry_join = ["{joined}"]').consul.retry_join == (joined,)
+    assert load(f'[consul]\nopen_gossip = "yes"\nretry_join = ["{joined}"]').consul.retry_join == (joined,)
 
 
 @pytest.mark.parametrize(
@@ -369,7 +369,7 @@ def test_wrong_values_rules_and_rules_between_tables_are_reported_together(load:
         '[[services]]\nname = "a"\nport = "x"\n[[services.checks]]\nargs = ["x"]\n[[services]]\nname = "a"\n',
     )
     assert keys_of(told) == [
-        *("consul.bootstrap_expect", "consul.cert_file", "consul.alt_domain", "consul.agent_token_file"),
+        *("consul.bootstrap_expect", "consul.role", "consul.cert_file", "consul.alt_domain", "consul.agent_token_file"),
         *("consul.log_level", "consul.ports.http", "consul.ports.server", "dns.ttl", "registrator.ttl_refresh"),
         *("services.1.port", "services.1.checks.1.args", "services.2.name"),
     ]
@@ -380,8 +380,8 @@ def test_wrong_values_rules_and_rules_between_tables_are_reported_together(load:
     [
         # The rule compares with a value that is wrong itself.
         ('[consul]\nrole = "boss"\nbootstrap_expect = 3', ["consul.role"]),
-        ('[consul]\nrole = "server"\nbootstrap_expect = 2', ["consul.bootstrap_expect"]),
-        ('[consul]\nrole = "server"\nbootstrap_expct = 3', ["consul.bootstrap_expct"]),
+        ('[consul]\nrole = "server"\nopen_gossip = "yes"\nbootstrap_expect = 2', ["consul.bootstrap_expect"]),
+        ('[consul]\nrole = "server"\nopen_gossip = "yes"\nbootstrap_expct = 3', ["consul.bootstrap_expct"]),
         ("[consul]\nserver = true\nbootstrap_expect = 3", ["consul.server"]),
         ('[consul]\nagent_token_file = "/t"\nacl = "on"', ["consul.acl"]),
         ('[consul]\nlocal_script_checks = 2\n[[services]]\nname = "a"\nchecks = [{ args = ["x"] }]',
@@ -439,3 +439,12 @@ def test_further_keys_of_consul_are_taken_unless_a_setting_decides_them(load: Lo
         *("consul.extra.ports.http", "consul.extra.dns_config.node_ttl", "consul.extra.acl.tokens"),
     ]
     assert "consul.extra: contains a date, a time, inf or nan" in refusal(load, "[consul.extra]\na = 2020-01-01")
+
+
+@pytest.mark.parametrize(
+    ("text", "key"), [('role = "server"\nbootstrap_expect = 1', "role"), ('retry_join = ["a.example"]', "retry_join")]
+)
+def test_a_server_or_peers_need_a_gossip_key_or_open_gossip(load: Load, text: str, key: str) -> None:
+    assert f"my.toml:2: consul.{key}: needs a gossip key; set gossip_key_file" in refusal(load, f"[consul]\n{text}")
+    for line in ('gossip_key_file = "/etc/key"', 'open_gossip = "yes"'):
+        assert not load(f"[consul]\n{text}\n{line}").consul.is_closed

@@ -11,7 +11,7 @@ from tests.unit.kit import DEFAULTS, model_keys
 def test_no_setting_holds_a_secret_itself() -> None:
     words = ("secret", "password", "token", "encrypt", "gossip", "credential", "key")
     suspects = [key for key in model_keys(Settings) if any(word in key.rpartition(".")[2] for word in words)]
-    public = {"cloud_init.consul_key_fingerprint", "consul.join_token_command"}
+    public = {"cloud_init.consul_key_fingerprint", "consul.join_token_command", "consul.open_gossip"}
     assert {key for key in suspects if not key.endswith("_file")} == public
     assert "consul.gossip_key_file" in suspects
 

@@ -65,6 +65,7 @@ CONFIGURATIONS = {
             "consul.bootstrap_expect": "2 is not valid; use 0, 1, 3, 5 or 7",
             "consul.server": 'unknown key; use consul.role = "server" or "client"',
             "consul.bind_addr": "'0.0.0.0' is not a usable unicast IPv4 address; leave it empty (\"\") for the default",
+            "consul.retry_join": "needs a gossip key; set gossip_key_file",
             "consul.rejoin_after_leave": "unknown key; write it into [consul.extra]",
             "consul.acl_datacenter": "unknown key; write it into [consul.extra]",
             "consul.acl_master_token": "is not supported; run `consul-docker-host consul acl bootstrap` on a server",

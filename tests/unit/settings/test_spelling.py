@@ -62,7 +62,8 @@ def file_with(key, value):
 
 
 def loaded(key, value):
-    found = load_settings(DEFAULTS, parse_toml("my.toml", file_with(key, value).encode())).model_dump()
+    text = ('consul.open_gossip = "yes"\n' if key == "consul.retry_join" else "") + file_with(key, value)
+    found = load_settings(DEFAULTS, parse_toml("my.toml", text.encode())).model_dump()
     for part in key.split("."):
         found = (found[0] if isinstance(found, tuple) else found)[part]
     return found

@@ -55,5 +55,9 @@ def _is_secure(opened: Session, host: Host) -> bool | None:
         return True
     lines = map(host_code.parser.parse_line, opened.fact(host, HostSettings).splitlines())
     settings = {line.key: line.value for line in lines}
-    is_configured = settings.get("ROLE") == "server" or any(map(settings.get, _DESCRIBING_SETTINGS))
+    is_configured = (
+        settings.get("ROLE") == "server"
+        or settings.get("OPEN_GOSSIP") == "yes"
+        or any(map(settings.get, _DESCRIBING_SETTINGS))
+    )
     return False if is_configured or sign_of(opened, host) else None

@@ -15,13 +15,20 @@ from pyinfra.api.host import Host
 
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.session import Session, Tell, ask, names_of
+from pyinfra_deploy import host_code
 from pyinfra_deploy.data import OPEN_GOSSIP, Hosts, has_membership
+from pyinfra_deploy.facts import HostSettings
 from pyinfra_deploy.gossip import ConsulSigns, Membership
+from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.script import UnusableHostError
 
 FOLDER = "gossip-keys"
 # As many bytes as `consul keygen` takes: https://developer.hashicorp.com/consul/commands/keygen
 KEY_BYTES = 32
+NEEDS_KEY = (
+    'a new host joins no cluster without a gossip key; add "cdh_gossip_key": "FILE" to the inventory, or if the '
+    f'cluster has no key, "{OPEN_GOSSIP}": True, which lets anybody join who reaches a host'
+)
 
 
 def key_file(inventory: Path, datacenter: str) -> Path:
@@ -60,11 +67,13 @@ def make_keys(
     """
     for datacenter, ours in by_datacenter(hosts).items():
         founders = [name for name in names_of(ours, "server") if ours[name].get("cdh_bootstrap_expect")]
-        if not founders or not lacks_key(ours.values()):
-            continue
-        prefix = f"{datacenter}: " if datacenter else ""
-        if reason := why_none(ours, names_of(by_datacenter(everyone)[datacenter], "server"), tell):
+        prefix, reason = f"{datacenter}: " if datacenter else "", ""
+        is_due = founders and lacks_key(ours.values())
+        if is_due and (reason := why_none(ours, names_of(by_datacenter(everyone)[datacenter], "server"), tell)):
             say(f"{prefix}gossip is not encrypted; no key is made, because {reason}")
+        if reason or not is_due:
+            if names := new_without_key(ours, tell):
+                return f"{prefix}{', '.join(names)}: {NEEDS_KEY}"
             continue
         path = key_file(inventory, datacenter)
         if dry:
@@ -78,6 +87,27 @@ def make_keys(
         say(f"{prefix}made the gossip key of the new cluster: {path}")
         say("  keep a copy where you keep secrets: whoever deploys to this cluster next needs it")
     return ""
+
+
+def new_without_key(hosts: Hosts, tell: Tell) -> list[str]:
+    """Return the hosts that are to enter a cluster for the first time, and would stay closed for lack of a key."""
+
+    def is_undecided(data: Mapping[str, Any]) -> bool:
+        project = instructions_in(data).project
+        has_cluster = data.get("cdh_join") or data.get("cdh_role") == "server"
+        return bool(has_cluster) and lacks_key([data]) and not (project and project.decides_gossip)
+
+    chosen = {name: data for name, data in hosts.items() if is_undecided(data)}
+    answers, _ = ask(chosen, _is_new, tell) if chosen else ({}, ())
+    return [name for name, is_new in answers.items() if is_new]
+
+
+def _is_new(opened: Session, host: Host) -> bool:
+    """Return whether a host has no cluster, and no settings by which it has one or may get one."""
+    lines = map(host_code.parser.parse_line, opened.fact(host, HostSettings).splitlines())
+    settings = {line.key: line.value for line in lines}
+    is_decided = settings.get("GOSSIP_KEY_FILE") or settings.get("OPEN_GOSSIP") == "yes"
+    return not (is_decided or settings.get("RETRY_JOIN") or sign_of(opened, host))
 
 
 def why_none(hosts: Hosts, servers: Iterable[str], tell: Tell) -> str:

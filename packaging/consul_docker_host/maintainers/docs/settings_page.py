@@ -16,6 +16,7 @@ from consul_docker_host.settings.comments import Commented, read_comments
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys, read_kinds
 from consul_docker_host.settings.model import Check, Service, Settings
 from consul_docker_host.settings.names import table_of
+from pyinfra_deploy.data import DEPLOY_KEYS
 
 # This table takes any key of Consul.
 FURTHER = "consul.extra"
@@ -118,7 +119,7 @@ def host_keys_page(defaults: Settings, names: Mapping[str, str]) -> str:
     of_deploy = [
         [code(name), code(default), plain(meaning)]
         for name, default, meaning in inventory_keys.rows()
-        if name not in names.values()
+        if name in DEPLOY_KEYS
     ]
     return page(
         "Host settings and inventory keys",

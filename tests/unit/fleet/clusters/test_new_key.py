@@ -65,6 +65,8 @@ def made(
         return {name: question(opened, name) for name in asked if name not in silent}, faults
 
     monkeypatch.setattr(new_key, "ask", ask)
+    # test_safe_defaults.py tests the refusal of new hosts without a key.
+    monkeypatch.setattr(new_key, "new_without_key", lambda _hosts, _tell: [])
     tell, say = (lambda _host, _step: None), told.append
     return make_keys(hosts, everyone or hosts, inventory, dry=dry, tell=tell, say=say)
 

@@ -10,7 +10,8 @@ from collections.abc import Callable
 
 from host_program import settings, state
 from host_program.applications import project
-from host_program.consul import secret_files
+from host_program.consul import admission, secret_files
+from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import without_secrets
 from host_program.settings import FILE, LIBRARY, Host
 from host_program.settings.edit import edit
@@ -23,6 +24,7 @@ from host_program.system.output import PROGRAM, Failure, warn
 
 USAGE = 3
 NO_APPLY = "--no-apply"
+OF_ADMISSION = ("ROLE", "RETRY_JOIN", "GOSSIP_KEY_FILE", admission.KEY)
 # The new value of each key; None removes the key.
 Changes = dict[str, "str | None"]
 
@@ -114,6 +116,8 @@ def _write(host: Host, changes: Changes, *, checks_files: bool) -> None:
             raise Failure(f"{FILE}:{number}: this line also has {other}=, which would be lost; split it first")
     content = edit(before, changes)
     changed = settings.with_settings(host, decode(content))
+    if changes.keys() & OF_ADMISSION and admission.lacks_key(changed, agent_config.read(changed)):
+        _refuse([f"{admission.REFUSAL}; use {PROGRAM} init or join, or also set {admission.CHOICES}"])
     if checks_files:
         _refuse(_file_mistakes(changed, changes))
     if os.path.exists(path) and _effect(changed) == _effect(settings.with_settings(host, decode(before))):

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import access, account, credentials, private_api, releases, version
+from host_program.consul import access, account, admission, credentials, private_api, releases, version
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import ABOVE, BELOW, LAYERS
 from host_program.consul.credentials import CERTIFICATES, TOKEN_KEYS, TOKENS, Credentials
@@ -40,6 +40,7 @@ class Facts(NamedTuple):
     credentials: Credentials
     version: str
     member: member.Documents = member.Documents({})
+    admits_nobody: bool = False
 
 
 class Plan(NamedTuple):
@@ -110,7 +111,10 @@ def observe(host: Host, *, mode: str) -> Facts:
     line = version.of_agent(host) if has_token or "grpc_tls" in grpc else ""
     if not releases.has(line, releases.GRPC_TLS):
         grpc.pop("grpc_tls", None)
-    return Facts(facts, decided, secrets, line, member.observe(host, secrets.words))
+    admits_nobody = "GOSSIP_KEY_FILE" not in secrets.unusable and admission.is_closed(host, facts.theirs)
+    for key in admission.CLIENT if admits_nobody and not facts.theirs.faults else ():
+        decided.above.get("host", {}).pop(key, None)
+    return Facts(facts, decided, secrets, line, member.observe(host, secrets.words), admits_nobody)
 
 
 def render(host: Host, facts: Facts, present: storage.Stored) -> Files:
@@ -137,7 +141,11 @@ def render(host: Host, facts: Facts, present: storage.Stored) -> Files:
             # It does not become the default token instead: every caller without a token would get its rights.
             token = word(key, "acl.tokens") if releases.has(facts.version, TOKEN_KEYS[key]) else ""
             put(f"token-{purpose}", _layer_of(host, key), {"acl": {"tokens": {purpose: token}}} if token else None)
-    if "GOSSIP_KEY_FILE" not in secrets.unusable:
+    if facts.admits_nobody:
+        # A file that cannot be read may have the key.
+        layer = BELOW if facts.host.theirs.faults else ABOVE
+        put("encrypt", layer, admission.document(present.contents.get(f"{layer}/encrypt.json", b"")))
+    elif "GOSSIP_KEY_FILE" not in secrets.unusable:
         key = word("GOSSIP_KEY_FILE", "encrypt")
         # Consul would keep the first key in its keyring file forever. A member's is reset by keyring.py.
         encrypt = {"encrypt": key, "disable_keyring_file": host.member is None} if key else None
@@ -188,6 +196,9 @@ def _notes(host: Host, facts: Facts) -> Iterator[Change]:
     # A mistyped line is no choice yet.
     if not host.unprotected:
         yield from optional(former.record(host))
+        yield from storage.note(
+            host, admission.RECORD, "yes\n" if admission.is_kept_open(host, facts.host.theirs) else None
+        )
     reason = private_api.why_moved(host, facts.host.theirs)
     yield from storage.note(host, state.API_MOVED, f"{reason}\n" if reason else None)
     if facts.version:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from host_program.consul import access, advertise, own_address, private_api, releases, version
+from host_program.consul import access, admission, advertise, own_address, private_api, releases, version
 from host_program.consul.admin import blocked_units, subcommands
 from host_program.consul.config import endpoints
 from host_program.consul.config.agent_config import PACKAGED_UNIT
@@ -48,6 +48,12 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield _moved(facts) or _running(facts)
         yield from _blocked_commands(facts)
         yield from _unknown_forms(facts)
+        # A deploy accepts no warning of the item "joined".
+        if facts.consul.agent.is_gossip_open and admission.is_kept_open(facts.host, facts.consul.effective.theirs):
+            yield warn(
+                "has kept its unencrypted gossip, so anybody who reaches this host can join its cluster",
+                f"give all hosts a key, as the manual's page on clusters says; or accept that: {SET} OPEN_GOSSIP=yes",
+            )
         if access.are_acls_ignored(facts.host, facts.consul.agent.itself):
             yield warn(
                 "ACLs deny by default here, but the servers have none, so every request is allowed",

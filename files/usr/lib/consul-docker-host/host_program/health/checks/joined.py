@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program.consul import admission
 from host_program.consul.config.agent_config import without_secrets
 from host_program.consul.config.effective import Effective
 from host_program.consul.stored import data
@@ -15,7 +16,6 @@ from host_program.health.probes.consul import is_server
 from host_program.health.probes.join import JoinError
 from host_program.settings import SET, UNSET, Host
 
-OPEN_GOSSIP = "; warning: gossip is not encrypted, so whoever reaches its port can join the cluster (GOSSIP_KEY_FILE=)"
 # A server that waits for others cannot know whether they are late or do not exist.
 FORMING_SECONDS = 300
 # A client without a leader publishes and resolves nothing new.
@@ -46,8 +46,10 @@ def check(facts: Facts) -> Iterator[Finding]:
             f"start the servers, or correct {_source(facts.host, facts.consul.effective, 'retry_join', 'RETRY_JOIN')}",
         )
     elif agent.leader:
-        # A key divides a cluster whose other members have none, so this is not a fault of this host.
-        yield ok(f"leader {agent.leader}" + (OPEN_GOSSIP if agent.is_gossip_open else ""))
+        choice = f", as {admission.KEY}=yes allows" if facts.host.values[admission.KEY] == "yes" else ""
+        yield ok(f"leader {agent.leader}" + (f"; gossip is not encrypted{choice}" if agent.is_gossip_open else ""))
+    elif admission.lacks_key(facts.host, facts.consul.effective.theirs):
+        yield broken(f"admits and joins nobody: {admission.REFUSAL}", f"{SET} {admission.CHOICES}")
     elif is_server(facts.host, agent, facts.consul.effective):
         yield _server(facts)
     else:
@@ -160,6 +162,8 @@ def _client(facts: Facts) -> Finding:
         until = "; until then the site's name servers answer Consul's names" if facts.consul.has_site_names else ""
         remedy = "start a cluster: consul-docker-host init; or join one with its token: consul-docker-host join -"
         by_hand = f"or one that init did not make: {SET} RETRY_JOIN=ADDRESSES"
+        if admission.is_closed(facts.host, facts.consul.effective.theirs):
+            by_hand += " GOSSIP_KEY_FILE=FILE"
         return warn(f"not joined: no server is configured{until}", f"{remedy}; {by_hand}")
     return _without_answer(facts)
 
@@ -236,7 +240,7 @@ def _remedy(host: Host, effective: Effective, error: JoinError) -> str:
         join.CONFLICT: _source(host, effective, "node_name", "NODE_NAME", "another name"),
         join.NO_KEY: _source(host, effective, "encrypt", "GOSSIP_KEY_FILE", "the cluster's gossip key"),
         join.WRONG_KEY: _source(host, effective, "encrypt", "GOSSIP_KEY_FILE", set_key),
-        join.NO_ENCRYPTION: f"the cluster has no gossip key: remove {gossip_key}",
+        join.NO_ENCRYPTION: f"the cluster has no gossip key: {SET} {admission.KEY}=yes, and remove {gossip_key}",
         join.OTHER: f"see journalctl -u {host.built_in.consul_unit}, or correct {servers}",
     }
     return remedies[error.cause]
