@@ -9,8 +9,9 @@ from host_program.applications import left_data, project, serving, storage
 from host_program.applications.compose import Config
 from host_program.applications.mounts import Mount
 from host_program.applications.project import Application
-from host_program.containers.registrar import held
+from host_program.containers.registrar import UnansweredError, held
 from host_program.system import docker
+from host_program.system.process import timeout_factor
 
 TAG = re.compile("(:[^/@]*)?(@.*)?$")
 
@@ -36,8 +37,10 @@ def find(application: Application, config: Config, known: list[Mount]) -> Iterat
 def _of_twins(application: Application, config: Config) -> Iterator[tuple[str, Mount]]:
     """Yield the storage of projects that somebody has started by hand with the same services and images."""
     wanted = {(name, TAG.sub("", each["image"])) for name, each in config["services"].items()}
-    listed = docker.ask_socket(application.host, "/containers/json?all=1", seconds=docker.SECONDS)
-    names = {(each.get("Labels") or {}).get(held.PROJECT, "") for each in listed} if isinstance(listed, list) else set()
+    listed = docker.ask_socket(application.host, "/containers/json?all=1", seconds=docker.SECONDS * timeout_factor())
+    if not isinstance(listed, list):
+        raise UnansweredError("Docker does not answer")
+    names = {(each.get("Labels") or {}).get(held.PROJECT, "") for each in listed}
     for name in sorted(each for each in names if each and is_foreign(application, each)):
         containers = serving.containers(Application(application.host, name))
         if {(serving.label(each, held.SERVICE), TAG.sub("", each["Config"]["Image"])) for each in containers} == wanted:
