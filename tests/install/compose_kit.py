@@ -15,7 +15,7 @@ from consul_docker_host.testbed.images import put_file
 from tests.support.containers import application
 from tests.support.containers.settled import ready_image
 from tests.support.machines.hosts import image_tar
-from tests.support.packages import NAME, SERVER_SETTINGS
+from tests.support.packages import FORMER_SERVER_SETTINGS, NAME, SERVER_SETTINGS
 from tests.support.programs import conda
 
 COPIES = f"/var/lib/{NAME}-applications"
@@ -27,12 +27,16 @@ COMPOSES = ("debian", "newest")
 
 
 @contextmanager
-def host_with_docker(lab, upstream, installer, name, program, setting="APPLICATIONS=all"):
-    """Give a host without the package, which will be a cluster of one, with the image `app` of this program."""
+def host_with_docker(lab, upstream, installer, name, program, setting="APPLICATIONS=all", *, is_former=False):
+    """Give a host without the package, which will be a cluster of one, with the image `app` of this program.
+
+    With ``is_former``, its settings suit a released package, which knows no OPEN_GOSSIP.
+    """
+    server = FORMER_SERVER_SETTINGS if is_former else SERVER_SETTINGS
     image = ready_image(lab, application.engine_image(lab, "docker"), "application-docker", installer)
     with lab.host(image, name=name, resolv_conf=upstream.resolv_conf) as host:
         load_image(host, "app", program)
-        host.put(f"/etc/default/{NAME}", f"{SERVER_SETTINGS}CONSUL_ACCESS=full\nDRAIN_SECONDS=1\n{setting}\n")
+        host.put(f"/etc/default/{NAME}", f"{server}CONSUL_ACCESS=full\nDRAIN_SECONDS=1\n{setting}\n")
         yield host
 
 

@@ -1,5 +1,7 @@
 """Hosts of release 0.4.0 are upgraded with a running application, and keep its containers and its data."""
 
+from functools import partial
+
 import pytest
 
 from tests.install import compose_kit
@@ -69,9 +71,10 @@ def project(tmp_path_factory):
 @pytest.fixture(scope="module")
 def hosts(lab, upstream, installer):
     """Give two hosts; on the second one, a container still has a secret that has been changed since."""
+    start = partial(compose_kit.host_with_docker, lab, upstream, installer, is_former=True)
     with (
-        compose_kit.host_with_docker(lab, upstream, installer, "current", PROGRAM, "APPLICATIONS=none") as current,
-        compose_kit.host_with_docker(lab, upstream, installer, "outdated", PROGRAM, "APPLICATIONS=none") as outdated,
+        start("current", PROGRAM, "APPLICATIONS=none") as current,
+        start("outdated", PROGRAM, "APPLICATIONS=none") as outdated,
     ):
         for host in (current, outdated):
             compose_kit.install(host, STORED / "0.4.0-shop.deb")

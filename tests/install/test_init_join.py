@@ -234,7 +234,7 @@ def test_a_client_gets_a_new_certificate_without_a_restart(site):
 def test_no_secret_is_in_the_journal_or_in_arguments(site):
     words = site.first.output(f"cd {DIRECTORY}; awk '!/^-/' *.token gossip.key; sed -n 2p ca-key.pem").split()
     patterns = "".join(f"{each.strip()}\n" for each in (*words, *site.tokens.values()))
-    assert len(words) == 9
+    assert len(words) == 10
     for host in (site.first, site.client, site.second):
         host.run("systemctl stop sampler && grep -q consul.d /run/arguments")
         host.put("/root/patterns", patterns, mode=0o600)

@@ -138,7 +138,7 @@ def site(lab, upstream, installer, tmp_path_factory):
     project = tmp_path_factory.mktemp("project")
     compose_kit.write_files(project, {"shop/compose.yaml": SHOP})
     package = build_last_release(project, export_last_release(tmp_path_factory.mktemp("release") / "source"))
-    with compose_kit.host_with_docker(lab, upstream, installer, "host-1", PROGRAM) as host:
+    with compose_kit.host_with_docker(lab, upstream, installer, "host-1", PROGRAM, is_former=True) as host:
         image = host.container.attrs["Config"]["Image"]
         with lab.host(image, name="member") as member, lab.host(image, name="stranger") as stranger:
             made = Site(host, member, stranger, project)
