@@ -263,7 +263,7 @@ def test_a_consul_that_joins_with_the_clouds_help_gets_no_credentials(client: Ho
     assert "token" in client.output(fetch)
     assert client.run(fetch, check=False, user="consul").stdout == "", "Consul needs no cloud for an address"
 
-    client.put(SETTINGS, f'RETRY_JOIN="{words}"\n')
+    client.put(SETTINGS, f'RETRY_JOIN="{words}"\nOPEN_GOSSIP=yes\n')
     client.run([NAME, "apply"])
 
     server.wait_until("consul members | grep '^client .* alive '", 20, what="the client has joined")
@@ -275,7 +275,7 @@ def test_a_consul_that_joins_with_the_clouds_help_gets_no_credentials(client: Ho
 
 def test_a_consul_that_found_no_server_asks_the_cloud_itself(client: Host, server: Host) -> None:
     request, words = CLOUDS["amazon"]
-    client.put(SETTINGS, f'RETRY_JOIN="{words}"\n')
+    client.put(SETTINGS, f'RETRY_JOIN="{words}"\nOPEN_GOSSIP=yes\n')
     client.run([NAME, "apply"])
     server.wait_until("consul members | grep '^client .* alive '", 20, what="the client has joined")
     client.run("systemctl stop consul")
