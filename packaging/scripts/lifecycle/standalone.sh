@@ -13,6 +13,7 @@ replace_standalone() {
         for unit in consul-standalone-resolver.path consul-standalone-registrator.service \
             consul.service dnsmasq.service consul-standalone.service; do
             systemctl stop $unit 2>/dev/null || :
+            systemctl reset-failed $unit 2>/dev/null || :
         done
         nft delete table inet consul_standalone 2>/dev/null || :
     fi
