@@ -182,6 +182,7 @@ def test_an_accepted_loss_deletes_nothing_and_counts_for_one_version(host, docke
         {"mounts": (VOLUME, NEW | {"target": "/rows/cache"})},
         {"mounts": (VOLUME, DATA | {"source": "./site.conf", "target": "/rows/row"}), "files": {"site.conf": "1"}},
         {"mounts": (), "others": {"files": {"image": "db:1", "volumes": [VOLUME]}}},
+        {"mounts": (), "volumes_from": ["container:files"]},
         {"mounts": (NEW,), "labels": {DISPOSABLE: "/cache, /rows"}},
     ],
 )

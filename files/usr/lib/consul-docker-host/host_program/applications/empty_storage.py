@@ -89,6 +89,8 @@ class Successor:
         owner = self._application.name
         old, new = ({each.target: each for each in own if each.service == name} for own in (self.former, self.mounts))
         added = [each for target, each in new.items() if target not in old and each.is_writable]
+        # The project does not list the mounts that a service takes from another container.
+        may_lack = (has_served and not added) or self._config["services"][name].get("volumes_from")
         # A new image may keep its data at another path, as PostgreSQL 18 does.
         image = next((each["Image"] for each in self._containers if serving.label(each, held.SERVICE) == name), "")
         now = storage.declared_by(self._application, self._images[name])
@@ -100,7 +102,7 @@ class Successor:
             if had and gets and (target in old or not os.path.isfile(self._shipped(gets.source))):
                 below = (target.removeprefix(each.target.rstrip("/")) for each in (had, gets))
                 yield Loss(owner, had, gets._replace(target=target), *below)
-            elif had and not (gets or had.source in self.sources or (has_served and not added)):
+            elif had and not (gets or had.source in self.sources or may_lack):
                 yield self._pair(owner, had, added or [had._replace(source="")])
 
     def _shipped(self, path: str) -> str:
