@@ -255,8 +255,8 @@ note_open_gossip() {
         ! grep -qs serf-lan-bind "$root"/etc/systemd/system/consul.service.d/*-standalone.conf ||
             return 0
     else
-        # The removal of such a release has left this marker empty.
-        [ -e "${choices%/*}/served-consul" ] && [ ! -s "${choices%/*}/served-consul" ] || return 0
+        # A removed deb leaves this file, and only that of a later release leaves the directory.
+        [ -e "$root/etc/consul-docker-host/container.env" ] && [ ! -d "$choices" ] || return 0
     fi
     mkdir -p "$choices" && echo unknown >"$choices/OPEN_GOSSIP"
 }

@@ -9,7 +9,7 @@ from consul_docker_host.core.workspace import ROOT
 from tests.host.shell.test_dnsmasq_marker import write
 
 COMMAND, DEFAULTS = "usr/bin/consul-docker-host", "usr/lib/consul-docker-host/defaults"
-SETTINGS, SERVED = "etc/default/consul-docker-host", "var/lib/consul-docker-host/served-consul"
+SETTINGS, CONFFILE = "etc/default/consul-docker-host", "etc/consul-docker-host/container.env"
 STANDALONE = {"etc/consul-standalone/host.json": "{}"}
 DROP_IN = "etc/systemd/system/consul.service.d/50-consul-standalone.conf"
 
@@ -25,8 +25,8 @@ def call(root: Path, script: str, function: str) -> None:
         ({SETTINGS: "ROLE=server\n"}, False),
         ({COMMAND: "", DEFAULTS: "ROLE=client\n"}, True),
         ({COMMAND: "", DEFAULTS: "OPEN_GOSSIP=no\n"}, False),
-        ({SERVED: ""}, True),
-        ({SERVED: "yes\n"}, False),
+        ({CONFFILE: ""}, True),
+        ({CONFFILE: "", "var/lib/consul-docker-host/former-choices/CONSUL_ACCESS": ""}, False),
         ({**STANDALONE, DROP_IN: "ExecStart=consul agent\n"}, True),
         ({**STANDALONE, DROP_IN: "ExecStart=consul agent -serf-lan-bind=127.0.0.1\n"}, False),
     ],
