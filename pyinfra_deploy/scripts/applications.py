@@ -14,6 +14,8 @@ import socket
 import subprocess
 import sys
 from collections.abc import Iterator
+from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -41,13 +43,15 @@ def read(path: Path) -> str:
 def ask_docker(path: str) -> Any:
     """Return an answer of Docker's API; None if it gives none."""
     try:
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(DOCKER_SECONDS)
-            connection.connect(f"{ROOT}/run/docker.sock")
-            connection.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-            head, _, body = connection.makefile("rb").read().partition(b"\r\n\r\n")
-        return json.loads(body) if head.split()[1:2] == [b"200"] else None
-    except (OSError, ValueError):
+        with socket.socket(socket.AF_UNIX) as sock:
+            sock.settimeout(DOCKER_SECONDS)
+            sock.connect(f"{ROOT}/run/docker.sock")
+            connection = HTTPConnection("docker")
+            connection.sock = sock
+            connection.request("GET", path)
+            with connection.getresponse() as answer:
+                return json.load(answer) if answer.status == HTTPStatus.OK else None
+    except (OSError, ValueError, HTTPException):
         return None
 
 

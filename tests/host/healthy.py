@@ -1,5 +1,6 @@
 """A host on which every link of the chain works, made of fake programs and servers; a fault is one changed file."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -18,7 +19,7 @@ from host_program import cli
 from host_program.consul import api
 from host_program.containers.registrar import engine
 from host_program.firewall import plan as guard_plan
-from host_program.system import dns_client, docker, netns
+from host_program.system import dns_client, docker, http, netns
 from tests.host import network as servers
 from tests.host.conftest import COMMAND, SCRIPTS, FakeHost
 from tests.host.network import Network
@@ -190,12 +191,14 @@ class HealthyHost:
             "guard", "".join(line for line in rules.splitlines(True) if not line.startswith(("add ", "delete ")))
         )
 
-    def answer_engine(self, path: str, request: bytes, _end: float) -> Iterator[bytes]:
+    @contextlib.contextmanager
+    def answer_engine(self, path: str, request: http.Request, _seconds: float) -> Iterator[tuple[int, Iterator[bytes]]]:
         """Answer in the container engine's place."""
-        answer = servers.answer_engine(self.data, request)
+        answer = servers.answer_engine(self.data, f"GET {request.path}".encode())
         if path != str(self.host.root / servers.ENGINE) or not answer:
             raise ConnectionRefusedError
-        yield answer
+        status, body = parsed(answer)
+        yield status, iter([body])
 
     def ask_engine(self, _host: object, path: str, *, seconds: float) -> object:
         """Return what the engine answers to a question at its socket."""
@@ -237,6 +240,13 @@ class HealthyHost:
         return done
 
 
+def parsed(answer: bytes) -> tuple[int, bytes]:
+    """Return the status and the body of a fake server's answer."""
+    if not answer:
+        raise http.SilentError
+    return int(answer.split()[1]), answer.partition(b"\r\n\r\n")[2]
+
+
 def in_process(
     healthy: HealthyHost, patch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> Callable[..., str]:
@@ -256,13 +266,13 @@ def in_process(
         where = "inside-" if is_inside() else ""
         return servers.answer_name(healthy.data, f"{where}{address[1]}", question)
 
-    def answer_request(address: tuple[str, int], request: bytes, seconds: float, *, is_own: bool = True) -> bytes:
+    def answer_request(address: tuple[str, int], request: http.Request, *_: object, **__: object) -> tuple[int, bytes]:
         if is_inside() and not servers.reaches_api(healthy.data):
             raise TimeoutError
         at, port = (healthy.data / "http-at").read_text().split()
         if address != (at, int(port)):
             raise ConnectionRefusedError
-        return servers.answer_request(healthy.data, request)
+        return parsed(servers.answer_request(healthy.data, f"{request.method} {request.path}".encode()))
 
     def inside[T](path: str, function: Callable[[], T]) -> T:
         assert path == str(healthy.host.root / f"proc/{PROCESS}/ns/net")
@@ -277,7 +287,7 @@ def in_process(
         return capsys.readouterr().out
 
     patch.setattr(dns_client, "exchange", answer_name)
-    patch.setattr(engine, "receive", healthy.answer_engine)
+    patch.setattr(engine, "opened", healthy.answer_engine)
     patch.setattr(docker, "ask_socket", healthy.ask_engine)
     patch.setattr(api, "exchange", answer_request)
     patch.setattr(netns, "inside", inside)

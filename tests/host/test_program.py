@@ -72,7 +72,7 @@ def test_every_command_that_a_script_calls_is_accepted() -> None:
 
 @pytest.mark.parametrize("name", ["host_program.cli.check", "host_program.cli.status", "host_program.cli"])
 def test_a_command_imports_nothing_that_takes_long(name: str) -> None:
-    """Each run of the check pays for what it imports: http.client alone would take as long as the rest of Python."""
+    """Each run of a command pays for what it imports, so http.client is loaded only with the first request."""
     argv = [sys.executable, "-ISB", "-c", IMPORTED.format(name=name), str(PROGRAM)]
     done = subprocess.run(argv, capture_output=True, text=True, check=True)
     loaded = set(done.stdout.split())

@@ -274,7 +274,11 @@ def test_check_prints_why_consul_or_docker_keeps_a_service_out_of_dns(host):
         host.run(f"docker rm --force ill; curl --request PUT {ADDRESS}:8500/v1/agent/service/deregister/sick")
 
 
-def test_check_prints_that_consul_has_too_many_connections(host):
+@pytest.mark.parametrize("has_token", [False, True], ids=["without a token", "with a token"])
+def test_check_prints_that_consul_has_too_many_connections(host, has_token):
+    if has_token:
+        host.run("umask 077; echo secret >/etc/agent.token")
+        host.run("consul-docker-host set --no-apply AGENT_TOKEN_FILE=/etc/agent.token")
     hold = f"import socket, time; held = [socket.create_connection(('{ADDRESS}', 8500)) for _ in range(250)]"
     host.run(["systemd-run", "--quiet", "--unit=hold", "python3", "-c", f"{hold}; time.sleep(99)"])
     try:
@@ -285,6 +289,8 @@ def test_check_prints_that_consul_has_too_many_connections(host):
         assert "python3" in host.output(line["remedy"].partition(" names ")[0])
     finally:
         host.run("systemctl stop hold")
+        if has_token:
+            host.run("consul-docker-host unset --no-apply AGENT_TOKEN_FILE; rm /etc/agent.token")
 
 
 def test_check_agrees_with_the_caller_behind_firewalld(host, caller):

@@ -132,7 +132,7 @@ def test_a_consul_that_hangs_costs_less_than_a_second(
     agent(existing, 71, "/system.slice/consul.service")
     waited: list[float] = []
 
-    def hang(place: object, request: bytes, seconds: float, *, is_own: bool = True) -> bytes:
+    def hang(place: object, request: object, seconds: float, *, is_own: bool = True) -> tuple[int, bytes]:
         waited.append(seconds)
         time.sleep(min(seconds, 1))
         raise TimeoutError

@@ -202,6 +202,9 @@ def test_the_check_names_what_containers_can_take_and_the_line_that_closes_it(
     assert "consul-docker-host set CONSUL_ACCESS=open" in found["remedy"]
 
 
+WITH_TOKEN = http.Request("GET", "/", {"X-Consul-Token": "secret"})
+
+
 @pytest.fixture
 def listener() -> Iterator[tuple[str, int]]:
     """Give the address of a program that listens as this user."""
@@ -218,7 +221,7 @@ def test_the_user_of_a_listening_program_is_known(listener: tuple[str, int]) -> 
 
 def test_a_token_is_not_sent_to_another_users_program(listener: tuple[str, int]) -> None:
     with pytest.raises(PermissionError):
-        http.exchange(listener, b"X-Consul-Token: secret", 1.0, users=frozenset({os.geteuid() + 1}))
+        http.exchange(listener, WITH_TOKEN, 1.0, users=frozenset({os.geteuid() + 1}))
 
 
 # A local user's program, which listens where Consul has its socket, and prints what it gets.
@@ -261,7 +264,7 @@ def test_a_token_follows_no_socket_that_takes_the_place_of_another(
         assert user.stdout is not None
         assert user.stdout.readline() == "ready\n"
         with contextlib.suppress(OSError):
-            http.exchange(str(place), b"X-Consul-Token: secret", 1.0, users=frozenset({0}))
+            http.exchange(str(place), WITH_TOKEN, 1.0, users=frozenset({0}))
         assert user.stdout.read().strip() == ""
 
 
@@ -295,7 +298,7 @@ def test_a_token_goes_to_nobody_who_has_left_the_port_to_consul(monkeypatch: pyt
 
         monkeypatch.setattr(http, "connect", connect_late)
         with contextlib.suppress(OSError):
-            http.exchange(place, b"X-Consul-Token: secret", 1.0, users=frozenset({0}))
+            http.exchange(place, WITH_TOKEN, 1.0, users=frozenset({0}))
         assert user.stdout.read().strip() == ""
 
 
@@ -303,7 +306,7 @@ def serve_one(server: socket.socket) -> None:
     """Answer one question."""
     link, _ = server.accept()
     with link:
-        link.recv(100)
+        link.recv(1000)
         link.sendall(b"HTTP/1.0 200 OK\r\n\r\n")
 
 
@@ -314,9 +317,9 @@ def test_whoever_has_taken_a_connection_gets_the_token(address: str) -> None:
         place = ("127.0.0.1", server.getsockname()[1])
         answering = threading.Timer(0.2, serve_one, (server,))
         answering.start()
-        answer = http.exchange(place, b"X-Consul-Token: secret", 5.0, users=frozenset({os.geteuid()}))
+        answer = http.exchange(place, WITH_TOKEN, 5.0, users=frozenset({os.geteuid()}))
         answering.join()
-        assert answer == b"HTTP/1.0 200 OK\r\n\r\n"
+        assert answer == (200, b"")
 
 
 @pytest.mark.parametrize("is_secret", [True, False])
@@ -330,7 +333,7 @@ def test_a_secret_goes_to_consul_alone_also_without_a_token(
     known = loaded(host)._replace(root="")
     content = api.Secret(b"new-key") if is_secret else b"new-key"
     api.fetch(known, "x", token="", content=content, at=listener, seconds=0.2)
-    assert [b"new-key" in each for each in sent] == ([] if is_secret else [True])
+    assert sent[-1:] == ([] if is_secret else [b"new-key"])
 
 
 @pytest.mark.needs("root")

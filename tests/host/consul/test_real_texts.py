@@ -103,8 +103,8 @@ def test_a_blocked_endpoint(cluster):
 
 
 def test_a_port_that_needs_tls(cluster):
-    answer = cluster.inside(lambda: http.exchange((SERVER, 8501), http.request("GET", "/", {"Host": SERVER}), 10))
-    assert http.NEEDS_TLS in answer
+    status, body = cluster.inside(lambda: http.exchange((SERVER, 8501), http.Request("GET", "/", {"Host": SERVER}), 10))
+    assert (status, body.strip()) == (400, http.NEEDS_TLS + b".")
 
 
 def test_the_description_of_the_management_token(cluster):

@@ -320,7 +320,7 @@ def searches(monkeypatch):
     searched, sent = [], []
     monkeypatch.setattr(discovery, "usual", lambda _: searched.append("address") or ("127.0.0.1", 8500))
     monkeypatch.setattr(account, "trusted", lambda _: searched.append("users") or frozenset({0}))
-    monkeypatch.setattr(api, "exchange", lambda _, request, *__, **___: sent.append(request) or b"HTTP/1.0 200 OK")
+    monkeypatch.setattr(api, "exchange", lambda _, request, *__, **___: sent.append(request) or (200, b""))
     return searched, sent
 
 

@@ -1,6 +1,7 @@
 """Where Consul, Docker or systemd has given a reason, `check` prints it."""
 
 import json
+from contextlib import nullcontext
 
 import pytest
 
@@ -66,7 +67,7 @@ def test_a_dns_error_is_named_by_its_code(healthy, monkeypatch, capsys):
 
 def test_an_error_of_the_api_is_no_timeout(healthy, monkeypatch, capsys):
     command = in_process(healthy, monkeypatch, capsys)
-    monkeypatch.setattr(api, "exchange", lambda *_, **__: b"HTTP/1.0 500 X\r\n\r\nrpc error making call: EOF\n")
+    monkeypatch.setattr(api, "exchange", lambda *_, **__: (500, b"rpc error making call: EOF\n"))
     assert text_of("api", command) == "answers at http://169.254.1.1:8500 with HTTP 500: rpc error making call: EOF"
 
 
@@ -84,7 +85,7 @@ def test_a_symptom_gets_the_last_error_of_the_log_without_secrets(healthy, monke
 
 
 def test_an_error_of_the_engine_has_its_message(host, monkeypatch):
-    monkeypatch.setattr(engine, "receive", lambda *_: iter([b'HTTP/1.0 500 X\r\n\r\n{"message": "RWLayer is nil"}']))
+    monkeypatch.setattr(engine, "opened", lambda *_: nullcontext((500, [b'{"message": "RWLayer is nil"}'])))
     with pytest.raises(UnansweredError, match="answers with HTTP 500: RWLayer is nil"):
         engine._get(load_host(str(host.root)), "/containers/json", list)
 

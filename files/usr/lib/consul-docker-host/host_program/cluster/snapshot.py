@@ -5,11 +5,9 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
-import shutil
 import tarfile
 import zlib
 from collections.abc import Iterator
-from http.client import HTTPException, HTTPResponse
 from typing import IO
 
 from host_program.cluster import manage
@@ -70,8 +68,9 @@ def download(agent: Client, file: IO[bytes], *, is_stale: bool) -> None:
     """Write a snapshot into a file; a stale one needs no leader."""
     # A follower would fetch the leader's snapshot, and Consul may reset that TLS connection before its end.
     is_local = is_stale or _catch_up(agent)
-    with _answer(agent, "GET", "snapshot?stale" if is_local else "snapshot", None, 0) as answer:
-        shutil.copyfileobj(answer, file, PART)
+    with _answer(agent, "GET", "snapshot?stale" if is_local else "snapshot", b"", 0) as parts:
+        for part in parts:
+            file.write(part)
 
 
 def _catch_up(agent: Client) -> bool:
@@ -99,27 +98,20 @@ def upload(agent: Client, file: IO[bytes], size: int) -> None:
 
 
 @contextlib.contextmanager
-def _answer(agent: Client, method: str, path: str, body: IO[bytes] | None, size: int) -> Iterator[HTTPResponse]:
+def _answer(agent: Client, method: str, path: str, body: IO[bytes] | bytes, size: int) -> Iterator[Iterator[bytes]]:
     host = agent.host
-    headers = {"Host": host.built_in.address, "Content-Length": size, "X-Consul-Token": agent.token}
+    headers = {"Host": host.built_in.address, "Content-Length": str(size), "X-Consul-Token": agent.token or ""}
     users = account.trusted(host) if agent.token and not host.root else frozenset()
-    with http.opened(agent.place or discovery.usual(host), api.SECONDS, users=users) as sock:
-        sock.settimeout(SECONDS)
-        # Consul refuses a request without reading its body, and its answer says why.
-        with contextlib.suppress(ConnectionError):
-            sock.sendall(http.request(method, f"/v1/{path}", headers))
-            while body and (part := body.read(PART)):
-                sock.sendall(part)
-        with HTTPResponse(sock) as answer:
-            try:
-                answer.begin()
-            except (OSError, HTTPException) as error:
-                raise Failure(f"Consul has not answered {method} /v1/{path}: {shorten(str(error))}") from None
-            if answer.status != http.OK:
-                remedy = f"; {NEEDS_TOKEN}" if answer.status in api.REFUSED else ""
-                reason = shorten(answer.read(PART).decode(errors="replace"))
+    at, request = agent.place or discovery.usual(host), http.Request(method, f"/v1/{path}", headers, body)
+    try:
+        with http.opened(at, request, api.SECONDS, users=users, pause=SECONDS) as (status, parts):
+            if status != http.OK:
+                remedy = f"; {NEEDS_TOKEN}" if status in api.REFUSED else ""
+                reason = shorten(next(parts, b"").decode(errors="replace"))
                 raise Failure(f"Consul has not accepted {method} /v1/{path}: {reason}{remedy}")
-            yield answer
+            yield parts
+    except http.SilentError as error:
+        raise Failure(f"Consul has not answered {method} /v1/{path}: {shorten(str(error))}") from None
 
 
 def verify(file: IO[bytes]) -> None:

@@ -26,7 +26,7 @@ SECONDS = 3.0
 ALIVE = 1
 REFUSED = (401, 403)
 # From this status on, an answer may be of an agent that is overloaded or fails; 404 is that of another program.
-FAILING = 429
+FAILING = http.TOO_MANY
 # The endpoint that was found elsewhere than expected, by the root of the host.
 _found: dict[str, Address] = {}
 
@@ -127,9 +127,9 @@ def fetch(  # noqa: PLR0913 - the options of one request
         is_checked = bool(secret or isinstance(content, Secret)) and is_own and not host.root
         is_unverified = isinstance(address, Secure) and not (address.ca_file or address.ca_path) and not host.root
         users = {"users": trusted or account.trusted(host)} if is_checked or is_unverified else {}
+        request = http.Request(method, f"/v1/{path}", _headers(host, address, secret), content)
         try:
-            request = http.request(method, f"/v1/{path}", _headers(host, address, secret, content), content)
-            status, body = http.parse(exchange(address, request, seconds, is_own=is_own, **users))
+            status, body = exchange(address, request, seconds, is_own=is_own, **users)
         except (http.SilentError, ValueError):
             return 0, b""
         except OSError:
@@ -151,11 +151,10 @@ def expected(host: Host) -> Address | None:
     return _found.get(host.root) or (None if state.API_MOVED.exists(host) else discovery.usual(host))
 
 
-def _headers(host: Host, at: Address, token: str, content: bytes) -> dict[str, object]:
+def _headers(host: Host, at: Address, token: str) -> dict[str, str]:
     target = http.target_of(at)
     address, port = target if isinstance(target, tuple) else (host.built_in.address, host.built_in.http_port)
-    # With keep-alive this program closes the connection and not Consul, whose sockets would otherwise linger.
-    headers = {"Host": f"{address}:{port}", "Content-Length": len(content), "Connection": "keep-alive"}
+    headers = {"Host": http.with_port(address, port)}
     return {**headers, "X-Consul-Token": token} if token else headers
 
 

@@ -86,15 +86,15 @@ def bridge_names(host: Prefixed) -> set[str] | None:
     return {clean(str(each[BRIDGE_NAME])) for each in options if BRIDGE_NAME in each}
 
 
-def request(path: str) -> bytes:
+def request(path: str) -> http.Request:
     """Return the request for a path of the engine's API."""
-    return http.request("GET", path.replace('"', "%22"), {"Host": "docker"})
+    return http.Request("GET", path.replace('"', "%22"), {"Host": "docker"})
 
 
 def ask_socket(host: Prefixed, path: str, *, seconds: float, socket: str = SOCKET) -> Any:
     """Return the JSON that Docker's API answers; None if it does not answer in time."""
     try:
-        status, body = http.parse(http.exchange(host.path(socket), request(path), seconds))
+        status, body = http.exchange(host.path(socket), request(path), seconds)
         return json.loads(body) if status == http.OK else None
     except (OSError, ValueError, RecursionError):
         return None

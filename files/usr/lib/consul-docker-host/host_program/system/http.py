@@ -1,20 +1,19 @@
 """Send a request to a local HTTP server, by TCP, a Unix socket or TLS, and read the answer completely or in parts.
 
-The protocol is HTTP/1.0, so a few lines can read the answer: it ends with its given length, or else with the
-connection. http.client imports TLS and mail parsers, which takes longer than the complete check. Proxies in the
-environment are ignored.
+http.client speaks the protocol. This module decides who may get a request, and bounds the time and size of the answer.
+Proxies in the environment are ignored.
 """
 
 from __future__ import annotations
 
 import errno
+import io
 import os
-import re
 import struct
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
-from typing import TYPE_CHECKING, NamedTuple, Union
+from contextlib import ExitStack, contextmanager, suppress
+from typing import IO, TYPE_CHECKING, Any, NamedTuple, Union
 
 from host_program.system import sockets
 from host_program.system.process import timeout_factor
@@ -22,15 +21,15 @@ from host_program.system.process import timeout_factor
 if TYPE_CHECKING:
     import socket
     import ssl
+    from http.client import HTTPResponse
 
 ANSWER_LIMIT = 16 * 1024 * 1024
-OK, BAD_REQUEST, NOT_FOUND, SERVER_ERROR = 200, 400, 404, 500
-END_OF_HEAD = b"\r\n\r\n"
+PART = 65536
+OK, BAD_REQUEST, NOT_FOUND, TOO_MANY, SERVER_ERROR = 200, 400, 404, 429, 500
 # Go's answer to a request without TLS at a port that expects it.
 NEEDS_TLS = b"Client sent an HTTP request to an HTTPS server"
 # The number of a process, and those of its user and group: SO_PEERCRED in unix(7).
 CREDENTIALS = struct.Struct("iII")
-LENGTH = re.compile(rb"^Content-Length:\s*(\d+)\s*$", re.IGNORECASE | re.MULTILINE)
 
 
 class Secure(NamedTuple):
@@ -51,8 +50,39 @@ class Secure(NamedTuple):
 Address = Union[tuple[str, int], Secure, str]
 
 
+class Request(NamedTuple):
+    """A request; if its content is a file, the headers must give the length."""
+
+    method: str
+    path: str
+    headers: dict[str, str]
+    content: bytes | IO[bytes] = b""
+
+
 class SilentError(OSError):
     """A request was sent and not answered, so it may have had its effect and is not repeated."""
+
+
+class UnreadableError(SilentError):
+    """The answer is cut off or too long."""
+
+
+class _Timed(io.RawIOBase):
+    """A socket as http.client reads it, but with a deadline for the whole answer."""
+
+    def __init__(self, sock: socket.socket, end: float | None) -> None:
+        self._sock, self._end = sock, end
+
+    def makefile(self, _: str) -> IO[bytes]:
+        return io.BufferedReader(self)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        if self._end:
+            self._sock.settimeout(_left(self._end))
+        return self._sock.recv_into(buffer)
 
 
 def target_of(at: Address) -> tuple[str, int] | str:
@@ -67,55 +97,71 @@ def with_port(address: str, port: object) -> str:
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
-def request(method: str, path: str, headers: dict[str, object], content: bytes = b"") -> bytes:
-    """Return the bytes of a request."""
-    lines = [f"{method} {path} HTTP/1.0", *(f"{name}: {value}" for name, value in headers.items())]
-    return "\r\n".join(lines).encode("ascii") + END_OF_HEAD + content
-
-
-def parse(answer: bytes) -> tuple[int, bytes]:
-    """Return the status and the body of an answer; raise ValueError if it is not one."""
-    head, _, body = answer.partition(END_OF_HEAD)
-    _, status, *_ = head.split(None, 2)
-    return int(status), body
-
-
-def exchange(
-    at: Address, sent: bytes, seconds: float, *, is_own: bool = True, users: frozenset[int] = frozenset()
-) -> bytes:
-    """Send a request and return the answer; raise OSError if the server refuses it or does not answer in time."""
-    end = time.monotonic() + seconds * timeout_factor()
-    with opened(at, seconds, is_own=is_own, users=users) as sock:
-        return _converse(sock, sent, end)
+def exchange(at: Address, sent: Request, seconds: float, **options: Any) -> tuple[int, bytes]:
+    """Return the status and the whole body of an answer, with the options and the errors of `opened`."""
+    body = bytearray()
+    with opened(at, sent, seconds, **options) as (status, parts):
+        try:
+            for part in parts:
+                body += part
+                if len(body) > ANSWER_LIMIT:
+                    raise UnreadableError(f"the answer is longer than {ANSWER_LIMIT >> 20} MB")
+        except UnreadableError:
+            # A server that refuses a request without reading it resets the connection after its answer.
+            if status < BAD_REQUEST:
+                raise
+    return status, bytes(body)
 
 
 @contextmanager
 def opened(
-    at: Address, seconds: float, *, is_own: bool = True, users: frozenset[int] = frozenset()
-) -> Iterator[socket.socket]:
-    """Give a connection for one request; raise OSError if there is none in time.
+    at: Address,
+    sent: Request,
+    seconds: float,
+    *,
+    is_own: bool = True,
+    users: frozenset[int] = frozenset(),
+    pause: float | None = 0,
+) -> Iterator[tuple[int, Iterator[bytes]]]:
+    """Send a request, and give the status and the parts of the body; raise OSError unless all comes in ``seconds``.
 
+    With a ``pause``, only the connection has that deadline, and the server may be silent so long (None: for ever).
     A request may have a token, so it is sent only to an address of this host, unless the address is not ``is_own``, and
     only to a program of the ``users``, if there are any.
     """
+    from http import client  # noqa: PLC0415 - many commands send no request, and importing it takes time
+
     target = target_of(at)
     if is_own and isinstance(target, tuple) and not sockets.is_local(target[0]):
         raise OSError(errno.EADDRNOTAVAIL, "is not an address of this host")
-    seconds *= timeout_factor()
-    with connect(target, time.monotonic() + seconds) as sock:
-        if users and _owner(sock, target, seconds) not in users:
-            raise PermissionError(errno.EACCES, "is a program of another user")
-        if not isinstance(at, Secure):
-            yield sock
-            return
-        with _encrypt(sock, at) as encrypted:
-            yield encrypted
-
-
-def receive(path: str, sent: bytes, end: float) -> Iterator[bytes]:
-    """Send a request to a Unix socket and yield the answer in parts; raise OSError after the monotonic time ``end``."""
-    with connect(path, end) as sock:
-        yield from _parts(sock, sent, end)
+    end = time.monotonic() + seconds * timeout_factor()
+    with ExitStack() as stack:
+        sock = stack.enter_context(connect(target, end))
+        if users and (user := _owner(sock, target, _left(end))) not in users:
+            # At its limit of connections, Consul answers and closes at once, and a closed connection has no owner.
+            answer = stack.enter_context(client.HTTPResponse(_Timed(sock, end)))  # type: ignore[arg-type]
+            if user is None:
+                with suppress(OSError, client.HTTPException):
+                    answer.begin()
+            if answer.status != TOO_MANY:
+                raise PermissionError(errno.EACCES, "is a program of another user")
+        else:
+            if isinstance(at, Secure):
+                sock = stack.enter_context(_encrypt(sock, at))
+            sock.settimeout(_left(end) if pause == 0 else pause)
+            connection = client.HTTPConnection("localhost", blocksize=PART)
+            connection.sock = sock
+            timed = _Timed(sock, end if pause == 0 else None)
+            answer = stack.enter_context(client.HTTPResponse(timed))  # type: ignore[arg-type]
+            try:
+                # A server may refuse a request without reading it, and its answer says why.
+                with suppress(ConnectionError):
+                    connection.request(sent.method, sent.path, sent.content, sent.headers)
+                answer.begin()
+            except (OSError, ValueError, client.HTTPException) as error:
+                # The other errors quote what is wrong, which may be a token.
+                raise SilentError(str(error) if isinstance(error, OSError) else "this is not HTTP") from None
+        yield answer.status, _parts(answer)
 
 
 def connect(target: tuple[str, int] | str, end: float) -> socket.socket:
@@ -123,7 +169,10 @@ def connect(target: tuple[str, int] | str, end: float) -> socket.socket:
     import socket  # noqa: PLC0415 - see system/sockets.py
 
     if isinstance(target, tuple):
-        return socket.create_connection(target, timeout=_left(end))
+        sock = socket.create_connection(target, timeout=_left(end))
+        # http.client sends the body after the head, and must not wait for an acknowledgement between them.
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return sock
     while True:
         sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
@@ -144,28 +193,18 @@ def _left(end: float) -> float:
     return max(end - time.monotonic(), 0.001)
 
 
-def _parts(sock: socket.socket, sent: bytes, end: float) -> Iterator[bytes]:
-    sock.sendall(sent)
-    while True:
-        sock.settimeout(_left(end))
-        part = sock.recv(65536)
-        if not part:
-            return
-        yield part
+def _parts(answer: HTTPResponse) -> Iterator[bytes]:
+    from http.client import HTTPException  # noqa: PLC0415 - see opened
 
-
-def _converse(sock: socket.socket, sent: bytes, end: float) -> bytes:
-    answer = bytearray()
     try:
-        for part in _parts(sock, sent, end):
-            answer += part
-            if len(answer) >= ANSWER_LIMIT or _is_complete(answer):
-                break
+        with suppress(ConnectionError, ValueError, HTTPException):
+            while part := answer.read1(PART):
+                yield part
+            if not answer.length:
+                return
     except OSError as error:
-        # A port that expects TLS resets the connection after its answer.
-        if NEEDS_TLS not in answer:
-            raise SilentError(str(error)) from error
-    return bytes(answer)
+        raise SilentError(str(error)) from error
+    raise UnreadableError("the answer is cut off")
 
 
 def _owner(sock: socket.socket, target: tuple[str, int] | str, seconds: float) -> int | None:
@@ -203,10 +242,3 @@ def tls_context(ca_file: str, ca_path: str, cert_file: str, key_file: str) -> ss
     if cert_file and key_file:
         context.load_cert_chain(cert_file, key_file, password="")
     return context
-
-
-def _is_complete(answer: bytearray) -> bool:
-    """Return whether an answer has the length that it gives."""
-    head = answer.find(END_OF_HEAD)
-    length = LENGTH.search(answer, 0, head) if head >= 0 else None
-    return length is not None and len(answer) >= head + 4 + int(length[1])

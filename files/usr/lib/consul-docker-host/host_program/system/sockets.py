@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import select
 import time
 from collections.abc import Iterator
 from itertools import islice
@@ -25,7 +26,7 @@ EVERY_IPV4, EVERY_IPV6 = "0.0.0.0", "::"  # noqa: S104 - nothing is bound
 PROCESS = re.compile(r'\("(.{1,15})",pid=(\d+),fd=\d+\)(?=,\("|\)(?:\s|$))')
 GROUP = re.compile(r"(?:^|\s)cgroup:(/[^\s\"]*)[^\"]*$")
 UNIT = re.compile(r"([^/\n]+\.(?:service|scope))(?=/|$)", re.MULTILINE)
-PAUSE = 0.002
+PAUSE_MS = 2
 
 
 class Listener(NamedTuple):
@@ -108,6 +109,8 @@ def acceptor(link: socket.socket, place: tuple[Any, ...], seconds: float) -> int
     """
     ends = [(str(end[0]), int(end[1])) for end in (link.getpeername(), link.getsockname())]
     end = time.monotonic() + seconds
+    answered = select.poll()
+    answered.register(link, select.POLLIN)
     while True:
         taken = socket_diag.look_up(*ends) or _in_tables(ends)
         if taken is None:
@@ -117,9 +120,9 @@ def acceptor(link: socket.socket, place: tuple[Any, ...], seconds: float) -> int
         user, inode = taken
         if inode:
             return user
-        if time.monotonic() >= end:
+        # Nor has it one after its program has closed it.
+        if time.monotonic() >= end or answered.poll(PAUSE_MS):
             return None
-        time.sleep(PAUSE)
 
 
 def _in_tables(ends: list[tuple[str, int]]) -> tuple[int, int] | None:

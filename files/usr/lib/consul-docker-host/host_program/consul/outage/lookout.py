@@ -28,11 +28,10 @@ SECONDS = 2.0
 def leader(host: Host) -> str | None:
     """Return the leader's address as the agent gets it from a server; empty without a leader, None without a server."""
     place = (host.built_in.address, host.built_in.http_port)
-    # With keep-alive this program closes the connection and not Consul, whose sockets would otherwise linger.
-    request = http.request("GET", "/v1/status/leader", {"Host": http.with_port(*place), "Connection": "keep-alive"})
+    request = http.Request("GET", "/v1/status/leader", {"Host": http.with_port(*place)})
     try:
-        status, body = http.parse(http.exchange(place, request, SECONDS))
-    except (OSError, ValueError):
+        status, body = http.exchange(place, request, SECONDS)
+    except OSError:
         return None
     if status == http.OK:
         return body.decode(errors="replace").strip('"\n')

@@ -17,9 +17,9 @@ from urllib.parse import quote
 from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
 from host_program.system.docker import PODMAN_SOCKET, SOCKET, may_ask, request
-from host_program.system.http import ANSWER_LIMIT, END_OF_HEAD, NOT_FOUND, OK, connect, parse, receive
+from host_program.system.http import ANSWER_LIMIT, NOT_FOUND, OK, UnreadableError, opened
 from host_program.system.output import shorten
-from host_program.system.process import have, timeout_factor
+from host_program.system.process import have
 from host_program.system.threads import for_each
 
 SOCKETS = (SOCKET, PODMAN_SOCKET)
@@ -207,19 +207,16 @@ def _number(name: str) -> int:
 
 def events(host: Host) -> Iterator[Event]:
     """Yield the events of containers until the engine ends the connection; raise OSError if there is none."""
-    with connect(find_socket(host), time.monotonic() + BURST_SECONDS) as sock:
-        sock.settimeout(None)
-        sock.sendall(request(EVENTS))
-        with sock.makefile("rb") as stream:
-            for line in stream:
-                # The end of the answer's head.
-                event = Event() if line == b"\r\n" else _parse(line)
-                if event:
-                    yield event
+    with opened(find_socket(host), request(EVENTS), BURST_SECONDS, pause=None) as (_, parts):
+        yield Event()
+        rest = b""
+        for part in parts:
+            *lines, rest = (rest + part).split(b"\n")
+            yield from filter(None, map(_parse, lines))
 
 
 def _parse(line: bytes) -> Event | None:
-    """Return the event of a line; the answer's head has none."""
+    """Return the event of a line; None if it has none."""
     try:
         event = json.loads(line)
         actor = event.get("Actor") or {"ID": event["id"]}
@@ -237,11 +234,12 @@ def _get(host: Host, path: str, read: Callable[[Iterable[bytes]], T]) -> T | Non
     """
     begin = time.monotonic()
     try:
-        parts = _exchange(host, path, begin + SECONDS * timeout_factor())
-        status = parse(next(parts, b""))[0]
-        if status in {OK, NOT_FOUND}:
-            return read(parts) if status == OK else None
-        reason = f"answers with HTTP {status}{_message(parts)}"
+        with opened(find_socket(host), request(path), SECONDS) as (status, parts):
+            if status in {OK, NOT_FOUND}:
+                return read(parts) if status == OK else None
+            reason = f"answers with HTTP {status}{_message(parts)}"
+    except UnreadableError as error:
+        reason = f"cannot be asked: {error}"
     except (OSError, ValueError, IndexError, KeyError, RecursionError):
         reason = "does not answer" if time.monotonic() - begin >= SECONDS else "cannot be asked"
     raise UnansweredError(f"the container engine {reason}")
@@ -253,15 +251,3 @@ def _message(parts: Iterable[bytes]) -> str:
         return f": {shorten(json.loads(b''.join(parts))['message'])}"
     except (OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return ""
-
-
-def _exchange(host: Host, path: str, end: float) -> Iterator[bytes]:
-    """Yield the head of the engine's answer, and then the rest in parts; raise OSError if it takes too long."""
-    head = b""
-    parts = receive(find_socket(host), request(path), end)
-    for part in parts:
-        head, has_end, rest = (head + part).partition(END_OF_HEAD)
-        if has_end:
-            yield head
-            yield rest
-            yield from parts
