@@ -1,6 +1,7 @@
 """An answer that is refused, cut off or unreadable counts neither as empty nor as a timeout."""
 
 import contextlib
+import json
 import os
 import socket
 import time
@@ -9,11 +10,21 @@ from collections.abc import Iterator
 import pytest
 
 from host_program.consul import account, api
+from host_program.consul.admin import maintenance
+from host_program.consul.admin.instances import Reader
+from host_program.consul.client import Client
+from host_program.containers import drain
 from host_program.settings import load_host
-from host_program.system import sockets
+from host_program.system import http, sockets
+from host_program.system.output import Failure
+from tests.host.conftest import COMMAND, FakeHost
 from tests.host.dns_cluster import OURS, SERVER, Cluster, make_cluster, wait_until
+from tests.host.healthy import HealthyHost, in_process
 
 LIMIT = 20
+CRITICAL = 1500
+# JSON needs six bytes for each bracket of a page of HTML.
+OUTPUT = "<p>" * 1365
 
 
 @pytest.fixture(scope="module")
@@ -54,3 +65,81 @@ def test_the_limit_of_connections_is_no_timeout(
             status, body = cluster.inside(lambda: api.fetch(host, "kv/a", seconds=10, **options))
             assert (status, b"concurrent connections" in body) == (429, True)
             assert time.monotonic() - begin < 10
+
+
+@pytest.mark.slow
+def test_the_commands_name_the_limit_of_connections(cluster: Cluster) -> None:
+    with crowded(cluster):
+        for words in (["status"], ["services", "--all"], ["drain"]):
+            done = cluster.host.run([*cluster.enter, str(cluster.host.root / COMMAND), *words], check=False)
+            lines = [line for line in (done.stdout + done.stderr).splitlines() if "Consul " in line]
+            assert "too many concurrent connections" in lines[0], words
+
+
+@pytest.mark.slow
+def test_a_long_answer_is_read_to_its_end(cluster: Cluster) -> None:
+    """The instances have no port, which Consul then leaves out."""
+
+    def instance(number: int, status: str) -> list[dict[str, object]]:
+        service = {"ID": f"web-{number}", "Service": "web"}
+        check = {"Node": "other", "CheckID": f"web-{number}", "ServiceID": f"web-{number}", "Status": status}
+        return [
+            {"Service": {"Verb": "set", "Node": "other", "Service": service}},
+            {"Check": {"Verb": "set", "Check": check | {"Output": OUTPUT}}},
+        ]
+
+    cluster.api("catalog/register", {"Node": "other", "Address": "10.2.0.1"})
+    cluster.api("txn", instance(CRITICAL, "passing"))
+    for first in range(0, CRITICAL, 30):
+        cluster.api("txn", [step for number in range(first, first + 30) for step in instance(number, "critical")])
+    host = load_host(str(cluster.host.root))
+    _, body = cluster.inside(lambda: api.fetch(host, "health/state/critical", seconds=60))
+    assert len(body) > 16 * 2**20
+    listed = cluster.inside(Reader(host, seconds=60).everything)
+    assert sum(each.health == "critical" for each in listed) == CRITICAL
+    node = drain.Node(host, None, api.Answer(api.OK, {}), {"own": {"Service": "web"}})
+    assert cluster.inside(lambda: drain.last_instances(node, ["own"])) == []
+
+
+def cut_off() -> tuple[int, bytes]:
+    raise http.UnreadableError("the answer is cut off")
+
+
+UNUSABLE = pytest.mark.parametrize(
+    ("answer", "reason"),
+    [
+        (cut_off, "the answer is cut off"),
+        (lambda: (200, b'[{"Node": '), "the answer is not JSON"),
+        (lambda: (429, b"too many concurrent connections"), "too many concurrent connections"),
+    ],
+    ids=["cut off", "not JSON", "refused"],
+)
+
+
+@UNUSABLE
+def test_an_unusable_answer_is_no_empty_list(host: FakeHost, monkeypatch, capsys, answer, reason: str) -> None:
+    monkeypatch.setattr(api, "exchange", lambda *_, **__: answer())
+    known = load_host(str(host.root))
+    for read in (
+        Reader(known).everything,
+        lambda: Client(known).items("agent/members"),
+        lambda: maintenance.read(known, None),
+        lambda: drain.look(known),
+    ):
+        with pytest.raises(Failure, match=reason):
+            read()
+    node = drain.Node(known, None, api.Answer(api.OK, {}), {"own": {"Service": "web"}})
+    assert drain.last_instances(node, ["own"]) == ["web"]
+    assert reason in capsys.readouterr().err
+
+
+@UNUSABLE
+@pytest.mark.parametrize("path", ["agent/self", "agent/checks", "status/leader"])
+def test_check_reports_any_unusable_answer(healthy: HealthyHost, monkeypatch, capsys, path, answer, reason) -> None:
+    command = in_process(healthy, monkeypatch, capsys)
+    usual = api.exchange
+    monkeypatch.setattr(
+        api, "exchange", lambda at, sent, *_, **__: answer() if sent.path == f"/v1/{path}" else usual(at, sent)
+    )
+    (line,) = (each for each in json.loads(command("check", "--json", code=2))["links"] if each["name"] == "api")
+    assert (line["state"], line["text"].endswith(reason)) == ("broken", True), line

@@ -61,7 +61,8 @@ def node(host: Host, itself: Answer) -> Rows:
         name = host.values["NODE_NAME"] or os.uname().nodename
         yield "node", f"{name}, {host.values['ROLE']} in {host.values['DATACENTER']} (from {FILE})"
         lacking = missing.consul(host)
-        silent = f"Consul does not answer at http://{built_in.address}:{built_in.http_port}"
+        at = f"http://{built_in.address}:{built_in.http_port}"
+        silent = agent_api.describe_failure(itself) if itself.is_unusable else f"Consul does not answer at {at}"
         yield "cluster", lacking.text if lacking else silent
         return
     role = "server" if itself.pick("Config", "Server") else "client"

@@ -52,7 +52,7 @@ def fetched(host: Host, token: JoinToken) -> Iterator[dict[str, str]]:
             _wait(host, token, directory, process)
             _require_clock(f"{directory}/https.sock", began)
             if not host.member:
-                _require_name(host, api.ask(host, "agent/members", token=token.secret, at=at).value or [])
+                _require_name(host, api.require(api.ask(host, "agent/members", token=token.secret, at=at)).value or [])
             files = read_files(host, token, at)
             process.terminate()
             yield files

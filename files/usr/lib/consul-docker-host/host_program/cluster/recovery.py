@@ -40,7 +40,7 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
         f" have a leader: find that out first, with {PROGRAM} check on each of them."
     )
     # After its restart the agent no longer knows them, and the clients would try to reach them for days.
-    for member in agent.items("agent/members"):
+    for member in agent.read("agent/members").value or ():
         if quorum.raft_address(member) in lost:
             agent.send("PUT", f"agent/force-leave/{quote(member['Name'], safe='')}")
     local.consul(host, "stop")

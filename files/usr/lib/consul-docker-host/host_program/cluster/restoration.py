@@ -238,7 +238,7 @@ def _report(host: Host, backup: Backup) -> None:
     agent = snapshot.own_api(host)
 
     def missing() -> list[str]:
-        alive = {each["Name"] for each in agent.items("agent/members") if each["Status"] == ALIVE}
+        alive = {each["Name"] for each in agent.read("agent/members").value or () if each["Status"] == ALIVE}
         return sorted(backup.manifest.clients.keys() - alive)
 
     manage.wait_until(lambda: not missing(), CLIENT_SECONDS)

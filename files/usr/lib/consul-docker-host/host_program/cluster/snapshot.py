@@ -45,7 +45,7 @@ def own_api(host: Host) -> Client:
 
 def describe(agent: Client) -> api.Answer:
     """Return the agent's description of itself; raise Failure if it gives none."""
-    itself = agent.read("agent/self")
+    itself = api.require(agent.read("agent/self"))
     if itself.is_refused:
         raise Failure(f"Consul requires a token; {NEEDS_TOKEN}")
     if not itself.is_ok:

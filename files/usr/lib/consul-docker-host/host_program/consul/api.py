@@ -18,7 +18,7 @@ from host_program.consul.secret_files import read_token as read_token  # noqa: P
 from host_program.settings import Host
 from host_program.system import http
 from host_program.system.http import Address, Secure, exchange
-from host_program.system.output import shorten
+from host_program.system.output import PROGRAM, Failure, shorten
 
 OK = http.OK
 SECONDS = 3.0
@@ -27,8 +27,12 @@ ALIVE = 1
 REFUSED = (401, 403)
 # From this status on, an answer may be of an agent that is overloaded or fails; 404 is that of another program.
 FAILING = http.TOO_MANY
+# No server sends this status. It stands for an answer that is cut off, too long, or not JSON.
+UNREADABLE = 599
 # The endpoint that was found elsewhere than expected, by the root of the host.
 _found: dict[str, Address] = {}
+# The last unusable answer, by the root of the host. `check` reports it, whichever of its probes has asked.
+unusable: dict[str, Answer] = {}
 
 
 class Secret(bytes):
@@ -50,6 +54,11 @@ class Answer(NamedTuple):
     def is_refused(self) -> bool:
         """Whether the agent requires another token."""
         return self.status in REFUSED
+
+    @property
+    def is_unusable(self) -> bool:
+        """Whether the agent is at its limit, or its answer unreadable; neither means that there is nothing."""
+        return isinstance(self, _Error) and self.status in {FAILING, UNREADABLE}
 
     def pick(self, *keys: str) -> Any:
         """Return the value below the keys; None if one of them is missing."""
@@ -75,6 +84,18 @@ def with_reason(text: str, answer: Answer) -> str:
     return f"{text}: {answer.reason}" if isinstance(answer, _Error) else text
 
 
+def describe_failure(answer: Answer) -> str:
+    """Return why there is no answer to use."""
+    return with_reason("Consul gives no usable answer", answer) if answer.status else "Consul does not answer"
+
+
+def require(answer: Answer) -> Answer:
+    """Return the answer; raise Failure if it is unusable."""
+    if answer.is_unusable:
+        raise Failure(f"{describe_failure(answer)}; see {PROGRAM} check")
+    return answer
+
+
 def ask(
     host: Host,
     path: str,
@@ -90,10 +111,14 @@ def ask(
     try:
         value = json.loads(body)
     except (ValueError, RecursionError):
+        if status == OK and body.strip():
+            status, body = UNREADABLE, b"the answer is not JSON"
         if status < http.BAD_REQUEST or not body.strip():
             return Answer(status, None)
         error = _Error(status, None)
         error.reason = shorten(body.decode(errors="replace"))
+        if error.is_unusable:
+            unusable[host.root] = error
         return error
     if path == "agent/self" and isinstance(value, dict):
         running.correct(host, value)
@@ -130,6 +155,8 @@ def fetch(  # noqa: PLR0913 - the options of one request
         request = http.Request(method, f"/v1/{path}", _headers(host, address, secret), content)
         try:
             status, body = exchange(address, request, seconds, is_own=is_own, **users)
+        except http.UnreadableError as error:
+            return UNREADABLE, str(error).encode()
         except (http.SilentError, ValueError):
             return 0, b""
         except OSError:

@@ -72,7 +72,7 @@ def remove(caller: Client, own: str) -> None:
     reason = "no leader was elected"
     has_transferred = False
     while time.monotonic() < end:
-        leader, peers = caller.read("status/leader").text(), caller.items("status/peers")
+        leader, peers = caller.read("status/leader").text(), caller.read("status/peers").value
         if leader and leader != own and peers and own not in peers:
             return
         if leader == own and not has_transferred:

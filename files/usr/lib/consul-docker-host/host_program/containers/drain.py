@@ -14,7 +14,7 @@ from host_program.containers.registrar.contract import CONTAINER
 from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
 from host_program.system.http import Address
-from host_program.system.output import PROGRAM, Failure, shorten
+from host_program.system.output import PROGRAM, Failure, shorten, warn
 from host_program.system.process import timeout_factor
 
 CATALOGUE_SECONDS = 30.0
@@ -45,7 +45,7 @@ class Node(NamedTuple):
 def look(host: Host) -> Node:
     """Ask the agent; raise Failure if it does not describe itself."""
     place = api.find(host)
-    itself, services = (api.ask(host, path, at=place) for path in ("agent/self", "agent/services"))
+    itself, services = (api.require(api.ask(host, path, at=place)) for path in ("agent/self", "agent/services"))
     if not itself.is_ok or not isinstance(services.value, dict):
         reason = "refuses the agent's token" if itself.is_refused else "does not answer"
         raise Failure(f"Consul {reason}, and nothing is changed; see {PROGRAM} check")
@@ -84,8 +84,9 @@ def last_instances(node: Node, idents: Collection[str]) -> list[str]:
     """Return the names that are in DNS now, and would not be without these services; also if that is unknown."""
 
     def is_last(name: str) -> bool:
-        entries = node.ask(f"health/service/{quote(name, safe='')}?stale")
-        if entries is None:
+        answer = api.ask(node.host, f"health/service/{quote(name, safe='')}?stale", at=node.place)
+        if not isinstance(entries := answer.value, list):
+            warn(f"the other instances of {shorten(name)} are unknown: {api.describe_failure(answer)}")
             return True
         healthy = [each for each in entries if all(check["Status"] != "critical" for check in each["Checks"])]
         return bool(healthy) and all(

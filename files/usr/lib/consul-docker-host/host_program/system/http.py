@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     import ssl
     from http.client import HTTPResponse
 
-ANSWER_LIMIT = 16 * 1024 * 1024
+# A check may have 4 KB of output, which JSON makes up to six times as long.
+ANSWER_LIMIT = 64 * 1024 * 1024
 PART = 65536
 OK, BAD_REQUEST, NOT_FOUND, TOO_MANY, SERVER_ERROR = 200, 400, 404, 429, 500
 # Go's answer to a request without TLS at a port that expects it.

@@ -99,7 +99,7 @@ class Reader:
         )
         if answer.is_refused:
             raise Failure(f"Consul refuses to list services; as root, {TOKENS[1]} needs a token that may read them")
-        if not answer.is_ok:
+        if not api.require(answer).is_ok:
             raise Failure(f"Consul does not answer, or reaches no server; see {PROGRAM} check")
         return answer.value
 
@@ -111,7 +111,9 @@ def _failing(checks: Any) -> list[dict[str, Any]]:
 def _instance(node: dict[str, Any], service: dict[str, Any], failing: list[dict[str, Any]]) -> Instance:
     address = service.get("Address") or node["Address"]
     meta, tags = service["Meta"] or {}, tuple(service.get("Tags") or ())
-    return Instance(service["Service"], node["Node"], service["ID"], address, service["Port"], meta, failing, tags)
+    # Consul leaves out a port of 0.
+    port = service.get("Port", 0)
+    return Instance(service["Service"], node["Node"], service["ID"], address, port, meta, failing, tags)
 
 
 def _order(instance: Instance) -> tuple[str, str, str]:

@@ -46,8 +46,12 @@ def token_key(service: str) -> str:
 
 
 def read(host: Host, place: Address | None) -> tuple[Maintenance, ...]:
-    """Return what is in maintenance at the agent, as far as its token may see."""
-    checks: Any = api.ask(host, "agent/checks", at=place).value
+    """Return what is in maintenance as far as the agent's token may see; raise Failure for an unusable answer."""
+    return among(api.require(api.ask(host, "agent/checks", at=place)).value)
+
+
+def among(checks: Any) -> tuple[Maintenance, ...]:
+    """Return the maintenances among the agent's checks."""
     return tuple(
         Maintenance(ident.partition(":")[2], str(check.get("Notes")))
         for ident, check in (sorted(checks.items()) if isinstance(checks, dict) else ())

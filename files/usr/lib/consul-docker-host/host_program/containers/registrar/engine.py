@@ -17,13 +17,14 @@ from urllib.parse import quote
 from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
 from host_program.system.docker import PODMAN_SOCKET, SOCKET, may_ask, request
-from host_program.system.http import ANSWER_LIMIT, NOT_FOUND, OK, UnreadableError, opened
+from host_program.system.http import NOT_FOUND, OK, UnreadableError, opened
 from host_program.system.output import shorten
 from host_program.system.process import have
 from host_program.system.threads import for_each
 
 SOCKETS = (SOCKET, PODMAN_SOCKET)
 SECONDS = 5.0
+ANSWER_LIMIT = 16 * 1024 * 1024
 AT_ONCE = 8
 BURST_SECONDS = 60.0
 T = TypeVar("T")

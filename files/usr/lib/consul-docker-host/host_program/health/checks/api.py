@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator
 
 from host_program.consul import access, discovery, private_api
-from host_program.consul.api import FAILING, Answer, ask, with_reason
+from host_program.consul.api import FAILING, UNREADABLE, Answer, ask, with_reason
 from host_program.consul.config import endpoints
 from host_program.health.checks import consul
 from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
@@ -30,6 +30,8 @@ def check(facts: Facts) -> Iterator[Finding]:
             f"still serves plain HTTP at {' '.join(agent.plain_addresses)}, which its configuration does not have",
             _restart(facts),
         )
+    elif facts.unusable and agent.advertised and (agent.place is None or agent.is_private):
+        yield _failing(facts, agent.shown_place or at, facts.unusable)
     elif agent.place is not None and (agent.advertised or agent.itself.is_refused):
         yield _for_image(facts, _elsewhere(facts, at))
     elif agent.advertised:
@@ -43,7 +45,8 @@ def check(facts: Facts) -> Iterator[Finding]:
 def _failing(facts: Facts, at: str, answer: Answer) -> Finding:
     """Return the error with which the agent answers."""
     unit = facts.host.built_in.consul_unit
-    text = with_reason(f"answers at {at} with HTTP {answer.status}", answer)
+    how = "unreadably" if answer.status == UNREADABLE else f"with HTTP {answer.status}"
+    text = with_reason(f"answers at {at} {how}", answer)
     if "concurrent connections" not in text:
         return broken(text, f"see journalctl -u {unit}")
     return broken(

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from host_program.applications.project import Difference
 from host_program.applications.selection import describe_withheld
-from host_program.consul import access
+from host_program.consul import access, api
 from host_program.consul.config import effective, endpoints
 from host_program.consul.rendering import upstream_fallback
 from host_program.consul.stored import data
@@ -70,6 +70,7 @@ class Facts(NamedTuple):
     ``consul_name`` is the name under which Consul knows its own servers. ``last_backup`` is the time of the newest
     one (0: there is none), or None if it is unknown or this host makes none. ``listening`` are the ports of Consul
     and dnsmasq that are open at our address. ``outage`` is None unless a client reaches none of its servers.
+    ``unusable`` is an answer of the agent that a probe could not use.
     """
 
     host: Host
@@ -106,6 +107,7 @@ class Facts(NamedTuple):
     full_disks: tuple[FullDisk, ...] = ()
     services: Services = Services()
     isolation: Isolation = Isolation()
+    unusable: api.Answer | None = None
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -224,6 +226,7 @@ def gather(host: Host) -> Facts:
         full_disks=disk.look(host, engine.engine, data.directory(host, config)),
         services=services_future.get(),
         isolation=isolation_future.get(),
+        unusable=api.unusable.get(host.root),
     )
 
 

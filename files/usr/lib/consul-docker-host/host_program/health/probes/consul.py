@@ -201,6 +201,8 @@ def is_server(host: Host, agent: Agent, effective_config: Effective) -> bool:
 def ask_agent(host: Host, http: Endpoint, config: Effective | None = None) -> Agent:
     """Ask the agent about itself and, if it answers, about leader and services: at our address, or where it listens."""
     place, itself = api.locate(host, config or effective.read(host))
+    # The search may have asked other programs, and an earlier check other paths.
+    api.unusable.pop(host.root, None)
     elsewhere = None if place == (host.built_in.address, host.built_in.http_port) else place
     if itself.is_ok or itself.is_refused:
         return Agent(itself, api.ask(host, "status/leader", at=place).text(), _services(host, place), elsewhere)

@@ -50,7 +50,8 @@ def look(host: Host, agent: Agent, unit: Unit, config: Effective) -> Node:
         return Node()
     twin = shorten(_twin(host, agent, unit))
     refused = unlisted.look(host, agent, unit, config)
-    return Node(maintenance.read(host, agent.place), twin, _unreachable(host, agent, config), refused)
+    checks = api.ask(host, "agent/checks", at=agent.place).value
+    return Node(maintenance.among(checks), twin, _unreachable(host, agent, config), refused)
 
 
 def _unreachable(host: Host, agent: Agent, config: Effective) -> tuple[str, ...]:
