@@ -28,9 +28,7 @@ FAULTS = {
     "a wrong server": of_joining("not joined: ", "set RETRY_JOIN=NOBODY", SERVERS),
     "another datacenter": of_joining("wrong datacenter", "set DATACENTER=eu-9"),
     "a name that another host has": of_joining("this host's name", "set NODE_NAME=ITS_NAME", ("=NAME", "=another")),
-    "no gossip key": of_joining(
-        "Remote state is encrypted", "unset GOSSIP_KEY_FILE", ("=FILE", f"={FOLDER}/gossip.key")
-    ),
+    "no gossip key": of_joining("state is encrypted", "unset GOSSIP_KEY_FILE", ("=FILE", f"={FOLDER}/gossip.key")),
     "a typing mistake": Fault(
         item="settings",
         text='"RETRY-JOINS" is not a known key',

@@ -38,7 +38,7 @@ def admits(host, other):
     agent = f"consul agent -data-dir=$(mktemp -d) -node=stock -bind={other.address()} -retry-join={host.address()}"
     log = other.run(f"timeout 8 {agent} -retry-max=2 -retry-interval=1s", check=False).output
     is_admitted = "Join cluster completed" in log
-    assert is_admitted or "Failed to join" in log, log
+    assert is_admitted or "failed to join" in log.lower(), log
     assert ('"stock"' in host.output(f"{API}/agent/members")) == is_admitted
     return is_admitted
 
@@ -104,7 +104,8 @@ def test_an_upgrade_keeps_an_open_cluster_and_closes_a_host_that_is_alone(hosts,
         assert ["set OPEN_GOSSIP=yes" in remedy for remedy in warnings] == [True]
         assert links(host)["joined"]["state"] == "ok"
     alive(alone)
-    assert "Failed to join" in server.run([NAME, "consul", "join", f"{alone.address()}:8301"], check=False).output
+    joined = server.run([NAME, "consul", "join", f"{alone.address()}:8301"], check=False)
+    assert "failed to join" in joined.output.lower()
     assert alive(alone) == {alone.name}
 
     server.run([NAME, "set", "OPEN_GOSSIP=yes"], seconds=120)

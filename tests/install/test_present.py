@@ -274,7 +274,7 @@ def test_hosts_without_init_find_each_other_as_advised(lab, settled, upstream):
     with members.fresh_hosts(lab, settled, upstream, "one", "two") as (one, two):
         with refused(one, 8301):
             one.run([NAME, "set", f"RETRY_JOIN={two.address()}", "OPEN_GOSSIP=yes"], seconds=members.SECONDS)
-            wait_for_log(one, "Failed to join")
+            wait_for_log(one, "[Ff]ailed to join")
         assert remedy_for(one, "answers now; before: connection refused").startswith("Consul tries again within 30 s")
         one.wait_until("consul members | grep two", 35)
         for host in (one, two):

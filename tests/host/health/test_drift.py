@@ -88,6 +88,8 @@ def test_a_client_believes_the_cluster_and_not_a_server_that_is_cut_off_itself(c
     [
         f"{UNDECRYPTED} message from=10.0.0.6:45958\n",
         "  | * Failed to join 10.0.0.6:8301: No installed keys could decrypt the message\n",
+        f"{UNDECRYPTED.lower()} message from=10.0.0.6:45958\n",
+        "  | * failed to join 10.0.0.6:8301: no installed keys could decrypt the message\n",
     ],
 )
 def test_a_server_that_cannot_decrypt_a_working_server_has_missed_a_rotation(check, leader, log):

@@ -5,12 +5,13 @@ All agents run in one network of their own, each at an address of its own.
 
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
 from consul_docker_host.testbed.speed import scaled
+from host_program.cluster import fetch
 from host_program.health.probes import join
 from host_program.health.probes.join import JoinError
 from tests.host.judge import consul_program
@@ -108,7 +109,7 @@ def test_the_cause_is_known_from_consul_s_own_log(logs: dict[str, Path], cause: 
     error = reason_in(logs[cause])
     assert error.cause == cause
     if cause in REASONS:
-        assert error[1:] == REASONS[cause]
+        assert [each.lower() for each in error[1:]] == [each.lower() for each in REASONS[cause]]
     if cause == join.DATACENTER:
         assert (error.target, error.detail) == ("10.0.0.1:8301", "dc1")
     if cause == join.NAME:
@@ -119,6 +120,33 @@ def test_the_cause_is_known_from_consul_s_own_log(logs: dict[str, Path], cause: 
 def test_an_agent_that_has_joined_has_no_reason(logs: dict[str, Path]) -> None:
     assert join.parse(logs["taken"].read_text()) is None
     assert join.parse(logs["open"].read_text()) is None
+
+
+@pytest.mark.parametrize("spell", [str, str.lower], ids=["Consul 1.14", "Consul 2.0.2"])
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("Failed to join 10.0.0.9:8301: dial tcp 10.0.0.9:8301: connect: connection refused", join.DOWN),
+        ("Failed to join 10.0.0.9:8301: dial tcp 10.0.0.9:8301: i/o timeout", join.ADDRESS),
+        ("Failed to resolve 10.0.0.9:8301: lookup failed", join.NAME),
+        ("Failed to join 10.0.0.9:8301: No installed keys could decrypt the message", join.WRONG_KEY),
+        ("Failed to join 10.0.0.9:8301: Remote state is encrypted and encryption is not configured", join.NO_KEY),
+        ("Failed to join 10.0.0.9:8301: Encryption is configured but remote state is not", join.NO_ENCRYPTION),
+        ("Failed to join 10.0.0.9:8301: Member 'a' part of wrong datacenter 'eu'", join.DATACENTER),
+    ],
+)
+def test_both_spellings_of_a_reason_are_known(spell: Callable[[str], str], line: str, cause: str) -> None:
+    """Since its version 0.6.0, memberlist begins its errors in lower case."""
+    attempt = f"[WARN] agent: (LAN) couldn't join: number_of_nodes=0\n  | \\t* {spell(line)}\n"
+    for log in (attempt, f"[WARN] agent.client.memberlist.lan: memberlist: {spell(line)}\n"):
+        found = join.parse(log)
+        assert found
+        assert (found.cause, found.target) == (cause, "10.0.0.9:8301")
+        assert bool(fetch.ROTATED.search(log)) == (cause == join.WRONG_KEY)
+
+
+def test_the_agent_s_own_look_up_names_no_server_called_hostname() -> None:
+    assert join.parse('[ERROR] agent: Failed to resolve hostname: address=a.example error="no such host"\n') is None
 
 
 def test_of_several_reasons_the_most_telling_one_is_taken() -> None:

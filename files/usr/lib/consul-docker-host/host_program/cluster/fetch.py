@@ -34,7 +34,7 @@ SKEW_LIMIT = 60
 # Consul's own words for a token that does not exist, in its API and its log.
 NO_SUCH_TOKEN = "ACL not found"  # noqa: S105
 # And those for a token without rights, and for another gossip key.
-ROTATED = re.compile("AutoEncrypt.*Permission denied|No installed keys could decrypt")
+ROTATED = re.compile("AutoEncrypt.*Permission denied|[Nn]o installed keys could decrypt")
 
 
 @contextlib.contextmanager

@@ -15,8 +15,8 @@ from host_program.system.systemd import Unit
 
 # An agent logs this when it tries to join, and when a member tries to reconnect to it. Both happen every 30 s.
 UNDECRYPTED = re.compile(
-    r"Failed to join \[?([0-9a-f.:]+?)\]?(?::\d+)?: No installed keys could decrypt"
-    r"|memberlist: .*No installed keys could decrypt the message from=\[?([0-9a-f.:]+?)\]?:\d+(?![\w.:])"
+    r"[Ff]ailed to join \[?([0-9a-f.:]+?)\]?(?::\d+)?: [Nn]o installed keys could decrypt"
+    r"|memberlist: .*[Nn]o installed keys could decrypt the message from=\[?([0-9a-f.:]+?)\]?:\d+(?![\w.:])"
 )
 RECENT = ("--since=-180s", "-n", "5000")
 

@@ -23,7 +23,8 @@ NAME, DOWN, ADDRESS, NO_LEADER, OTHER = "name", "down", "address", "no leader", 
 ANSWERS = "answers"
 FAILED = r"Failed to join (?P<target>\S+): "
 UNREACHABLE = "i/o timeout|no route to host|network is unreachable|invalid argument|permission denied"
-# The causes, in the order in which they are more telling if servers give different reasons.
+# The causes, in the order in which they are more telling if servers give different reasons. Case is ignored, because
+# from Consul 2.0.2 on, memberlist's errors begin in lower case.
 REASONS = (
     (CONFLICT, r"Node name conflicts with another node at (?P<target>\S+?)\. "),
     # A server also logs this when another node's name is the one that is taken.
@@ -34,7 +35,7 @@ REASONS = (
     (NO_ENCRYPTION, rf"{FAILED}(?P<reason>Encryption is configured but remote state)"),
     # The detail becomes part of a remedy, and the other cluster chooses it, so it must be ASCII.
     (DATACENTER, rf"(?a){FAILED}(?P<reason>Member '.*' part of wrong datacenter '(?P<detail>[\w-]+)')"),
-    (NAME, r"Failed to resolve (?P<target>\S+): (?P<reason>.*)"),
+    (NAME, r"Failed to resolve (?!hostname: address=)(?P<target>\S+): (?P<reason>.*)"),
     (DOWN, rf"{FAILED}.*(?P<reason>connection refused)"),
     (ADDRESS, rf"{FAILED}.*(?P<reason>{UNREACHABLE})"),
     (OTHER, rf"{FAILED}(?P<reason>.*)"),
@@ -44,7 +45,7 @@ ORDER = [cause for cause, _ in REASONS]
 RECORD = re.compile(r"(?:\S+ ){0,2}\[\w+\]\s+[\w.-]+: (?:\w+: )?")
 # Other records have names and IDs of services, which a container may choose like a reason.
 JOINING = re.compile(
-    r"\((?:LAN|WAN)\)|Join|Cannot discover address|Failed to (?:join|resolve)|Node name conflicts|Syncing node info"
+    r"\((?:LAN|WAN)\)|Join|Cannot discover address|[Ff]ailed to (?:join|resolve)|Node name conflicts|Syncing node info"
     r"|failed to sync remote state"
 )
 # Another member's words are a part of some reasons.
@@ -165,8 +166,8 @@ def _as_text(line: str) -> str:
 
 def _parse_line(line: str) -> JoinError | None:
     for cause, pattern in REASONS:
-        if match := re.search(pattern, line):
+        if match := re.search(pattern, line, re.IGNORECASE):
             groups = match.groupdict()
-            reason = groups.get("reason") or match[0][match[0].find("Node name") :]
+            reason = groups.get("reason") or match[0][match[0].lower().find("node name") :]
             return JoinError(cause, shorten(groups["target"]), shorten(reason), shorten(groups.get("detail") or ""))
     return None
