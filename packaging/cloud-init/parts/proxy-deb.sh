@@ -11,5 +11,7 @@ configured() {
         sed -n "s/^Using proxy '\(..*\)' for .*/\1/p" | grep . || printf %s "$at")
     . ./proxy-login.sh
     # apt accepts these characters in a password, and curl or Docker does not.
-    printf %s "$at" | sed ':a;s/@\(.*@\)/%40\1/;ta;s/#/%23/g;s/?/%3F/g;s/ /%20/g;s/\^/%5E/g'
+    # To apt, a word that is no URL, such as "false", means no proxy.
+    printf %s "$at" |
+        sed '/:/!s/.*/DIRECT/;:a;s/@\(.*@\)/%40\1/;ta;s/#/%23/g;s/?/%3F/g;s/ /%20/g;s/\^/%5E/g'
 }

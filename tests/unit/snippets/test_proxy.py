@@ -121,6 +121,8 @@ def test_a_proxy_for_http_alone_also_serves_https(get, name):
     [
         ("deb", "", {}),
         ("deb", 'Acquire::http::Proxy "http://PROXY"; Acquire::https::Proxy "DIRECT";', {}),
+        ("deb", 'Acquire::http::Proxy "http://PROXY"; Acquire::https::Proxy "false";', {}),
+        ("deb", 'Acquire::https::Proxy "None";', {"http_proxy": "http://PROXY"}),
         ("deb", 'Acquire::http::Proxy "http://PROXY"; Acquire::http::Proxy::127.0.0.1 "DIRECT";', {}),
         ("deb", 'Acquire::http::Proxy "http://PROXY";', {"no_proxy": "a.example,127.0.0.1"}),
         ("rpm", "", {"https_proxy": "http://PROXY", "NO_PROXY": "127.0.0.1"}),
