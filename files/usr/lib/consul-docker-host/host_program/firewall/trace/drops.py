@@ -32,6 +32,8 @@ REPLYING, NEVER = re.compile("-j REJECT|^reject$"), re.compile("(?!)")
 COMMENT = re.compile(r'-m comment --comment ("(\\.|[^"\\])*"|\S+) ?')
 # The bridges of networks that people or Compose create.
 NUMBERED_BRIDGE = re.compile("^br-[0-9a-f]{12}$")
+# The chains of firewalld's StrictForwardPorts, with nftables and with iptables.
+STRICT = ("filter_FORWARD_dnat", "FORWARD_dnat")
 ELSEWHERE = "the firewall's own configuration"
 
 
@@ -144,6 +146,8 @@ def chains_of_iptables(rules: Rules) -> frozenset[nft_rules.Key]:
 
 def describe_drop(drop: Drop) -> str:
     """Return the sentence that names a rule and its chain."""
+    if drop.chain in STRICT:
+        return "firewalld closes all published ports to everybody (StrictForwardPorts=yes)"
     chain = f"chain {drop.chain} of {drop.tool}"
     if drop.tool == nft_rules.TOOL:
         chain = f"chain {' '.join((*drop.place[:2], drop.chain))} of nftables"

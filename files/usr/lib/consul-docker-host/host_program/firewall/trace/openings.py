@@ -35,6 +35,10 @@ class Openings:
     def for_callers(self, drop: Drop, connection: Connection, incoming: str) -> Opening:
         """Return what admits such connections; their source may be a network."""
         source, _, protocol, port = connection
+        if drop.chain in drops.STRICT:
+            # firewalld would forward a port only to a fixed address, and a container may get another at each start.
+            edit = "sed -i --follow-symlinks '/^StrictForwardPorts/s/=.*/=no/' /etc/firewalld/firewalld.conf"
+            return Opening((edit, "firewall-cmd --reload"))
         chains = self._chains(drop)
         if drop.hook == INPUT and ("firewalld" in drop.place or "INPUT_ZONES" in chains):
             return self._with_firewalld(connection, incoming)
