@@ -37,7 +37,7 @@ KINDS: dict[str, dict[str, str]] = {
     "--publish 127.0.0.1::80": {},
     "--publish 127.0.0.2::80 --publish 81": {"one:81": "tiny-81 10.1.2.3"},
     "--publish 127.0.0.1:7080:80 --publish 80": {"one:80": "tiny 10.1.2.3"},
-    "--publish GATEWAY::80": {"one:80": "tiny GATEWAY"},
+    "--publish GATEWAY::80": {},
     "--publish [::1]::80": {},
     "--publish [::]::80": {},
     "--expose 80": {},

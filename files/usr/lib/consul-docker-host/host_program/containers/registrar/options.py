@@ -35,6 +35,7 @@ class Publisher(NamedTuple):
     Consul's checks to other programs. ``health`` has the states of checks for Docker's; without them a container's
     HEALTHCHECK does not count. With ``has_all_variables`` each variable SERVICE_* is metadata, also a secret.
     Labels that begin with one of ``tag_labels`` become tags. ``waits_for_port``: see readiness.py.
+    ``guarded_address`` is that of Consul and DNS for containers, and ``routes`` the path of the kernel's routing table.
     """
 
     name: str
@@ -51,6 +52,8 @@ class Publisher(NamedTuple):
     tag_labels: tuple[str, ...] = ()
     name_from: str = "image"
     waits_for_port: bool = True
+    guarded_address: str = ""
+    routes: str = ""
 
 
 def read_options(host: Host) -> Publisher:
@@ -73,6 +76,8 @@ def read_options(host: Host) -> Publisher:
         tag_labels=tuple(host.values["TAG_LABELS"].split()),
         name_from=options.get("name-from", "image"),
         waits_for_port=options.get("wait-for-port") not in OFF and host.values["REGISTRATOR_ENGINE"] != "image",
+        guarded_address=host.built_in.address,
+        routes=host.path("/proc/self/net/route"),
     )
 
 

@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import re
+import socket
+import sys
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
+from host_program.consul.private_network import INNER
 from host_program.containers.registrar.keys import bare
 from host_program.containers.registrar.options import Publisher
 from host_program.settings import PORT_LIMIT
+from host_program.system.files import read_text
 
 # The addresses that stand for every one, by whether the host's own is an IPv6 address.
 EVERY = {False: {"", "0.0.0.0"}, True: {"", "::"}}  # noqa: S104 - nothing is bound
 PORT = re.compile(r"([1-9][0-9]{0,4})(?:/(tcp|udp))?")
 SHARED = "container:"
+# Loopback and link-local addresses, and those that stand for every address of the other family.
+LOCAL = re.compile(r"127\.|169\.254\.|fe80:|(?:0\.0\.0\.0|::1?)$")
 
 
 class Port(NamedTuple):
@@ -42,7 +48,7 @@ def find_ports(container: dict[str, Any], settings: dict[str, str], publisher: P
         ports = [Port(*port, address, port[0], reason) for port in exposed | split_ports(bindings)]
     else:
         ports = [
-            _outside(port, bindings[name], publisher.address)
+            _outside(port, bindings[name], container, publisher)
             for name in bindings
             for port in split_ports([name])
             if bindings[name]
@@ -114,9 +120,11 @@ def own_address(container: dict[str, Any], chosen: str) -> str:
     return next((each["IPAddress"] for each in named if each and each.get("IPAddress")), "")
 
 
-def _outside(port: tuple[int, str], bindings: list[dict[str, str]], address: str) -> Port:
-    """Return where other hosts reach a published port: not at 127.0.0.1, and at the host's address if at any."""
-    number, protocol = port
+def _outside(
+    port: tuple[int, str], bindings: list[dict[str, str]], container: dict[str, Any], publisher: Publisher
+) -> Port:
+    """Return where other hosts reach a published port: at the host's address if at any."""
+    (number, protocol), address = port, publisher.address
     every = EVERY[":" in address]
     for binding in sorted(bindings, key=lambda each: (each.get("HostIp") or "") not in {address, *every}):
         bound, outside = binding.get("HostIp") or "", int(binding.get("HostPort") or 0)
@@ -124,7 +132,22 @@ def _outside(port: tuple[int, str], bindings: list[dict[str, str]], address: str
             continue
         if bound in every:
             return Port(number, protocol, address, outside)
-        if bound not in {*EVERY[False], "::", "::1"} and not bound.startswith("127."):
+        if not LOCAL.match(bound) and (bound == address or not _is_inner(bound, container, publisher)):
             return Port(number, protocol, bound, outside)
     at = " and ".join(dict.fromkeys(binding.get("HostIp") or "" for binding in bindings))
     return Port(number, protocol, reason=f"port {number} is published only at {at}, which other hosts do not reach")
+
+
+def _is_inner(address: str, container: dict[str, Any], publisher: Publisher) -> bool:
+    """Return whether an address of the host is the package's own, or that of a container engine's bridge."""
+    networks = ((container.get("NetworkSettings") or {}).get("Networks") or {}).values()
+    gateways = (each.get(key) for each in networks if each for key in ("Gateway", "IPv6Gateway"))
+    if address in {publisher.guarded_address, *gateways}:
+        return True
+    if ":" in address:
+        return False
+    number = int.from_bytes(socket.inet_aton(address), sys.byteorder)
+    routes = (line.split() for line in read_text(publisher.routes).splitlines()[1:])
+    # Routers may lead to an address on a dummy interface, as for anycast.
+    bridged = (each for each in routes if INNER.match(each[0]) and not each[0].startswith(("dummy", "lo")))
+    return any(number & int(each[7], 16) == int(each[1], 16) for each in bridged)
