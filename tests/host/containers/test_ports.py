@@ -50,3 +50,23 @@ def test_any_other_address_of_the_host_is_published(host: FakeHost, address: str
 
 def test_a_bridges_address_is_published_if_the_cluster_knows_the_host_by_it(host: FakeHost) -> None:
     assert [each.address for each in published(host, bound_at("172.17.0.1"), "172.17.0.1").services] == ["172.17.0.1"]
+
+
+@pytest.mark.parametrize(
+    ("given", "labels", "services"),
+    [
+        ([], {}, [("app", 80)]),
+        (["3000/tcp"], {}, [("app", 3000)]),
+        ([], {"SERVICE_PORTS": "3000"}, [("app", 3000)]),
+        (["3000/tcp"], {"SERVICE_PORTS": "53/udp"}, [("app-53", 53), ("app-3000", 3000)]),
+        (["3000/tcp"], {"SERVICE_80_NAME": "site"}, [("site", 80), ("app-3000", 3000)]),
+    ],
+)
+def test_in_the_hosts_network_the_users_ports_override_those_of_the_image(
+    host: FakeHost, given: list[str], labels: dict[str, str], services: list[tuple[str, int]]
+) -> None:
+    one = container(ports={}, image="app", **labels)
+    one["Config"]["ExposedPorts"] = {"80/tcp": {}}
+    # Docker maps no port here, so the program listens at its own.
+    one["HostConfig"] = {"NetworkMode": "host", "PortBindings": {each: [{"HostPort": "8000"}] for each in given}}
+    assert [(each.name, each.port) for each in published(host, one).services] == services

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from host_program.consul.private_network import INNER
-from host_program.containers.registrar.keys import bare
+from host_program.containers.registrar.keys import bare, for_port
 from host_program.containers.registrar.options import Publisher
 from host_program.settings import PORT_LIMIT
 from host_program.system.files import read_text
@@ -38,7 +38,10 @@ def find_ports(container: dict[str, Any], settings: dict[str, str], publisher: P
     exposed = split_ports(_exposed(container, settings))
     chosen, mode = settings.get("network", ""), _mode(container)
     if mode == "host":
-        ports = [Port(*port, publisher.address, port[0]) for port in exposed]
+        # Docker ignores --publish here, but it tells where the program listens, which may not be the image's default.
+        given = split_ports([*(container["HostConfig"].get("PortBindings") or ()), *_named(settings)])
+        kept = {port for port in exposed if not given or for_port(settings, *port)[1].get("name")}
+        ports = [Port(*port, publisher.address, port[0]) for port in given | kept]
     elif mode.startswith(SHARED) and not ((chosen or publisher.is_internal) and own_address(container, chosen)):
         # Podman lists the ports of a pod with each of its containers.
         ports = []
@@ -97,9 +100,11 @@ def _bindings(container: dict[str, Any]) -> dict[str, Any]:
 
 
 def _exposed(container: dict[str, Any], settings: dict[str, str]) -> list[str]:
-    # SERVICE_PORTS is for a container in the host's network whose image exposes none.
-    named = filter(None, (name.strip() for name in settings.get("ports", "").split(",")))
-    return [*((container.get("Config") or {}).get("ExposedPorts") or ()), *named]
+    return [*((container.get("Config") or {}).get("ExposedPorts") or ()), *_named(settings)]
+
+
+def _named(settings: dict[str, str]) -> list[str]:
+    return [name.strip() for name in settings.get("ports", "").split(",") if name.strip()]
 
 
 def _mode(container: dict[str, Any]) -> str:
