@@ -650,3 +650,33 @@ def test_metadata_that_an_earlier_release_has_published_is_removed_at_the_start(
 
     assert "check_header" not in agent.services[ident]["Meta"]
     assert agent.removed == []
+
+
+def connection(action: str, ident: str) -> Event:
+    """Return the event that Docker sends when a container joins or leaves a network."""
+    actor = {"ID": "network", "Attributes": {"container": ident}}
+    event = engine._parse(json.dumps({"Type": "network", "Action": action, "Actor": actor}).encode())
+    assert event
+    return event
+
+
+@pytest.mark.parametrize("action", ["connect", "disconnect"])
+def test_a_port_that_moves_with_a_change_of_networks_is_followed_at_once(host, agent, monkeypatch, action):
+    Engine(monkeypatch, "web")
+    registrar, hints = look(host), Hints()
+    monkeypatch.setitem(WEB, "80/tcp", [{"HostIp": "", "HostPort": "7090"}])
+    hints.add(connection(action, "web"))
+    registrar.look(hints.take(0)[1], is_everything=False)
+    registrar.correct()
+    assert [each["Port"] for each in agent.services.values()] == [7090]
+    wanted = json.loads(unquote(engine.EVENTS.partition("=")[2]))
+    assert ("network" in wanted["type"], action in wanted["event"]) == (True, True)
+
+
+def test_the_network_events_of_a_start_cause_no_further_question(host, agent, monkeypatch):
+    docker = Engine(monkeypatch)
+    registrar, hints = look(host), Hints()
+    for event in (connection("connect", "new"), Event("web", "start"), connection("connect", "web")):
+        hints.add(event)
+    registrar.look(hints.take(0)[1], is_everything=False)
+    assert docker.asked == {"web"}

@@ -31,7 +31,10 @@ T = TypeVar("T")
 # A health check causes events of its own each time it runs, which are left out.
 # Podman compares the filter with a name of its own for the end of a container, which it then calls "die" as well.
 ACTIONS = ("start", "die", "died", "kill", "pause", "unpause", "rename", "destroy", "health_status")
-EVENTS = f"/events?filters={quote(json.dumps({'type': ['container'], 'event': ACTIONS}))}"
+# Docker may bind a container's ports anew when it joins or leaves a network. NETWORK is the action of both events.
+NETWORK = "network"
+FILTERS = {"type": ["container", NETWORK], "event": [*ACTIONS, "connect", "disconnect"]}
+EVENTS = f"/events?filters={quote(json.dumps(FILTERS))}"
 # The end of a container in the engine's list, and the beginning of the next one.
 NEXT = '},{"Id":"'
 SEPARATOR = re.compile(r"[\[, \n]*")
@@ -221,6 +224,8 @@ def _parse(line: bytes) -> Event | None:
     try:
         event = json.loads(line)
         actor = event.get("Actor") or {"ID": event["id"]}
+        if event.get("Type") == NETWORK:
+            return Event(str(actor["Attributes"].get("container") or actor["ID"]), NETWORK)
         sent = str((actor.get("Attributes") or {}).get("signal") or "")
         action = str(event.get("Action") or event.get("status") or "")
         return Event(str(actor["ID"]), action, sent, int(event.get("timeNano") or 0))

@@ -62,6 +62,8 @@ class Hints:
         """Add the container of an event."""
         with self._changed:
             former = self._containers.get(event.ident)
+            if former and event.action == engine.NETWORK:
+                return
             if event.signal or not former or not former.signal:
                 self._containers[event.ident] = event
             elif former.is_kill:
@@ -184,6 +186,7 @@ class Registrar:
             self.catalogue.read()
             self._find_address(now)
             self._follow_name()
+        hints = {ident: event for ident, event in hints.items() if self._matters(ident, event)}
         self._owners = {ident: owner for ident, owner in self._owners.items() if ident in self.seen}
         hints = {**{ident: engine.Event(ident) for ident, owner in self._owners.items() if owner in hints}, **hints}
         # Docker does not describe a container that was paused during its health check, and all others would wait for
@@ -237,6 +240,10 @@ class Registrar:
             note(engine.inspect(self.host, waiting))
         self.has_missed = not waiting.isdisjoint(hints)
         self.unknown.update({ident: listed[ident].name for ident in (waiting & changed).difference(self.seen)})
+
+    def _matters(self, ident: str, event: engine.Event) -> bool:
+        """Return False for the network events of a start or an end, during which the engine describes no container."""
+        return event.action != engine.NETWORK or (ident in self.seen and any(self.seen[ident].published))
 
     def _may_be_paused(self, ident: str, event: engine.Event) -> bool:
         """Return whether a container may be paused after an event, such as a new name for one that was."""
