@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from tests.host.containers.test_registrar import Agent, Engine, look
 from tests.host.healthy import in_process
 
 A, B = {"Node": "a", "Address": "10.0.0.1"}, {"Node": "b", "Address": "fd00::2"}
@@ -67,3 +68,36 @@ def test_a_node_that_cannot_be_read_fails_instead_of_a_shorter_list(healthy, com
 @pytest.mark.parametrize("arguments", [["web"], ["--all", "a", "b"], ["--al"], ["--all", ""]])
 def test_other_arguments_are_a_usage_error(command, arguments):
     assert command("services", *arguments, code=3) == ""
+
+
+NOT_FOUND = "HTTP GET http://10.0.0.9:80/helth: 404 Not Found"
+
+
+def test_a_check_that_has_never_passed_has_the_output_of_the_agent_or_says_where_that_is(command, healthy):
+    """The agent writes a new output into the catalog only after minutes, unless the status changes too."""
+    first = REFUSED | {"CheckID": "service:web", "Output": ""}
+    healthy.set_answer("health.state.critical?stale", json.dumps([first, first | {"Node": "b", "ServiceID": "db"}]))
+    healthy.set_answer("agent.checks", json.dumps({"service:web": first | {"Output": NOT_FOUND}}))
+    *_, other, own = command("services", "--all").splitlines()
+    assert own.endswith(f"http: {NOT_FOUND}")
+    assert other.endswith("http: run consul-docker-host services on b")
+    instances = json.loads(command("services", "--all", "--json"))["instances"]
+    assert [each["failing_checks"][0]["output"] for each in instances[1:]] == ["", NOT_FOUND]
+
+
+@pytest.mark.parametrize(
+    ("check", "reason"),
+    [
+        ({"Name": "http", "Output": NOT_FOUND}, f"http: {NOT_FOUND}"),
+        ({"Name": "Maintenance", "ServiceID": "", "Notes": "repair"}, "Maintenance: repair"),
+    ],
+)
+def test_a_container_that_is_not_in_dns_has_the_reason_of_the_agent(command, healthy, monkeypatch, check, reason):
+    Engine(monkeypatch, "web")
+    agent = Agent(monkeypatch)
+    look(healthy.host)
+    (ident,) = agent.services
+    agent.checks = {"one": {"ServiceID": ident, "Status": "critical"} | check, "two": {"Status": "passing"}}
+    assert json.loads(command("services", "--json"))["notes"] == [f"web: nginx is not in DNS: {reason}"]
+    agent.checks["one"]["Status"] = "passing"
+    assert "not in DNS" not in command("services")

@@ -6,10 +6,10 @@ from typing import Any
 
 from host_program.cli import USAGE
 from host_program.consul import missing
-from host_program.consul.admin.instances import Instance, Reader
+from host_program.consul.admin.instances import Instance, Reader, output_of
 from host_program.settings import Host
 from host_program.system.http import with_port
-from host_program.system.output import PROGRAM, Failure, clean, say_large_json, say_table, shorten
+from host_program.system.output import PROGRAM, Failure, say_large_json, say_table, shorten
 
 ALL, JSON = "--all", "--json"
 HEADINGS = ("SERVICE", "HOST", "ADDRESS", "HEALTH", "ID", "FAILING CHECK")
@@ -48,21 +48,20 @@ def _show(host: Host, arguments: list[str], names: list[str]) -> int:
 
 def _read(host: Host, name: str) -> list[Instance]:
     try:
-        return Reader(host).named(name) if name else Reader(host).everything()
+        reader = Reader(host)
+        instances = reader.named(name) if name else reader.everything()
+        reader.update_outputs(instances)
     except (KeyError, TypeError, AttributeError):
         raise Failure(f"the answer is not that of Consul's catalog; see {PROGRAM} check") from None
-
-
-def _output(check: dict[str, Any]) -> str:
-    """Return what a check has reported; a maintenance has its reason in the notes."""
-    return clean(str(check.get("Output") or check.get("Notes") or ""))
+    return instances
 
 
 def _row(instance: Instance) -> tuple[str, ...]:
     failing = ""
     if instance.failing:
         worst = instance.failing[0]
-        failing = shorten(f"{worst.get('Name')}: {_output(worst)}".removesuffix(": "))
+        output = output_of(worst) or f"run {PROGRAM} services on {instance.node}"
+        failing = shorten(f"{worst.get('Name')}: {output}")
     address = with_port(instance.address, instance.port)
     return instance.service, instance.node, address, instance.health, instance.ident, failing
 
@@ -76,6 +75,6 @@ def _as_json(instance: Instance) -> dict[str, Any]:
         "health": instance.health,
         "id": instance.ident,
         "failing_checks": [
-            {"name": each.get("Name"), "status": each["Status"], "output": _output(each)} for each in instance.failing
+            {"name": each.get("Name"), "status": each["Status"], "output": output_of(each)} for each in instance.failing
         ],
     }

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from host_program.consul import account, api
 from host_program.settings import Host
 from host_program.system.http import Address
-from host_program.system.output import PROGRAM, Failure
+from host_program.system.output import PROGRAM, Failure, clean
 from host_program.system.threads import Future, for_each
 
 # The first of these that the host has may read most. Only root reads their files; others get the default token's view.
@@ -75,6 +75,15 @@ class Reader:
                 instances.append(_instance(node, service, own and _failing(own)))
         return sorted(instances, key=_order)
 
+    def update_outputs(self, instances: list[Instance]) -> None:
+        """Give this host's failing checks the agent's output, which the catalog gets after check_update_interval."""
+        checks = [check for each in instances for check in each.failing]
+        own = api.ask(self._host, "agent/checks", token=self._token, trusted=self._trusted) if checks else None
+        for check in checks:
+            latest = own.pick(check.get("CheckID", "")) if own else None
+            if isinstance(latest, dict) and all(latest.get(key) == check.get(key) for key in ("Node", "Status")):
+                check["Output"] = latest.get("Output")
+
     def _nodes(self, names: list[str], at: Address | None) -> Iterator[dict[str, Any]]:
         answers: dict[str, Any] = {}
 
@@ -118,3 +127,8 @@ def _instance(node: dict[str, Any], service: dict[str, Any], failing: list[dict[
 
 def _order(instance: Instance) -> tuple[str, str, str]:
     return instance[:3]
+
+
+def output_of(check: dict[str, Any]) -> str:
+    """Return what a check has reported; a maintenance has its reason in the notes."""
+    return clean(str(check.get("Output") or check.get("Notes") or ""))

@@ -55,8 +55,8 @@ class Catalogue:
         self.corrected = 0
         # How many of them Consul had removed as their containers asked.
         self.expected = 0
-        # The worst status of each service's checks, by its folded ID.
-        self._statuses: dict[str, str] = {}
+        # The worst check of each service, by its folded ID.
+        self._worst: dict[str, dict[str, Any]] = {}
         # The services that Consul has removed while their check was critical: SERVICE_CHECK_DEREGISTER_AFTER.
         self._reaped: set[str] = set()
         self._token = ""
@@ -99,7 +99,7 @@ class Catalogue:
         self.health = {ident: str(check.get("Status")) for ident, check in checks.items()}
         self._owners = {fold(ident): fold(str(check.get("ServiceID"))) for ident, check in checks.items()}
         by_severity = sorted((each for each in checks.values() if each.get("Status") in SEVERITY), key=_severity)
-        self._statuses = {fold(str(check.get("ServiceID"))): check["Status"] for check in by_severity}
+        self._worst = {fold(str(check.get("ServiceID"))): check for check in by_severity}
 
     def _follow_token(self) -> None:
         """Use the token that its file has now; the former one may be deleted at any moment."""
@@ -115,9 +115,14 @@ class Catalogue:
         """Return the cluster's answer, if it comes soon."""
         return ask(self.host, path, token=self._token, seconds=SERVERS_SECONDS, at=self._place)
 
+    def worst_check(self, service: Service) -> dict[str, Any]:
+        """Return a critical check of the node, or else the worst one of the service; empty without checks."""
+        of_node = self._worst.get("", {})
+        return of_node if of_node.get("Status") == "critical" else self._worst.get(fold(service.ident), {})
+
     def status(self, service: Service) -> str:
-        """Return the worst status of the service's checks; critical if one of the node is; empty without checks."""
-        return "critical" if self._statuses.get("") == "critical" else self._statuses.get(fold(service.ident), "")
+        """Return the status of its worst check; empty without checks."""
+        return str(self.worst_check(service).get("Status", ""))
 
     def address(self) -> str:
         """Return the address that the agent advertises to other hosts; raise UnansweredError if there is none."""

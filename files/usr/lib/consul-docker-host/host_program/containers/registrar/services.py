@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from host_program.consul import access, api
+from host_program.consul.admin.instances import output_of
 from host_program.containers.registrar import UnansweredError, engine, forget, options, routes, sharing
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.checks import join_port
@@ -72,6 +73,13 @@ def main(host: Host, arguments: list[str]) -> int:
     ghosts = sorted({*catalogue.services, *synced.entries}.difference(services))
     notes = [f"{state}: {note}" for state, note in NOTES.items() if any(row["state"] == state for row in rows)]
     notes += unread
+    failing = ((name, each, catalogue.worst_check(each)) for name, each, state in published if state == HIDDEN)
+    notes += [
+        f"{name}: {each.name} is not in DNS: {shorten(str(check.get('Name')))}: "
+        + (shorten(output_of(check)) or "has not passed yet")
+        for name, each, check in failing
+        if check.get("Status") in synced.hiding
+    ]
     notes += [
         f"{name}: {service.name} is published, but the container {service.closed}"
         for name, service, _ in published
