@@ -281,7 +281,6 @@ def test_a_resolver_that_belongs_to_another_is_left_alone_and_reported(healthy: 
         ({"ps": "consul-docker-host-registrator\thost\t\n"}, "there is no container on a bridge network to test from"),
         ({"networks": "bridge true\n"}, "there is no container on a bridge network to test from"),
         ({}, "tested from inside: web"),
-        ({"inspect": inspected()}, f"tested from inside: web; started without --dns {ADDRESS}: web"),
     ],
 )
 def test_a_container_is_asked_where_one_can_be(
@@ -337,7 +336,8 @@ def test_a_container_of_each_bridge_is_asked(healthy: HealthyHost, check: Check)
     healthy.set_answer("inspect", json.dumps([found, found | {"Name": "/other"}]))
     assert check("ok")["links"][-1]["text"] == "tested from inside: web other"
     calls = (healthy.host.fakes / "docker.calls").read_text().splitlines()
-    assert "container inspect web other" in calls
+    # The others on these bridges follow, for the test of their name servers.
+    assert "container inspect web other same" in calls
 
 
 def test_docker_dns_leads_every_container_to_us(healthy: HealthyHost, check: Check) -> None:

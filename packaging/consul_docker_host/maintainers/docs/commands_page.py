@@ -35,7 +35,9 @@ CHECK_NOTES = """\
 - `backup` warns after 26 hours, but not in the first hour after `init` or a boot.
 - `certificates` reports a certificate of your own Consul files that is issued for at most 30 days only once it has
   expired, because a program such as Vault renews it. Of several CAs in one file, the last to expire counts.
-- `container` tests from one container of each bridge network, for at most five networks.
+- `container` tests from one container of each bridge network, for at most five networks. It also warns if one of the
+  100 oldest containers cannot resolve Consul's names with the name servers that Docker gave it. A container with its
+  own `--dns` gets no warning.
 - `services` follows connections from other hosts through the kernel's settings and the rules of iptables and nftables.
   See [hardened hosts](../install/existing-hosts.md#hardened-hosts) for its limits.
 - If a line has only a symptom, such as a timeout, `check` adds the program's last error of the past 30 seconds."""

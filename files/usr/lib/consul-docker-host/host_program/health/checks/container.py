@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program import state
 from host_program.health import postponed
 from host_program.health.checks.guard import allow
 from host_program.health.finding import Finding, broken, ok, warn
@@ -12,12 +13,12 @@ from host_program.health.probes.docker import Asked
 from host_program.health.probes.reach import Reach
 from host_program.settings import APPLY
 from host_program.system.http import with_port
-from host_program.system.output import shorten
+from host_program.system.output import PROGRAM, shorten
 
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Check the answers; if Docker does not answer, the item "docker" reports it."""
-    docker, address = facts.docker, facts.host.built_in.address
+    docker = facts.docker
     if not docker.is_answering:
         return
     if not facts.is_root:
@@ -37,12 +38,24 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield _cut_off(facts, docker.asked[-1])
     elif facts.reach and facts.reach.cut_off:
         yield _unreached(facts.reach)
+    # The item "docker" reports a DNS that is postponed.
+    elif facts.unresolving and not state.DOCKER_DNS_POSTPONED.exists(facts.host):
+        yield _unresolving(facts)
     else:
         reached = f"; they reach the service {shorten(facts.reach.target.name)}" if facts.reach else ""
         names = " ".join(container.name for container in docker.asked)
-        foreign = [] if docker.is_leading else [each.name for each in docker.asked if not each.is_led]
-        without = f"; started without --dns {address}: {' '.join(foreign)}" if foreign else ""
-        yield ok(f"tested from inside: {names}{reached}{without}")
+        yield ok(f"tested from inside: {names}{reached}")
+
+
+def _unresolving(facts: Facts) -> Finding:
+    """Docker chooses a container's name servers at each start."""
+    address, names = facts.host.built_in.address, " ".join(facts.unresolving)
+    remedy = f"recreate them with --dns {address}"
+    if not facts.docker.engine.is_podman:
+        first = "" if facts.docker.is_leading else f"{PROGRAM} docker-dns on && "
+        restart = f"systemctl restart {facts.docker_unit.name.removesuffix('.service')} && docker restart {names}"
+        remedy = f"{first}{restart}; that stops all containers, so you may prefer to {remedy}"
+    return warn(f"cannot resolve Consul's names, because they do not use {address}: {shorten(names)}", remedy)
 
 
 def _unreached(reach: Reach) -> Finding:

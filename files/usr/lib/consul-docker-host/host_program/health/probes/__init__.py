@@ -31,6 +31,7 @@ from host_program.health.probes import (
     proxies,
     published,
     reach,
+    resolving,
     servers,
     services,
     settings,
@@ -108,6 +109,7 @@ class Facts(NamedTuple):
     services: Services = Services()
     isolation: Isolation = Isolation()
     unusable: api.Answer | None = None
+    unresolving: tuple[str, ...] = ()
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -227,6 +229,7 @@ def gather(host: Host) -> Facts:
         services=services_future.get(),
         isolation=isolation_future.get(),
         unusable=api.unusable.get(host.root),
+        unresolving=resolving.look(host, engine, answered) if dnsmasq.is_finding and engine.are_answered else (),
     )
 
 

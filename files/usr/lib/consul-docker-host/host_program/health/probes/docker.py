@@ -12,7 +12,6 @@ from host_program.health.probes import docker_rules
 from host_program.health.probes.names import ask
 from host_program.settings import Host
 from host_program.system import docker, netns, process_table
-from host_program.system.files import read_text
 from host_program.system.process import Done, have, run
 from host_program.system.process_table import Process
 from host_program.system.systemd import Unit
@@ -21,8 +20,7 @@ from host_program.system.threads import Future
 SECONDS = 8.0
 # At most this many containers are asked, one of each bridge network, because each bridge can be blocked separately.
 ASKED_LIMIT = 5
-# The file that Docker writes for a container is short, but the container can write to it.
-RESOLV_CONF_LIMIT = 65536
+DESCRIBED_LIMIT = 100
 VERSION = re.compile(r"(\d{1,9})\.(\d{1,9})\.(\d{1,9})", re.ASCII)
 
 
@@ -35,7 +33,7 @@ class Container(NamedTuple):
 
 
 class Asked(NamedTuple):
-    """A container from which DNS was asked: whether it got an answer, and whether its programs use our address.
+    """A container from which DNS was asked, and whether it got an answer.
 
     ``address`` is its own address on a network of Docker; empty if it has none. ``lacks_api`` is true if it got an
     answer from DNS, but not from Consul's API.
@@ -43,7 +41,6 @@ class Asked(NamedTuple):
 
     name: str
     is_answered: bool
-    is_led: bool
     address: str = ""
     lacks_api: bool = False
     process: int = 0
@@ -76,6 +73,7 @@ class Docker(NamedTuple):
     will. ``asked`` is None if no container was asked; ``has_stopped`` whether Docker answered the first question but
     not a later one; ``is_beside_podman`` whether Podman runs containers as well; ``lacks_rules`` whether its
     firewall rules were flushed. ``ended`` are the containers that ended or restarted while they were asked.
+    ``bridged`` are the oldest containers with a route to our address, and ``described`` their descriptions.
     """
 
     invalid: str
@@ -93,6 +91,8 @@ class Docker(NamedTuple):
     is_beside_podman: bool = False
     lacks_rules: bool = False
     ended: tuple[str, ...] = ()
+    bridged: tuple[str, ...] = ()
+    described: tuple[dict[str, Any], ...] = ()
 
     @property
     def is_answering(self) -> bool:
@@ -139,6 +139,7 @@ def look(host: Host, unit: Unit) -> Docker:
         other_registrars=tuple(process_table.other_registrars(host)) if host.built_in.registrator else (),
         has_registrator_image=is_registrator or docker.has_image(image, seconds=SECONDS) is not False,
         askable=_choose(containers, bridges or set()),
+        bridged=tuple(each.name for each in containers if set(each.networks) & (bridges or set()))[-DESCRIBED_LIMIT:],
         is_beside_podman=not engine.engine.is_podman and process_table.has_podman_containers(host),
         has_stopped=bridges is None,
         lacks_rules=flushed.get(),
@@ -149,31 +150,29 @@ def ask_inside(host: Host, engine: Docker, name: str, *, has_api: bool) -> Docke
     """Ask port 53, and Consul's API if the host reaches it, from inside the chosen containers until one is silent."""
     if not engine.askable:
         return engine
-    inspected = docker.inspect(engine.askable, seconds=SECONDS)
+    inspected = docker.inspect(list(dict.fromkeys((*engine.askable, *engine.bridged))), seconds=SECONDS)
     if inspected is None:
         return engine._replace(has_stopped=True)
     asked: list[Asked] = []
     ended: list[str] = []
     for container in inspected:
         process = container.get("State", {}).get("Pid")
-        if not isinstance(process, int) or process < 1:
+        container_name = str(container.get("Name", "")).lstrip("/")
+        if not isinstance(process, int) or process < 1 or container_name not in engine.askable:
             continue
         network = host.path(f"/proc/{process}/ns/net")
         answers = netns.inside(network, lambda: _ask_from_here(host, name, has_api=has_api))
         has_dns, lacks_api = answers or (False, False)
         is_answered = has_dns and not lacks_api
-        container_name = str(container.get("Name", "")).lstrip("/")
         # Docker learns only a moment later that a process is gone.
         is_gone = answers is None and not os.path.exists(network)
         if not is_answered and (is_gone or has_ended(container_name, process)):
             ended.append(container_name)
             continue
-        asked.append(
-            Asked(container_name, is_answered, _is_led(host, container), _address(container), lacks_api, process)
-        )
+        asked.append(Asked(container_name, is_answered, _address(container), lacks_api, process))
         if not is_answered:
             break
-    return engine._replace(asked=tuple(asked), ended=tuple(ended))
+    return engine._replace(asked=tuple(asked), ended=tuple(ended), described=tuple(inspected))
 
 
 def has_ended(name: str, process: int) -> bool:
@@ -245,16 +244,3 @@ def _address(container: dict[str, Any]) -> str:
     networks = (container.get("NetworkSettings") or {}).get("Networks") or {}
     addresses = [str(each.get("IPAddress") or "") for each in networks.values() if isinstance(each, dict)]
     return next((address for address in addresses if address), "")
-
-
-def _is_led(host: Host, container: dict[str, Any]) -> bool:
-    """Return whether the container's programs use our address.
-
-    This reads the file that Docker wrote for the container, because the container's own /etc/resolv.conf may be a pipe
-    or a link into the host. In a user-defined network, Docker's own server names ours in a comment of that file.
-    """
-    address = host.built_in.address
-    if address in (container.get("HostConfig", {}).get("Dns") or ()):
-        return True
-    path = container.get("ResolvConfPath")
-    return bool(path) and address in read_text(host.path(str(path)), RESOLV_CONF_LIMIT)
