@@ -9,6 +9,8 @@ from unittest.mock import Mock
 import pytest
 
 from host_program.applications import edits, unit
+from host_program.containers.registrar import signals
+from host_program.containers.registrar.engine import Event
 from host_program.health.checks import application as item
 from host_program.health.probes import applications as probe
 from host_program.system.systemd import Unit
@@ -146,3 +148,32 @@ def test_a_service_that_may_end_counts_only_if_somebody_has_stopped_it(host, doc
     release(others={"db": {"image": "db:1", "restart": "on-failure"}})
     end(host, docker, "shop-db-1", 0, policy="on-failure", is_marked=is_marked)
     assert [(each.state, each.code) for each in lines(shop)] == [result]
+
+
+@pytest.mark.parametrize("policy", ["no", "always"])
+@pytest.mark.parametrize(
+    ("events", "stop_signal", "code"),
+    [
+        (["1"], "", ""),
+        (["10", "die"], "SIGQUIT", ""),
+        (["1", "15"], "", "application-stopped"),
+        (["1", "start"], "", "application-stopped"),
+        (["2"], "", "application-stopped"),
+        (["28"], "SIGWINCH", "application-stopped"),
+    ],
+)
+def test_a_crash_after_a_signal_that_asks_for_no_end_is_no_stop(host, docker, shop, policy, events, stop_signal, code):
+    """Docker notes a stop at any `docker kill`, and may not restart the container any more."""
+    docker.containers["shop-db-1"]["Config"]["StopSignal"] = stop_signal
+    for each in events:
+        signals.note(shop.host, Event("shop-db-1", "kill", each) if each.isdigit() else Event("shop-db-1", each))
+    end(host, docker, "shop-db-1", 1, policy=policy, is_marked=True)
+    assert [each.code for each in lines(shop)] == [code]
+
+
+@pytest.mark.parametrize(("is_marked", "code"), [(False, ""), (True, "application-stopped")])
+def test_a_container_in_the_network_of_another_has_its_own_mark(host, docker, shop, is_marked, code):
+    end(host, docker, "shop-db-1", 1, is_marked=is_marked)
+    docker.containers["shop-db-1"]["HostnamePath"] = "/containers/shop-web-1/hostname"
+    host.write("containers/shop-web-1/config.v2.json", json.dumps({"HasBeenManuallyStopped": not is_marked}))
+    assert [each.code for each in lines(shop)] == [code]

@@ -185,6 +185,7 @@ REGISTRATOR_TOKEN = _runtime("registrator.env", "consul")  # the token for Regis
 REGISTRATOR_MISSED = _runtime("registrator-missed", "containers")  # what Registrator has not registered
 REGISTRAR_METRICS = _runtime("registrar.prom", "containers")
 REGISTRAR_STOPPING = _runtime("registrar-stopping.json", "containers")  # containers that were asked to stop
+CONTAINER_SIGNAL = _named(_runtime("signals", "containers"), "")  # by ID: the last signal of `docker kill`, such as HUP
 
 # Applications.
 APPLICATIONS_RUN = _runtime("applications", "applications")

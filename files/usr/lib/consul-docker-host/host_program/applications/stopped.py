@@ -7,7 +7,7 @@ import os
 
 from host_program.applications import serving
 from host_program.applications.project import Application, Difference, Service
-from host_program.containers.registrar import held
+from host_program.containers.registrar import held, signals
 from host_program.system.files import read_text
 from host_program.system.systemd import Unit
 
@@ -36,6 +36,8 @@ def find(application: Application, services: dict[str, Service], unit: Unit) -> 
 def _was_stopped(application: Application, container: serving.Container) -> bool:
     if container["State"]["Status"] != "exited" or container["State"].get("Error"):
         return False
+    if signals.was_to_go_on(application.host, container):
+        return False
     policy = (container.get("HostConfig") or {}).get("RestartPolicy") or {}
     # Docker restarts such a container after any other end.
     return policy.get("Name") in {"always", "unless-stopped"} or _is_marked(application, container)
@@ -43,7 +45,8 @@ def _was_stopped(application: Application, container: serving.Container) -> bool
 
 def _is_marked(application: Application, container: serving.Container) -> bool:
     """Return whether Docker has noted a stop. Its API leaves that out, and an exit code may be a crash's as well."""
-    directory = os.path.dirname(container.get("HostnamePath") or "")
+    # A container that uses the network of another one has that one's file of the host name.
+    directory = f"{os.path.dirname(os.path.dirname(container.get('HostnamePath') or ''))}/{container['Id']}"
     try:
         stored = json.loads(read_text(application.host.path(f"{directory}/config.v2.json")))
     except ValueError:

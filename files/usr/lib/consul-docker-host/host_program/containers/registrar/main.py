@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
 
-from host_program.containers.registrar import UnansweredError, engine, forget, held, metrics, options
+from host_program.containers.registrar import UnansweredError, engine, forget, held, metrics, options, signals
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.contract import Published, Service, describe, fold
 from host_program.containers.registrar.keys import read_labels
@@ -383,6 +383,7 @@ def _listen(host: Host, hints: Hints) -> None:
             for event in engine.events(host):
                 if event.ident:
                     hints.add(event)
+                    signals.note(host, event)
                 else:
                     hints.add_everything()
         except OSError:
