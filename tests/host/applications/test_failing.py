@@ -18,7 +18,10 @@ LOG = "; its log: wrong password ${DB_PASSWORD}\n"
 @pytest.fixture
 def printed(monkeypatch, tmp_path, capfd):
     """Give what the command prints of a container, ten seconds after the request for an update."""
-    shop = Application(SimpleNamespace(root=str(tmp_path), path=lambda path: f"{tmp_path}{path}"), "shop")
+    built_in = SimpleNamespace(registrator=False)
+    shop = Application(
+        SimpleNamespace(root=str(tmp_path), path=lambda path: f"{tmp_path}{path}", built_in=built_in), "shop"
+    )
     shop.write(shop.secrets, "DB_PASSWORD=made-up-value\n")
     shop.write(shop.requested, "new")
     os.utime(shop.host.path(shop.requested), (0, time.time() - 10))

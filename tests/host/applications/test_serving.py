@@ -10,8 +10,9 @@ import pytest
 from host_program.applications import serving
 from host_program.applications.project import Application, Service
 from host_program.containers.registrar import held, listening
+from host_program.settings import load_host
 
-HOST = SimpleNamespace(root="", path=str)
+HOST = SimpleNamespace(root="", path=str, built_in=SimpleNamespace(registrator=False))
 UNHEALTHY = {"Status": "unhealthy", "Log": [{"Output": "no database\n"}]}
 
 
@@ -71,4 +72,13 @@ def test_a_critical_check_in_consul_is_a_fault_but_a_drain_is_not(monkeypatch):
 def test_a_port_on_the_loopback_is_closed_to_others():
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        assert "only on its loopback address 127.0.0.1" in listening.closed_ports(HOST, container(port=port))[port]
+        assert "only on its loopback address 127.0.0.1" in listening.closed_ports(HOST, container(), [port])[port]
+
+
+@pytest.mark.parametrize(("labels", "count"), [({}, 1), ({"SERVICE_IGNORE": "1"}, 0), ({"SERVICE_1_IGNORE": "1"}, 0)])
+def test_a_dead_name_in_the_hosts_network_is_a_fault(host, monkeypatch, labels, count):
+    one = container(age=99999, Running=True, labels={"SERVICE_PORTS": "1", **labels})
+    monkeypatch.setattr(serving, "containers", lambda _: [one | {"HostConfig": {"NetworkMode": "host"}}])
+    monkeypatch.setattr(serving.api, "ask", lambda *_: SimpleNamespace(value={}))
+    faults = serving.faults(Application(load_host(str(host.root)), "shop"), {"web": Service("")})
+    assert [each.text for each in faults] == ["shop-web-1 does not listen at its published port 1"] * count

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import time
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
@@ -13,7 +12,10 @@ from host_program.applications.project import Application, Service
 from host_program.consul import api
 from host_program.consul.admin.maintenance import OF_SERVICE
 from host_program.containers.registrar import UnansweredError, engine, held, keys, listening
-from host_program.containers.registrar.contract import CONTAINER
+from host_program.containers.registrar.contract import CONTAINER, describe
+from host_program.containers.registrar.options import read_options
+from host_program.containers.registrar.readiness import age_of
+from host_program.settings import Host
 from host_program.system import docker
 from host_program.system.output import shorten
 from host_program.system.process import run, timeout_factor
@@ -91,7 +93,7 @@ def faults(application: Application, services: dict[str, Service]) -> list[Fault
             text = f"the service {name} has {len(own)} of {service.replicas} containers"
             result.append(Fault(text, rank=OF_UNSTARTED))
         for container in own:
-            age = time.time() - engine.nanoseconds(container["State"].get("StartedAt") or "") / 1e9
+            age = age_of(container["State"].get("StartedAt") or "")
             error = _quoted(application, container["State"].get("Error") or "")
             ended = _of_ended(container, service, error)
             reasons = _of_running(application, container, age, failing) if _runs(container) else ended
@@ -138,7 +140,7 @@ def _of_running(
     if health.get("Status") == "unhealthy":
         last = (health.get("Log") or [{}])[-1]
         yield f"fails its healthcheck: {_quoted(application, last.get('Output') or '') or 'no output'}", False
-    for reason in listening.closed_ports(application.host, container, _needed_ports(container)).values():
+    for reason in _closed_ports(application.host, container).values():
         yield reason, is_young
     if health.get("Status") == "starting":
         yield "has not passed its healthcheck yet", True
@@ -153,14 +155,15 @@ def _quoted(application: Application, output: str) -> str:
     return shorten(variables.without_values(application, output, only_secrets=True))
 
 
-def _needed_ports(container: Container) -> list[int]:
-    """Return the published TCP ports, except those with a SERVICE_<port>_IGNORE of their own."""
+def _closed_ports(host: Host, container: Container) -> dict[int, str]:
+    """Test the TCP ports of its services, and the published ones without a SERVICE_<port>_IGNORE of their own."""
     settings = keys.read_settings(container)
-    return [
-        port
-        for port in listening.published_ports(container)
-        if not keys.for_port(settings, port, "tcp")[1].get("ignore")
-    ]
+    published = listening.published_ports(container)
+    ports = {port for port in published if not keys.for_port(settings, port, "tcp")[1].get("ignore")}
+    if host.built_in.registrator and (publisher := read_options(host)).waits_for_port:
+        services = describe(container, publisher).services
+        ports.update(each.tcp_port for each in services if each.tcp_port and not each.is_carrier)
+    return listening.closed_ports(host, container, ports)
 
 
 def _failing_checks(application: Application) -> dict[str, str]:

@@ -29,9 +29,9 @@ def published_ports(container: dict[str, Any]) -> list[int]:
     return [port for port, kind in split_ports(name for name in bindings if bindings[name]) if kind == "tcp"]
 
 
-def closed_ports(host: Host, container: dict[str, Any], wanted: Iterable[int] | None = None) -> dict[int, str]:
-    """Return the ``wanted`` or else the published TCP ports that take no connection from outside, with the reason."""
-    ports, listeners, outward = sorted(published_ports(container) if wanted is None else wanted), [], set()
+def closed_ports(host: Host, container: dict[str, Any], wanted: Iterable[int]) -> dict[int, str]:
+    """Return the ``wanted`` TCP ports that take no connection from outside, with the reason."""
+    ports, listeners, outward = sorted(wanted), [], set()
     for each in sockets.read(host.root, process=container["State"]["Pid"]) if ports else ():
         listeners.append(each)
         if not _is_loopback(each.address):

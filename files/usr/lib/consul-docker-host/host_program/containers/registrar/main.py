@@ -18,7 +18,7 @@ from host_program.containers.registrar.metrics import Metrics
 from host_program.containers.registrar.options import read_options
 from host_program.containers.registrar.peers import Peers
 from host_program.containers.registrar.ports import network_owner
-from host_program.containers.registrar.readiness import POLL, Readiness
+from host_program.containers.registrar.readiness import POLL, Readiness, mark_closed
 from host_program.containers.registrar.stopping import Stopping
 from host_program.settings import Host
 from host_program.system.output import say, shorten
@@ -270,6 +270,7 @@ class Registrar:
         if self._publisher.waits_for_port:
             is_restarted = ident in self.seen and self.seen[ident].started != started
             published = self._readiness.review(ident, container, published, peers, is_restarted=is_restarted)
+            published = mark_closed(self.host, container, published) if self._is_report else published
         # Without a line, the next look at everything looks at it again: the list may be older than this.
         is_settled = (
             state.get("Running") and not is_stopping and not state.get("Restarting") and not state.get("Paused")

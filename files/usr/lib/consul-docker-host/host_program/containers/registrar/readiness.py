@@ -14,6 +14,7 @@ from host_program.containers.registrar import engine, listening
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.contract import Published
 from host_program.containers.registrar.peers import Peers
+from host_program.settings import Host
 
 GRACE_SECONDS = 10.0
 # How often the sockets of a container are counted while it is expected to listen soon (s).
@@ -55,7 +56,7 @@ class Readiness:
         has = self._catalogue.has_container_of
         new = [each for each in published.services if each.ident in ports and (is_restarted or not has(each))]
         causes = {each.ident: cause for each in new if (cause := peers.cause_to_wait(each))}
-        age = time.time() - engine.nanoseconds(container["State"].get("StartedAt") or "") / 1e9
+        age = age_of(container["State"].get("StartedAt") or "")
         is_late = age >= GRACE_SECONDS
         is_probed = bool(causes) or (is_late and (was_pending or not self._catalogue.closed.isdisjoint(ports)))
         closed = listening.closed_ports(self._host, container, ports.values()) if is_probed else {}
@@ -98,3 +99,21 @@ class Readiness:
         """Return the seconds until `due` should be called."""
         now = time.monotonic()
         return min([longest, *(POLL if each.process else max(each.due - now, POLL) for each in self._pending.values())])
+
+
+def mark_closed(host: Host, container: dict[str, Any], published: Published) -> Published:
+    """Mark every closed port for a report, also one that has a check or was open before."""
+    state = container.get("State") or {}
+    if not state.get("Pid") or age_of(state.get("StartedAt") or "") < GRACE_SECONDS:
+        return published
+    closed = listening.closed_ports(host, container, {each.tcp_port for each in published.services} - {0})
+    # A container that has just ended has no sockets at all.
+    if not closed or not listening.count_sockets(host, state["Pid"]):
+        return published
+    marked = (each._replace(closed=closed.get(each.tcp_port, "")) for each in published.services)
+    return published._replace(services=tuple(marked))
+
+
+def age_of(started: str) -> float:
+    """Return the seconds since the start of a container."""
+    return time.time() - engine.nanoseconds(started) / 1e9

@@ -1,12 +1,14 @@
-"""Check the item "services": other hosts reach the services; it is listed only if one is blocked or not in DNS."""
+"""Check the item "services": other hosts reach the services; listed only if one is blocked, dead or not in DNS."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import Facts
 from host_program.health.probes.obstacles import Effect, Obstacle
+from host_program.health.probes.services import SHOWN_CHECKS
 from host_program.system.output import shorten
 
 
@@ -20,8 +22,21 @@ def check(facts: Facts) -> Iterator[Finding]:
         if obstacles:
             yield _report(effect, obstacles, reported)
             reported.update(command for each in obstacles for command in each.commands)
+    yield from islice(_dead(facts), SHOWN_CHECKS)
     for name, reason in facts.services.hidden:
         yield ok(f"{name} is not in DNS: {reason}" if name else f"no service of this host is in DNS: {reason}")
+
+
+def _dead(facts: Facts) -> Iterator[Finding]:
+    """Yield a finding for each name at which nothing listens; the item "application" reports those of applications."""
+    applications = {each.name for each in facts.applications}
+    for container, service in facts.published.closed if facts.published else ():
+        if service.meta.get("docker-project") not in applications and not service.is_carrier:
+            yield warn(
+                f"{shorten(service.name)} is in DNS, but the container {container} {service.closed}",
+                f"let its program listen at 0.0.0.0:{service.tcp_port}, or publish the port at which it listens; "
+                f"if the port is unused, recreate the container with SERVICE_{service.tcp_port}_IGNORE=1",
+            )
 
 
 def _report(effect: Effect, obstacles: Sequence[Obstacle], reported: set[str]) -> Finding:

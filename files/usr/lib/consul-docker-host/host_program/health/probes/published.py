@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from host_program.settings import Host
+from host_program.system.process import timeout_factor
 
 if TYPE_CHECKING:
     from host_program.containers.registrar.contract import Service
@@ -33,6 +34,7 @@ class Published(NamedTuple):
     ``unverified`` services the catalogue cannot be read. ``options`` is what is wrong with REGISTRATOR_OPTIONS.
     ``hidden`` services are kept out of DNS by a check or a maintenance. The ``dead`` ones have ended with Docker.
     ``ports`` are the ports of all services, and ``targets`` those to connect to, the most suitable first.
+    ``closed`` are the services in DNS at which nothing listens after the time of a start, each with its container.
     """
 
     total: int = 0
@@ -49,6 +51,7 @@ class Published(NamedTuple):
     dead: tuple[str, ...] = ()
     ports: frozenset[int] = frozenset()
     targets: tuple[Target, ...] = ()
+    closed: tuple[tuple[str, Service], ...] = ()
 
 
 def look(host: Host) -> Published | None:
@@ -80,6 +83,7 @@ def _compare(host: Host) -> Published:
     # Most hosts need neither, and importing them takes time.
     from host_program.containers.registrar import RefusedError, UnansweredError, engine, options  # noqa: PLC0415
     from host_program.containers.registrar.main import Registrar, left_out, wanted  # noqa: PLC0415
+    from host_program.containers.registrar.readiness import START_SECONDS, age_of  # noqa: PLC0415
 
     if engine.is_stopped(host):
         return _without_docker(host)
@@ -105,6 +109,9 @@ def _compare(host: Host) -> Published:
     if wrong and catalogue.lacks_token():
         return Published(fault="Consul requires a token", is_refused=True)
     statuses = {ident: synced.status(each, catalogue.status(each)) for ident, each in services.items()}
+    serving = {ident: each for ident, each in services.items() if statuses[ident] in {"", "passing"}}
+    started = (each for each in registrar.seen.values() if age_of(each.started) >= START_SECONDS * timeout_factor())
+    closed = ((seen.name, each) for seen in started for each in seen.published.services if each.closed)
     return Published(
         len(services),
         tuple(sorted(wrong)),
@@ -115,7 +122,8 @@ def _compare(host: Host) -> Published:
         options=options.faults(host),
         hidden=sum(status in synced.hiding for status in statuses.values()),
         ports=frozenset(each.port for each in services.values()),
-        targets=_targets(each for ident, each in services.items() if statuses[ident] in {"", "passing"}),
+        targets=_targets(serving.values()),
+        closed=tuple((name, each) for name, each in closed if serving.get(each.ident) is each),
     )
 
 
