@@ -29,6 +29,8 @@ CHECK_INTRODUCTION = (
 )
 CHECK_NOTES = """\
 - A request that times out is repeated once. Restart a program only if timeouts last on an idle host.
+- `settings` warns if a setting of Consul, dnsmasq or the registrar has changed since the last `apply` and since that
+  program's start.
 - `consul` warns if the agent describes itself, or stores its data, in a form that the package does not know. Other
   items may then miss a fault, and the host takes the safe course, such as holding DNS queries back after a restart.
 - After an edit and a reload, `check` as root still reports the settings with which Consul runs until its restart.

@@ -27,6 +27,8 @@ def check(facts: Facts) -> Iterator[Finding]:
     if not facts.settings_file.problems:
         without_effect = _without_effect(facts) or _without_role(facts)
         warnings = [without_effect] if without_effect else list(_outranked(facts))
+        if not warnings and (keys := facts.settings_file.unapplied):
+            warnings = [warn(f"changed, but not applied yet: {' '.join(keys)}", APPLY)]
         yield from warnings if warnings or unfit else [ok(f"{FILE} is valid")]
     unprotected = {problem: key for key, problem in facts.settings_file.unprotected}
     for problem in facts.settings_file.problems:

@@ -9,6 +9,7 @@ from host_program.consul import advertise
 from host_program.consul.private_network import INNER
 from host_program.firewall import plan
 from host_program.firewall.port_facts import PortFacts
+from host_program.health.probes import unapplied
 from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
 from host_program.system.process import have, run
 
@@ -72,6 +73,9 @@ def look_at_guard(host: Host) -> Guard:
     if not have("nft"):
         return Guard(has_nft=False, is_current=False, refused=())
     made = plan.make(host)
+    # The item "settings" reports a change that is not applied yet.
+    if not made.comparison.is_current and not host.problems and unapplied.keys(host):
+        made = plan.make(unapplied.applied(host))
     return Guard(
         has_nft=True,
         is_current=made.comparison.is_current,

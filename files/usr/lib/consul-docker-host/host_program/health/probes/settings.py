@@ -6,6 +6,7 @@ import os
 from typing import NamedTuple
 
 from host_program.consul import secret_files
+from host_program.health.probes import unapplied
 from host_program.settings import FILE, WRONG, Host, Problem, protections
 
 
@@ -15,6 +16,7 @@ class SettingsFile(NamedTuple):
     is_readable: bool
     problems: tuple[Problem, ...]
     unprotected: tuple[tuple[str, Problem], ...] = ()
+    unapplied: tuple[str, ...] = ()
 
 
 def look(host: Host, *, is_root: bool) -> SettingsFile:
@@ -33,4 +35,4 @@ def look(host: Host, *, is_root: bool) -> SettingsFile:
         problems.append(tls)
         unprotected.append((tls.key, tls))
     is_readable = not os.path.exists(path) or os.access(path, os.R_OK)
-    return SettingsFile(is_readable, tuple(problems), tuple(unprotected))
+    return SettingsFile(is_readable, tuple(problems), tuple(unprotected), unapplied.keys(host))
