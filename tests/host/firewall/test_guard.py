@@ -117,7 +117,7 @@ class DockerSocket:
             except OSError:
                 return
             with link:
-                assert link.recv(4096).startswith(b"GET /networks?filters={%22driver%22:[%22bridge%22]} HTTP/1.0")
+                assert link.recv(4096).startswith(b"GET /networks?filters={%22driver%22:[%22bridge%22]} HTTP/1.1")
                 self.count += 1
                 networks = [{"Options": {"com.docker.network.bridge.name": name}} for name in self.names]
                 body = json.dumps([{"Name": "plain", "Options": None}, *networks]).encode()

@@ -330,8 +330,9 @@ def test_a_removal_takes_the_copy_along(host: FakeHost, tmp_path: Path, step: st
     script = (
         f"mount -t tmpfs var /var/lib; {data} /{SCRIPTS}/render consul --now >/dev/null; "
         f"ls {state}/rendered/base.d/host.json; "
-        f"sh {complete} {argument} >/dev/null; ls -d {state} {state}/rendered 2>/dev/null || :"
+        f"sh {complete} {argument} >/dev/null; find {state} -maxdepth 1 2>/dev/null | sort"
     )
     rendered, *left = run_in_place(host, script).stdout.splitlines()
     assert rendered == f"{state}/rendered/base.d/host.json"
-    assert left == ([state] if has_data and "purge" not in step else [])
+    kept = [f"{state}/consul"] * (has_data and "purge" not in step) + [f"{state}/former-choices"] * ("remove" in step)
+    assert left == ([state, *kept] if kept else [])
