@@ -98,6 +98,6 @@ def write_changes(directory: Path, former: dict[str, bytes], files: dict[str, by
         path = directory / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(content)
-        path.chmod(0o600)
+        path.chmod(0o600 if name.startswith("secrets/") else 0o644)
         # The deploy caches a package by its path and time, and all histories share one process.
         os.utime(path, ns=(0, zlib.crc32(content)))
