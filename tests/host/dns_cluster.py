@@ -28,7 +28,7 @@ OURS, SERVER, CLIENT, STOCK, REMOTE = "169.254.1.1", "10.0.0.1", "10.0.0.2", "10
 SITE, NEXT_SITE = "10.0.0.53", "10.0.0.54"
 OUTSIDE = "db.cloud.example"
 OUTSIDE_AT = {SITE: SERVER, NEXT_SITE: "192.0.2.8"}
-PORT_53, CONTROL = (OURS, 53), (STOCK, 8600)
+PORT_53, CONTROL, FORWARDER = (OURS, 53), (STOCK, 8600), ("127.0.0.1", 153)
 RUN = "run/consul-docker-host"
 SITE_OPTIONS = "etc/dnsmasq.d/site.conf"
 DROP_IN = "usr/lib/systemd/system/dnsmasq.service.d/50-consul-docker-host.conf"
@@ -39,6 +39,16 @@ CONSUL_UNIT = (
     f"[Service]\nExecStart=/usr/bin/consul agent -config-dir=/{RUN}/base.d -config-dir=/etc/consul.d"
     f" -config-dir=/{RUN}/consul.d\n"
 )
+# What systemd does for the forwarder.
+ACTIVATE = f"""
+import os, socket, sys
+links = [socket.socket(type=socket.SOCK_DGRAM), socket.create_server({FORWARDER})]
+links[0].bind({FORWARDER})
+for link in links:
+    link.set_inheritable(True)
+os.environ["CONSUL_DOCKER_HOST_ROOT"] = sys.argv[1]
+os.execl(sys.executable, "python3", "-ISB", sys.argv[1] + "/usr/lib/consul-docker-host", "forwarder")
+"""
 
 
 def wait_until(condition, what, seconds=30):
@@ -113,11 +123,19 @@ class Cluster:
         words = self.host.read(f"{RUN}/dnsmasq.env").split('"')[1].split()
         words = [f"{self.host.root}{word}" if word == "/etc/dnsmasq.d" else word for word in words]
         main = f"--conf-file={self.host.root}/etc/dnsmasq.conf"
+        if "--server=127.0.0.1#153" in words:
+            self.start_forwarder()
         # dnsmasq scans a table of a third of this size for each packet.
         files = re.search(r"^LimitNOFILE=(\d+)$", self.host.read(DROP_IN), re.MULTILINE)[1]
         limited = ("prlimit", f"--nofile={files}", "dnsmasq")
         self.start("dnsmasq", *limited, *words, main, "--pid-file=", "--user=root", "--no-hosts")
         wait_until(lambda: self.ask(PORT_53, "cachesize.bind", rdclass="CH", kind="TXT", seconds=0.1), "dnsmasq")
+
+    def start_forwarder(self):
+        """Start the forwarder with the Python of the system, and wait until it answers."""
+        self.host.script("dnsmasq", "--no-bypass")
+        self.start("forwarder", "prlimit", "--nofile=16384", "/usr/bin/python3", "-c", ACTIVATE, str(self.host.root))
+        wait_until(lambda: self.ask(FORWARDER, "0123abcd.test", "TXT", seconds=0.1), "the forwarder")
 
     def start_site(self, address, *options):
         """Start a name server of the site."""

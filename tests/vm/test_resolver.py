@@ -169,11 +169,13 @@ def test_host_and_containers_find_all_names(host: Guest, owner: Owner, before: s
     assert host.failed_units() == ""
 
 
-def test_docker_copies_what_the_documentation_says(host: Guest, owner: Owner) -> None:
-    """A musl program asks all of them at once, so it needs --dns or docker-dns."""
+def test_a_container_finds_consul_with_the_servers_that_docker_copies(host: Guest, owner: Owner) -> None:
     # A DHCP client writes the file at each renewal, here every 20 s, and an emulator takes seconds to repair it.
     host.wait_until(
         lambda: tuple(host.output(SERVERS).split()) == owner.copied, 90, what=f"Docker copies {owner.copied}"
+    )
+    host.wait_until(
+        f"docker run --rm {IMAGE} /resolve {CONSUL} | grep -qF {host.address}", 60, what="musl finds Consul"
     )
 
 

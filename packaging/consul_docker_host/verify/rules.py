@@ -19,7 +19,7 @@ DIRECTIVE = re.compile(r"[A-Z][A-Za-z0-9]*=.*")
 PROGRAM = re.compile(r"^Exec[A-Za-z]*=[@+!:-]*(/\S+)", re.MULTILINE)
 # Only disk images have it.
 PRELOAD_UNIT = "consul-docker-host-preload.service"
-OWN_UNIT = re.compile(rf"\b{OWN_PREFIX}[a-z-]*\.(?:service|target|path|timer)\b")
+OWN_UNIT = re.compile(rf"\b{OWN_PREFIX}[a-z-]*\.(?:service|socket|target|path|timer)\b")
 VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*=.*")
 
 

@@ -107,6 +107,8 @@ take_effect() {
         stop_former_units
         undo_former_settings
         /usr/lib/consul-docker-host/apply --upgrade || true
+        # Release 0.8.0 has loaded this table.
+        nft delete table inet consul_docker_host_failover 2>/dev/null || true
     else
         consul-docker-host cut-off --first 2>/dev/null || true
         # The report is about the host before anything is applied.
@@ -118,8 +120,9 @@ take_effect() {
         [ ! -L "$link" ] || systemctl --no-block start "${link##*/}" || true
     done
     consul-docker-host block-list 2>/dev/null || true
-    # A running watch still runs the code of the former version.
-    systemctl --no-block try-restart consul-docker-host-watch.service >/dev/null 2>&1 || true
+    # These still run the code of the former version.
+    systemctl --no-block try-restart consul-docker-host-watch.service \
+        consul-docker-host-forwarder.service >/dev/null 2>&1 || true
     systemctl --no-block reload NetworkManager.service >/dev/null 2>&1 || true
 }
 

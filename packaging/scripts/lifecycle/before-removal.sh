@@ -25,7 +25,7 @@ undo_everything() {
         # What would restore the rest is stopped first.
         stop 'consul-docker-host-*.timer' 'consul-docker-host-*.path'
         # shellcheck disable=SC2046
-        stop $(our_services | grep -vE -e '-(agent|away|guard|link|restart)[.]')
+        stop $(our_services | grep -vE -e '-(agent|away|forwarder|guard|link|restart)[.]')
         # The registrations are removed while Consul still has the address.
         consul-docker-host forget || true
         [ ! -d /etc/consul-docker-host/cluster ] || consul-docker-host discard-keyring || true
@@ -34,12 +34,12 @@ undo_everything() {
     undo_engine_dns
     is_running_system || return 0
 
-    stop consul-docker-host.target
+    stop consul-docker-host.target consul-docker-host-forwarder.socket
     stop_consul
     # shellcheck disable=SC2046
     stop $(our_services | grep -v -e '-restart[.]')
     /usr/lib/consul-docker-host/dns-gate undo || true
-    nft delete table inet consul_docker_host_failover 2>/dev/null || true
+    nft delete table inet consul_docker_host_names 2>/dev/null || true
     systemctl unset-environment CONSUL_HTTP_ADDR CONSUL_RPC_ADDR >/dev/null 2>&1 || true
     /usr/lib/consul-docker-host/resolver undo || true
     /usr/lib/consul-docker-host/guard down || true

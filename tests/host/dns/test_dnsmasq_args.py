@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from host_program.dns import dnsmasq_args, dnsmasq_conf, files
+from host_program.dns import dnsmasq_args, dnsmasq_conf, files, order
 from host_program.health.probes import ports
 from host_program.settings import load_host
 from tests.host.conftest import FakeHost, needs_root
@@ -254,7 +254,7 @@ def test_the_servers_that_the_administrator_chose_stay(host: FakeHost, text: str
 
 
 @pytest.mark.parametrize(
-    ("servers", "own", "is_strict"),
+    ("servers", "own", "is_forwarded"),
     [
         ("10.0.0.1 10.0.0.2", "", True),
         ("192.0.2.1 10.0.0.1", "", True),
@@ -262,13 +262,22 @@ def test_the_servers_that_the_administrator_chose_stay(host: FakeHost, text: str
         ("10.0.0.1", "", False),
         ("10.0.0.1 10.0.0.1", "", False),
         ("169.254.1.1 10.0.0.1", "", False),
+        ("127.0.0.1 10.0.0.1", "", False),
         ("10.0.0.1 10.0.0.2", "all-servers\n", False),
     ],
 )
-def test_several_servers_are_asked_in_their_order(host, servers, own, is_strict):
+def test_several_servers_are_asked_in_their_order(host, servers, own, is_forwarded):
     host.write("etc/resolv.conf", "".join(f"nameserver {server}\n" for server in servers.split()))
     apply(host)
-    assert ("--strict-order" in written(host, Case(files={CONF: own}, words=()))) is is_strict
+    assert (order.ARGUMENT in written(host, Case(files={CONF: own}, words=()))) is is_forwarded
+
+
+@pytest.mark.parametrize("own", ["resolv-file=/etc/resolv.conf\n", "no-poll\n"])
+def test_the_forwarder_is_the_only_server_where_dnsmasq_cannot_watch_our_file(host, own):
+    host.write("etc/resolv.conf", "nameserver 10.0.0.1\nnameserver 10.0.0.2\n")
+    apply(host)
+    words = written(host, Case(files={CONF: own}, words=()))
+    assert [word for word in words if "resolv" in word or "--server=" in word] == ["--no-resolv", order.ARGUMENT]
 
 
 def test_the_order_follows_a_lease_but_not_the_time_between_two(host):
@@ -277,7 +286,7 @@ def test_the_order_follows_a_lease_but_not_the_time_between_two(host):
         host.write("etc/resolv.conf", "".join(f"nameserver {server}\n" for server in servers.split()))
         apply(host)
         update(host)
-        found.append("--strict-order" in host.read(f"run/{NAME}/dnsmasq.env"))
+        found.append(order.ARGUMENT in host.read(f"run/{NAME}/dnsmasq.env"))
     assert found == [False, True, True, False]
 
 

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from host_program.dns import plan
+from host_program.dns import order, plan
 from host_program.settings import load_host
 from host_program.system.changes import execute
 from tests.host.conftest import FakeHost
@@ -166,7 +166,7 @@ def test_another_server_on_this_host_is_asked_first(host: FakeHost, address: str
     host.write(FILE, f"nameserver {address}\nnameserver 10.0.0.1\n")
     apply(host)
     assert host.read("run/consul-docker-host/resolv.conf") == f"nameserver {address}\nnameserver 10.0.0.1\n"
-    assert "--strict-order" in host.read("run/consul-docker-host/dnsmasq.env")
+    assert order.read(load_host(str(host.root))).addresses == [address, "10.0.0.1"]
 
 
 @pytest.mark.parametrize("text", ["search corp.example\n", "", None, "nameserver 0.0.0.0\n"])
@@ -206,14 +206,6 @@ def test_a_host_that_asks_its_servers_in_turn_has_only_ours(host: FakeHost, opti
     assert host.read("run/consul-docker-host/resolv.conf") == "nameserver 10.0.0.1\nnameserver 10.0.0.2\n"
     host.script("resolver", "undo")
     assert host.read(FILE) == before
-
-
-def test_a_host_with_musl_has_only_our_server_because_musl_asks_all_at_once(host: FakeHost) -> None:
-    host.write(RUNNING, "dnsmasq.service")
-    host.write("lib/ld-musl-x86_64.so.1", "")
-    host.write(FILE, "nameserver 10.0.0.1\n")
-    apply(host)
-    assert host.read(FILE) == f"{OURS}# consul-docker-host: nameserver 10.0.0.1\n"
 
 
 def test_servers_come_back_while_dnsmasq_is_stopped(host: FakeHost) -> None:
@@ -400,7 +392,10 @@ def test_servers_named_for_the_host_replace_those_of_resolv_conf(host: FakeHost)
 
     host.script("dnsmasq")
 
-    assert "--no-resolv --server=10.0.0.3 --server=10.0.0.4" in host.read("run/consul-docker-host/dnsmasq.env")
+    assert order.ARGUMENT in host.read("run/consul-docker-host/dnsmasq.env")
+    assert order.read(load_host(str(host.root))).addresses == ["10.0.0.3", "10.0.0.4"]
+    host.script("dnsmasq", "--bypass")
+    assert host.read("run/consul-docker-host/bypass.conf") == "nameserver 10.0.0.3\nnameserver 10.0.0.4\n"
 
 
 def test_a_file_rewritten_while_it_is_repaired_is_repaired_once_more(host: FakeHost) -> None:

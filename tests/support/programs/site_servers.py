@@ -1,81 +1,80 @@
-"""The name servers of a company, which differ in their speed, in what they know, and in whether they answer.
+"""The name servers of a company: `site_servers.py MARKER ADDRESS=BEHAVIOUR...`. It prints a line when they listen.
 
-It runs on a test host, so it uses the standard library alone. Each server listens at its own address.
+It runs on a test host, so it uses the standard library alone. Each server is quicker than the one before it, and gives
+the company's names an address of its own. One that "returns" is silent while the file MARKER exists.
 """
 
 from __future__ import annotations
 
-import socket
+import socketserver
 import struct
+import sys
 import threading
-from typing import NamedTuple
+import time
+from pathlib import Path
 
 NO_ERROR, SERVER_FAILURE, NO_NAME, REFUSED = 0, 2, 3, 5
-INTERNAL, INTERNAL_ADDRESS = "corp.example", "10.7.7.7"
-OUTSIDE, OUTSIDE_ADDRESS = "outside.example", "192.0.2.10"
+INTERNAL = "corp.example"
 # Every server fails for this domain, as for one with wrong signatures.
 BROKEN = "broken.example"
+CODES = {"denies": NO_NAME, "fails": SERVER_FAILURE, "refuses": REFUSED}
+# Long enough to outlast a test in a cache.
+TTL = 900
+SLOW_SECONDS = 0.5
+COOKIE = b"\0\x0a\0"
 
 
-class Server(NamedTuple):
-    """Its address, its delay, and its response codes for the company's names and for others (None: no answer)."""
-
-    address: str
-    seconds: float
-    internal: int | None
-    outside: int | None
-
-
-SERVERS = {
-    "knows": Server("10.53.0.11", 0.03, NO_ERROR, NO_ERROR),
-    "twin": Server("10.53.0.12", 0.002, NO_ERROR, NO_ERROR),
-    "slow": Server("10.53.0.13", 0.9, NO_ERROR, NO_ERROR),
-    "public": Server("203.0.113.11", 0.03, NO_ERROR, NO_ERROR),
-    "denies": Server("10.53.0.14", 0.002, NO_NAME, NO_ERROR),
-    "refuses": Server("10.53.0.15", 0.002, REFUSED, NO_ERROR),
-    "fails": Server("10.53.0.16", 0.002, SERVER_FAILURE, SERVER_FAILURE),
-    "authoritative": Server("10.53.0.17", 0.03, NO_ERROR, REFUSED),
-    "cut-off": Server("10.53.0.18", 0.03, NO_ERROR, None),
-    "silent": Server("10.53.0.19", 0, None, None),
-    "silent-too": Server("10.53.0.20", 0, None, None),
-}
-# Nothing listens here, so the kernel answers that the port is closed.
-STOPPED = "10.53.0.21"
-
-
-def make_answer(server: Server, query: bytes) -> bytes:
-    """Return the server's answer, which is empty if it gives none."""
+def make_answer(behaviour: str, number: int, query: bytes) -> bytes:
+    """Return the answer of the server with this position, which begins at 1."""
     labels, place = [], 12
     while length := query[place]:
         labels.append(query[place + 1 : place + 1 + length].decode().lower())
         place += 1 + length
-    name, question = ".".join(labels), query[12 : place + 5]
-    is_internal = name.endswith(INTERNAL)
-    code = server.internal if is_internal else server.outside
-    if code is None:
-        return b""
-    if name.endswith(BROKEN):
-        code = SERVER_FAILURE
-    elif code == NO_ERROR and name and not name.endswith((INTERNAL, OUTSIDE)):
-        code = NO_NAME
-    record = b""
+    name, question, rest = ".".join(labels), query[12 : place + 5], query[place + 5 :]
+    code = CODES.get(behaviour, NO_ERROR if not name or name.endswith(INTERNAL) else NO_NAME)
+    code = SERVER_FAILURE if name.endswith(BROKEN) else code
+    answer = authority = options = b""
     if code == NO_ERROR and name and question[-4:-2] == b"\0\1":
-        address = socket.inet_aton(INTERNAL_ADDRESS if is_internal else OUTSIDE_ADDRESS)
-        record = struct.pack("!3HIH", 0xC00C, 1, 1, 0, 4) + address
-    return query[:2] + struct.pack("!5H", 0x8180 | code, 1, bool(record), 0, 0) + question + record
+        answer = struct.pack("!3HIH4B", 0xC00C, 1, 1, TTL, 4, 10, 7, 7, number)
+    elif code in {NO_ERROR, NO_NAME}:
+        authority = struct.pack("!x2HIH2x5I", 6, 1, TTL, 22, 1, TTL, TTL, TTL, TTL)
+    if COOKIE in rest[11:]:
+        options = COOKIE + b"\x10" + rest[11:].partition(COOKIE)[2][1:9] + bytes([number]) * 8
+    edns = struct.pack("!x2HIH", 41, 1232, 0, len(options)) + options if rest else b""
+    header = struct.pack("!5H", 0x8180 | code, 1, bool(answer), bool(authority), bool(edns))
+    return query[:2] + header + question + answer + authority + edns
 
 
-def serve(server: Server) -> None:
-    """Answer queries without end."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as listener:
-        listener.bind((server.address, 53))
-        while True:
-            query, client = listener.recvfrom(4096)
-            if answer := make_answer(server, query):
-                threading.Timer(server.seconds, listener.sendto, (answer, client)).start()
+def serve(address: str, behaviour: str, marker: Path) -> None:
+    """Answer by UDP and TCP in threads."""
+    number = int(address.rpartition(".")[2]) % 10
+
+    def answer(query: bytes) -> bytes:
+        if behaviour == "silent" or (behaviour == "returns" and marker.exists()):
+            return b""
+        time.sleep(SLOW_SECONDS if behaviour == "slow" else 0.06 / number**3)
+        return make_answer(behaviour, number, query)
+
+    class Datagram(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            if packet := answer(self.request[0]):
+                self.request[1].sendto(packet, self.client_address)
+
+    class Stream(socketserver.StreamRequestHandler):
+        def handle(self) -> None:
+            while size := self.rfile.read(2):
+                if packet := answer(self.rfile.read(int.from_bytes(size, "big"))):
+                    self.wfile.write(len(packet).to_bytes(2, "big") + packet)
+
+    for kind, handler in ((socketserver.ThreadingUDPServer, Datagram), (socketserver.ThreadingTCPServer, Stream)):
+        threading.Thread(target=kind((address, 53), handler).serve_forever).start()
 
 
 if __name__ == "__main__":
-    for each in SERVERS.values():
-        threading.Thread(target=serve, args=(each,)).start()
+    socketserver.TCPServer.request_queue_size = 128
+    for word in sys.argv[2:]:
+        # At the address of a stopped server the kernel answers that the port is closed.
+        if not word.endswith("=stopped"):
+            serve(*word.split("="), Path(sys.argv[1]))
+    print("listening", flush=True)
     threading.Event().wait()

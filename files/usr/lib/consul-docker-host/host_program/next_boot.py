@@ -38,6 +38,7 @@ OF_CONSUL = (state.CLOUD_SERVERS, state.LAST_ACCESS)
 OF_DNSMASQ = (
     *(state.DNSMASQ_ARGUMENTS, state.DNSMASQ_COMPLETE, state.DNSMASQ_BLOCKERS, state.RESOLVER_MODE),
     *(state.CONSUL_SERVERS, state.UPSTREAM_SERVERS, state.DOMAIN_SERVERS, state.HOSTS),
+    *(state.FORWARDED, state.STRAY_RULES),
 )
 OF_SYSTEM = (
     *("/etc/passwd", "/etc/group", "/etc/sysctl.conf", "/etc/sysctl.d", "/etc/default/dnsmasq"),

@@ -45,7 +45,8 @@ saved_arguments() {
 
 # restore_dnsmasq [NAME...]: copy back dnsmasq's command line, the files that it names, and these
 restore_dnsmasq() {
-    copy_back servers hosts local-names dnsmasq.limits resolv.conf dnsmasq.env "$@" || :
+    copy_back servers hosts local-names dnsmasq.limits resolv.conf dnsmasq.env forwarded names.nft \
+        "$@" || :
     true >>"$RUN/servers" || :
     label_like "$FILE" "$RUN/resolv.conf"
 }
@@ -65,13 +66,11 @@ leads_to_us() {
         END { exit wrong || !count }'
 }
 
-# marked: print the file with our line, unless it has that effect already. Where programs may ask
-# any server, ours is the only one.
+# marked: print the file with our line, unless it has that effect already. Where glibc asks the
+# servers in turn, ours is the only one.
 marked() {
     others=
-    set -- "$ROOT"/lib/ld-musl-*
-    if { [ -e "$1" ] || grep -q '^[[:space:]]*options.*rotate' "$FILE"; } &&
-        is_active dnsmasq.service; then
+    if grep -q '^[[:space:]]*options.*rotate' "$FILE" && is_active dnsmasq.service; then
         others="s/^[[:space:]]*nameserver[[:space:]]/$MARK: &/"
     fi
     if leads_to_us "$others" <"$FILE" && { [ -n "$others" ] || ! grep -q "^$MARK: " "$FILE"; }; then

@@ -316,6 +316,7 @@ INTERNAL = {
     "failing": Command("applications.failing:main", parses=True),
     "discard-keyring": Command("cli.consul:discard_keyring"),
     "dnsmasq": Command("cli.dns:dnsmasq", parses=True),
+    "forwarder": Command("dns.forwarder:main"),
     "guard": Command("cli.firewall:guard", parses=True),
     "join-unattended": Command("cli.unattended:main"),
     "metrics": Command("cli.check:refresh_metrics"),

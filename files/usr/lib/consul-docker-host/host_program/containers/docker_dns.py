@@ -112,7 +112,7 @@ def _describe_foreign_file(host: Host) -> str:
     if not os.path.lexists(host.path(file)) or read_bytes(host.path(file)) == _LOG_LIMIT:
         return ""
     later = f"{PROGRAM} docker-dns on && {RESTARTS[file]}"
-    return f"{file} is yours, so containers need --dns {host.built_in.address}; to make it their default: {later}"
+    return f"{file} is yours, so it is unchanged; to make {host.built_in.address} the only name server: {later}"
 
 
 def _say_postponed(stopped: Blocked) -> None:

@@ -56,6 +56,7 @@ class Names(NamedTuple):
     consul_servers: str
     domain_servers: str
     has_loopback_name: bool
+    servers: order.Servers = order.Servers()
 
 
 class Arguments(NamedTuple):
@@ -81,7 +82,7 @@ def observe(host: Host, vendor: list[str], config: Config, port: Port53) -> Fact
     profiles = read_text(host.path("/sys/kernel/security/apparmor/profiles"))
     test = ("dnsmasq", "--test", "--conf-file=/dev/null", _mapped(host))
     # A test that fails writes "FAILED to start up" into the journal, so none runs that is known to fail.
-    version = _ask_version(host)
+    version = "" if host.root else run("dnsmasq", "--version", seconds=30).out
     may_test = not host.root and not is_before(version, (2, 86))
     accepts_retry = may_test and not is_before(version, (2, 88)) and run(*test, RETRY, seconds=30).is_ok
     return Facts(
@@ -112,7 +113,7 @@ def render(host: Host, facts: Facts, names: Names) -> Arguments:
     config = facts.config
     addresses, is_excepting = _addresses(host, facts)
     is_local_service = config.has("local-service") or "--local-service" in addresses
-    vendor, upstreams, saved_upstreams = _upstreams(host, facts, names.upstreams)
+    vendor, upstreams, saved_upstreams = _upstreams(host, facts, names)
     before = [*vendor, *_tuning(host, facts), *addresses]
     # A line with # overrides all others of its domain (before 2.86 the first one does), so it is left out where the
     # administrator's files have servers for it.
@@ -208,42 +209,31 @@ def _has_late_addresses(host: Host, facts: Facts) -> bool:
     return not early.issuperset(facts.config.values("interface") + facts.config.values("listen-address"))
 
 
-def _upstreams(host: Host, facts: Facts, found: Upstreams) -> tuple[list[str], list[str], list[str]]:
+def _upstreams(host: Host, facts: Facts, names: Names) -> tuple[list[str], list[str], list[str]]:
     """Return the vendor's arguments that remain, ours for the servers of outside names, and these as they are saved."""
-    config, vendor = facts.config, facts.vendor
-    servers = order.list_servers(host, found, vendor)
-    ordering = order.choose_arguments(host, config, servers)
-    if host.values["UPSTREAMS"]:
-        words = ["--no-resolv", *_name_servers(host, servers), *ordering]
-        return vendor, words, words
+    config, vendor, is_set = facts.config, facts.vendor, bool(host.values["UPSTREAMS"])
     # A file without servers may be that of a program which is gone. One with resolved's stub leads back to us.
-    if config.has("no-resolv") or any(each not in ([], [STUBS[0]]) for each in facts.own_files):
+    if not is_set and (config.has("no-resolv") or any(each not in ([], [STUBS[0]]) for each in facts.own_files)):
         return vendor, [], []
-    if not found.path:
-        return vendor, ordering, ordering
     # Debian's helper mistakes resolved's "resolvconf" for the real one, which would write this file.
-    vendor = f" {' '.join(vendor)} ".replace(f" -r {resolv_conf.OF_DNSMASQ} ", " ", 1).split()
+    without_file = f" {' '.join(vendor)} ".replace(f" -r {resolv_conf.OF_DNSMASQ} ", " ", 1).split()
+    # With all-servers the administrator says that the order does not matter.
+    if order.needs_forwarder(host, names.servers) and not config.has("all-servers"):
+        has_own_file = len(config.values("resolv-file")) > (without_file != vendor)
+        is_fixed = has_own_file or facts.is_confined or config.has("no-resolv", "no-poll")
+        bypass = ["--no-resolv"] if is_fixed else [f"--resolv-file={host.path(state.BYPASS)}", "--clear-on-reload"]
+        return without_file, [*bypass, order.ARGUMENT], [*bypass, order.ARGUMENT]
+    listed = ["--no-resolv", *(f"--server={server}" for server in names.servers.addresses)]
+    if is_set:
+        return vendor, listed, listed
+    if not names.upstreams.path:
+        return vendor, [], []
     # Of several files dnsmasq reads only the newest, which may lead back to us. Without polling it accepts only one.
     leads_back = resolv_conf.FILE in config.values("resolv-file") or [STUBS[0]] in facts.own_files
     if leads_back or facts.is_confined or (config.has("no-poll") and config.has("resolv-file")):
-        return (
-            vendor,
-            ["--no-resolv", *_name_servers(host, servers), *ordering],
-            ["--no-resolv", PLACEHOLDER, *ordering],
-        )
-    words = [f"--resolv-file={host.path(found.path)}", *ordering]
-    return vendor, words, words
-
-
-def _name_servers(host: Host, servers: list[str]) -> list[str]:
-    """Return an argument for each server. Before 2.86, dnsmasq asks the last of these first."""
-    words = [f"--server={server}" for server in servers]
-    is_reversed = len(words) > 1 and is_before(_ask_version(host), (2, 86))
-    return words[::-1] if is_reversed else words
-
-
-def _ask_version(host: Host) -> str:
-    return "" if host.root else run("dnsmasq", "--version", seconds=30).out
+        return without_file, listed, ["--no-resolv", PLACEHOLDER]
+    words = [f"--resolv-file={host.path(names.upstreams.path)}"]
+    return without_file, words, words
 
 
 def _local_names(host: Host, facts: Facts, names: Names) -> Iterator[str]:

@@ -1,46 +1,67 @@
-"""Decide whether dnsmasq asks its upstream servers in their order.
+"""List the upstream servers in their order, and decide whether dnsmasq asks them through the forwarder.
 
-libc asks them in order and accepts the first "no such name", so a later server may know less. By itself, dnsmasq
-prefers the fastest one. The order has two costs, which a host with a single server is spared: dnsmasq waits for a
-silent server at each query (see shell/failover.sh), and it sends no answer if the last server reports an error.
+libc accepts the first server's "no such name", so a later server may know less, but dnsmasq prefers the fastest one.
+Its option strict-order does not serve: it withholds errors, and waits for a silent server at each query.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from host_program import state
 from host_program.dns import files, resolv_conf
-from host_program.dns.backends import Upstreams
-from host_program.dns.dnsmasq_conf import Config
-from host_program.dns.port53 import LOOPBACK
-from host_program.settings import Host
+from host_program.settings import Host, is_address
 from host_program.system.files import read_text
 
-STRICT = "--strict-order"
+# Where consul-docker-host-forwarder.socket listens. Only root can take this port.
+FORWARDER = "127.0.0.1#153"
+ARGUMENT = f"--server={FORWARDER}"
 
 
-def list_servers(host: Host, found: Upstreams, arguments: Sequence[str]) -> list[str]:
-    """Return the different servers that the settings or the host's resolver give to a dnsmasq with these arguments."""
-    servers = host.values["UPSTREAMS"].split() or resolv_conf.servers(found.text)
-    if not servers and not found.path:
-        # dnsmasq reads its default file, in which resolvconf may have registered dnsmasq itself.
-        path = resolv_conf.OF_DNSMASQ if resolv_conf.OF_DNSMASQ in arguments else resolv_conf.FILE
-        text = read_text(host.path(path))
-        servers = [server for server in resolv_conf.servers(text) if server != LOOPBACK]
-    return [server for server in dict.fromkeys(servers) if server != host.built_in.address]
+class Servers(NamedTuple):
+    """The file that has today's servers (empty with UPSTREAMS), and the servers that it had, by their source.
+
+    Only systemd-resolved has several sources, such as two interfaces. Each may know names that the others deny.
+    """
+
+    path: str = ""
+    sources: Sequence[Sequence[str]] = ()
+
+    @property
+    def addresses(self) -> list[str]:
+        """The different servers in their order."""
+        return list(dict.fromkeys(server for source in self.sources for server in source))
+
+    def render(self) -> str:
+        """Return the text of state.FORWARDED."""
+        return "".join(f"{line}\n" for line in (self.path, *map(" ".join, self.sources)))
 
 
-def choose_arguments(host: Host, config: Config, servers: Sequence[str]) -> list[str]:
-    """Return the arguments that keep the order; with all-servers the administrator says that it does not matter.
+def group(servers: Iterable[str], sources: Iterable[Sequence[str]]) -> list[list[str]]:
+    """Return the servers by the source that names them; a link-local address may be written with any interface."""
+    numbers = {server.partition("%")[0]: number for number, source in enumerate(sources) for server in source}
+    groups: dict[int, list[str]] = {}
+    for server in dict.fromkeys(servers):
+        groups.setdefault(numbers.get(server.partition("%")[0], 0), []).append(server)
+    return list(groups.values())
+
+
+def read(host: Host) -> Servers:
+    """Return the servers that the forwarder asks now; a new lease counts before the package has noticed it."""
+    path, *lines = state.FORWARDED.read(host).split("\n")
+    sources = [line.split() for line in lines if line]
+    if path:
+        named = resolv_conf.servers(read_text(host.path(path)))
+        usable = (each for each in named if is_address(each.partition("%")[0]) and each != host.built_in.address)
+        sources = group(usable, sources)
+    return Servers(path, sources)
+
+
+def needs_forwarder(host: Host, servers: Servers) -> bool:
+    """Return whether there are several servers.
 
     Without any server the last choice stays. That is so before a lease, and under resolvconf at each start of dnsmasq.
     """
     last = state.DNSMASQ_ARGUMENTS.read(host) or read_text(host.path(files.saved_path(state.DNSMASQ_ARGUMENTS)))
-    has_several = len(servers) > 1 if servers else STRICT in last
-    return [STRICT] if has_several and not config.has("all-servers") else []
-
-
-def may_change(servers: Sequence[str], arguments: Sequence[str]) -> bool:
-    """Return whether the arguments may not fit these servers."""
-    return bool(servers) and (len(servers) > 1) != (STRICT in arguments)
+    return len(servers.addresses) > 1 if servers.addresses else ARGUMENT in last

@@ -18,13 +18,14 @@ from host_program.dns import (
     order,
     port53,
     resolv_conf,
+    stray_queries,
     vendor_args,
 )
 from host_program.dns.backends import Resolver, Upstreams, direct, resolved
 from host_program.dns.dnsmasq_args import Names
 from host_program.dns.mode import Mode
 from host_program.settings import Host
-from host_program.system import systemd, unit_files
+from host_program.system import scripts, systemd, unit_files
 from host_program.system.changes import Change, optional
 from host_program.system.files import read_text
 from host_program.system.output import Failure, warn
@@ -80,8 +81,8 @@ def dnsmasq(
     port = port53.observe(host, consul_servers, forget_servers=forget_servers)
     found = blockers.observe(host, config, port, vendor.override)
     seen = mode.observe(host, port, is_masked=bool(unit and unit.is_masked))
-    decided = Resolver(seen, mode.decide(seen, found, host.built_in.address), port, consul_servers)
-    observed = _observe_names(host, decided, is_starting=is_starting)
+    decided = Resolver(seen, mode.decide(seen, found, host.built_in.address), port, consul_servers, found)
+    observed = _observe_names(host, decided, vendor.arguments, is_starting=is_starting)
     arguments = dnsmasq_args.render(host, dnsmasq_args.observe(host, vendor.arguments, config, port), observed.names)
 
     changes += port53.claims(host, port)
@@ -121,14 +122,16 @@ def follow(host: Host) -> DnsmasqPlan | None:
     words = dnsmasq_conf.current_arguments(host)
     if not words:
         return None
-    observed = _observe_names(host, observe_resolver(host), is_starting=False)
+    observed = _observe_names(host, observe_resolver(host), words, is_starting=False)
     names = observed.names
     has_listed_servers = "--no-resolv" in words and not host.values["UPSTREAMS"]
     has_listed_domains = f"--servers-file={host.path(state.DOMAIN_SERVERS)}" not in words
     if (
         state.DNSMASQ_COMPLETE.read(host) != _upstream_file(host, names)
         or has_listed_servers
-        or order.may_change(order.list_servers(host, names.upstreams, words), words)
+        # Only the vendor's arguments say which file dnsmasq would read without the forwarder.
+        or (order.ARGUMENT in words and not names.upstreams.path)
+        or order.needs_forwarder(host, names.servers) != (order.ARGUMENT in words)
         or (has_listed_domains and names.domain_servers != state.DOMAIN_SERVERS.read(host))
         or (names.has_loopback_name and not _reads_hosts_copy(host, words))
     ):
@@ -184,7 +187,8 @@ def observe_resolver(host: Host) -> Resolver:
     consul_servers, unit = state.CONSUL_SERVERS.read(host), unit_files.load(host, systemd.DNSMASQ)
     port = port53.observe(host, consul_servers)
     seen = mode.observe(host, port, is_masked=bool(unit and unit.is_masked))
-    return Resolver(seen, mode.decide(seen, blockers.recorded(host), host.built_in.address), port, consul_servers)
+    found = blockers.recorded(host)
+    return Resolver(seen, mode.decide(seen, found, host.built_in.address), port, consul_servers, found)
 
 
 def explain(host: Host) -> str:
@@ -198,7 +202,7 @@ def hosts_copy(host: Host, text: str) -> Iterator[Change]:
     return files.put_copy(host, state.HOSTS, text, original=hosts.FILE)
 
 
-def _observe_names(host: Host, found: Resolver, *, is_starting: bool) -> Observed:
+def _observe_names(host: Host, found: Resolver, arguments: list[str], *, is_starting: bool) -> Observed:
     decided = found.decision.mode
     upstreams = direct.upstreams(host, found) if decided in BY_LINE else Upstreams()
     if decided in {*BY_RESOLVED, Mode.RESOLVED_BLOCKED}:
@@ -208,7 +212,29 @@ def _observe_names(host: Host, found: Resolver, *, is_starting: bool) -> Observe
     kept = state.DOMAIN_SERVERS.read(host) if is_starting else ""
     domain_servers = kept or _domain_servers(host, found.consul_servers, foreign)
     text, has_loopback_name = hosts.observe(host)
-    return Observed(found, Names(upstreams, found.consul_servers, domain_servers, has_loopback_name), text, status)
+    servers = _list_servers(host, found, upstreams, arguments, status)
+    names = Names(upstreams, found.consul_servers, domain_servers, has_loopback_name, servers)
+    return Observed(found, names, text, status)
+
+
+def _list_servers(
+    host: Host, found: Resolver, upstreams: Upstreams, arguments: list[str], status: resolved.Status | None
+) -> order.Servers:
+    """Return the servers that the settings or the host's resolver give to a dnsmasq with these arguments."""
+    if host.values["UPSTREAMS"]:
+        return order.Servers("", [host.values["UPSTREAMS"].split()])
+    path = upstreams.path or (resolv_conf.OF_DNSMASQ if resolv_conf.OF_DNSMASQ in arguments else resolv_conf.FILE)
+    named = resolv_conf.servers(upstreams.text if upstreams.path else read_text(host.path(path)))
+    servers = [each for each in named if not found.port.leads_to_dnsmasq(each, host.built_in.address)]
+    return order.Servers(
+        path, order.group(servers, resolved.list_sources(status) if status else order.read(host).sources)
+    )
+
+
+def _list_consul_domains(host: Host, consul_servers: str) -> list[str]:
+    forwarded = dnsmasq_conf.forwarded_domains(f"{read_text(host.path(dnsmasq_conf.OUR_FILE))}\n{consul_servers}")
+    domains = (domain.lower() for domain in (host.built_in.domain, *forwarded) if not domain.endswith(".arpa"))
+    return list(dict.fromkeys(domains))
 
 
 def _domain_servers(host: Host, consul_servers: str, foreign: list[tuple[str, str]]) -> str:
@@ -216,8 +242,7 @@ def _domain_servers(host: Host, consul_servers: str, foreign: list[tuple[str, st
 
     A VPN or DHCP server chooses its domains, and with service.consul dnsmasq would ask it for every service.
     """
-    forwarded = dnsmasq_conf.forwarded_domains(f"{read_text(host.path(dnsmasq_conf.OUR_FILE))}\n{consul_servers}")
-    ours = [domain.lower() for domain in (host.built_in.domain, *forwarded) if not domain.endswith(".arpa")]
+    ours = _list_consul_domains(host, consul_servers)
     lines = sorted(line for line in consul_servers.splitlines() if line.startswith("server="))
     lines.extend(
         f"server=/{domain}/{server}"
@@ -239,6 +264,15 @@ def _named_files(host: Host, observed: Observed, words: list[str], *, is_startin
         yield from files.put_copy(host, state.UPSTREAM_SERVERS, servers, original=resolv_conf.FILE)
         yield from files.save(host, state.UPSTREAM_SERVERS, servers)
     reloaded = list(files.put(host, state.DOMAIN_SERVERS, observed.names.domain_servers))
+    others = stray_queries.list_others(host, observed.resolver)
+    domains = _list_consul_domains(host, observed.names.consul_servers)
+    forwarded, rules = observed.names.servers.render(), stray_queries.render(host.built_in.address, others, domains)
+    # The reload also clears dnsmasq's cache of what former servers have answered.
+    reloaded += files.put(host, state.FORWARDED, forwarded)
+    yield from files.save(host, state.FORWARDED, forwarded)
+    load = partial(scripts.ask, host, "dnsmasq", "--rules", seconds=30)
+    yield from files.followed_by(files.put(host, state.STRAY_RULES, rules), load)
+    yield from files.save(host, state.STRAY_RULES, rules)
     if _reads_hosts_copy(host, words):
         reloaded += hosts_copy(host, observed.hosts)
         yield from files.save(host, state.HOSTS, observed.hosts)

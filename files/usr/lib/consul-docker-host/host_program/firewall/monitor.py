@@ -150,6 +150,7 @@ class Monitor:
         last = state.GUARD_RULES.read(self.host)
         if self.host.built_in.guard and last and not nft.exists("ip") and nft.submit(last).is_ok:
             say(f"guard of {self.host.built_in.address} was restored")
+            scripts.ask(self.host, "dnsmasq", "--rules", seconds=30)
             self._has_acted = True
 
     def report_address(self) -> None:

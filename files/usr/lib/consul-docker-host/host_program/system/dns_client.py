@@ -38,13 +38,22 @@ def ask(
     address: str, port: int, name: str, *, record_type: int = A, group: int = INTERNET, seconds: float = SECONDS
 ) -> Reply | None:
     """Ask for a name and return the reply; None without an answer in time."""
-    labels = b"".join(bytes([len(label)]) + label for label in name.encode("ascii").split(b".") if label) + b"\0"
-    question = HEADER.pack(QUESTION_ID, RECURSION_DESIRED, 1, 0, 0, 0) + labels + struct.pack("!2H", record_type, group)
-    packet = exchange((address, port), question, seconds)
+    packet = exchange((address, port), make_query(name, record_type, group), seconds)
     if len(packet) < HEADER.size:
         return None
     _, flags, _, answers, _, _ = HEADER.unpack_from(packet)
     return Reply(flags & 0xF, answers, packet)
+
+
+def make_query(name: str, record_type: int, group: int = INTERNET) -> bytes:
+    """Return the packet that asks for a name."""
+    header = HEADER.pack(QUESTION_ID, RECURSION_DESIRED, 1, 0, 0, 0)
+    return header + encode_name(name) + struct.pack("!2H", record_type, group)
+
+
+def encode_name(name: str) -> bytes:
+    """Return a name as a packet has it."""
+    return b"".join(bytes([len(label)]) + label for label in name.encode("ascii").split(b".") if label) + b"\0"
 
 
 def resolve(address: str, port: int, name: str) -> Reply | None:
@@ -86,8 +95,8 @@ def ask_dnsmasq_for_version(address: str) -> str:
 
 def _texts(packet: bytes) -> list[str]:
     """Return the texts of a packet's first answer, which has one question before it."""
-    place = _end_of_name(packet, HEADER.size) + 4
-    place = _end_of_name(packet, place) + 10
+    place = end_of_name(packet, HEADER.size) + 4
+    place = end_of_name(packet, place) + 10
     texts = []
     while place < len(packet):
         length = packet[place]
@@ -96,7 +105,8 @@ def _texts(packet: bytes) -> list[str]:
     return texts
 
 
-def _end_of_name(packet: bytes, place: int) -> int:
+def end_of_name(packet: bytes, place: int) -> int:
+    """Return the position after the name that begins at this one."""
     while place < len(packet):
         length = packet[place]
         if length >= POINTER:

@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from host_program.dns import dnsmasq_conf
+from host_program.dns import dnsmasq_conf, order
 from host_program.dns.dnsmasq_conf import Option
 from host_program.settings import Host, is_address
 from host_program.system.files import read_text
@@ -55,7 +55,9 @@ def upstreams(host: Host, options: Sequence[Option]) -> list[str]:
     """Return the servers on other hosts that dnsmasq asks for outside names, in Consul's notation."""
     named = [Option("server", server, "") for server in host.values["UPSTREAMS"].split()]
     servers = [option.server for option in (*named, *options) if option.key == "server" and not option.domains]
-    if not named and not dnsmasq_conf.last(options, "no-resolv"):
+    if not named and any(option.value == order.FORWARDER for option in options):
+        servers += [(address, "53") for address in order.read(host).addresses if is_address(address)]
+    elif not named and not dnsmasq_conf.last(options, "no-resolv"):
         files = [option.value for option in options if option.key == "resolv-file"]
         servers += next(filter(None, (_servers_in(host, path) for path in (*files, *RESOLV_CONFS))), [])
     remote = [(address, port) for address, port in servers if address and not is_local(host, address)]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from host_program.dns.blockers import Blocker
 from host_program.dns.mode import Decision, Evidence
 from host_program.dns.port53 import Port53
 
@@ -18,6 +19,7 @@ class Resolver(NamedTuple):
     decision: Decision
     port: Port53
     consul_servers: str
+    blockers: list[Blocker]
 
 
 class Upstreams(NamedTuple):

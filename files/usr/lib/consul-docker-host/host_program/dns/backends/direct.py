@@ -15,7 +15,7 @@ from host_program.dns.resolv_conf import FILE
 from host_program.settings import Host
 from host_program.system import systemd
 from host_program.system.changes import Change
-from host_program.system.files import matching, read_text
+from host_program.system.files import read_text
 from host_program.system.output import Failure
 from host_program.system.sockets import EVERY_IPV4
 
@@ -96,14 +96,9 @@ def changes(host: Host, resolver: Resolver) -> Iterator[Change]:
 
 
 def _is_alone(host: Host, seen: mode.Evidence) -> bool:
-    """Return whether ours must be the only server, because programs may ask any of them.
-
-    musl asks all at once (https://wiki.musl-libc.org/functional-differences-from-glibc.html). While dnsmasq is stopped
-    the other servers are needed.
-    """
+    """Return whether ours must be the only server, because glibc takes turns; not while dnsmasq is stopped."""
     rotates = re.search(r"(?m)^[ \t]*options[ \t].*rotate", seen.text or "")
-    has_musl = matching(host, "/lib/ld-musl-*")
-    return bool(rotates or has_musl) and files.is_active(host, systemd.DNSMASQ)
+    return bool(rotates) and files.is_active(host, systemd.DNSMASQ)
 
 
 def _foreign(host: Host, resolver: Resolver, servers: list[str]) -> list[str]:

@@ -46,6 +46,11 @@ def upstreams(host: Host) -> Upstreams:
     return Upstreams(resolv_conf.OF_RESOLVED, read_text(host.path(resolv_conf.OF_RESOLVED)))
 
 
+def list_sources(status: Status) -> list[list[str]]:
+    """Return the servers of resolved.conf and of each interface, which resolved asks at the same time."""
+    return [[server.partition("#")[0] for server in servers] for servers in status.servers.values()]
+
+
 def domain_servers(host: Host, status: Status) -> list[tuple[str, str]]:
     """Return the domains of interfaces and delegates, such as those of a VPN, each with a server that knows it."""
     others = {

@@ -23,8 +23,8 @@ TOOL = "nft"
 FAMILIES = {"ip", "inet"}
 # The guard's own table, which lets containers in; the link "guard" verifies it.
 OWN_TABLE = "consul_docker_host"
-# The other one drops only repeated queries to a silent upstream server.
-_SKIPPED = (OWN_TABLE, "consul_docker_host_failover")
+# The other one drops only the copies of queries that have reached dnsmasq.
+_SKIPPED = (OWN_TABLE, "consul_docker_host_names")
 PROTOCOLS = {"tcp": 6, "udp": 17}
 
 Key = tuple[str, str, str]

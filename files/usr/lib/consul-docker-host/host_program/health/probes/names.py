@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
+from functools import partial
+from types import MappingProxyType
 from typing import NamedTuple
 
 from host_program import state
 from host_program.consul.rendering import upstream_fallback
-from host_program.dns import blockers, dnsmasq_conf, mode, plan, resolv_conf
+from host_program.dns import blockers, dnsmasq_conf, mode, order, plan, resolv_conf
 from host_program.dns.dnsmasq_conf import ARGUMENTS, Option
 from host_program.dns.port53 import STUBS
 from host_program.firewall import firewall_block
@@ -43,10 +46,14 @@ class Dnsmasq(NamedTuple):
 
 
 class Upstreams(NamedTuple):
-    """The servers that dnsmasq asks for outside names, and the code of an answer from them (None: no answer)."""
+    """The servers that dnsmasq asks for outside names, and the code of an answer from them (None: no answer).
+
+    ``forwarded`` has those that it asks through the forwarder, each with whether it answers.
+    """
 
     servers: tuple[str, ...]
     code: int | None
+    forwarded: Mapping[str, bool] = MappingProxyType({})
 
     @property
     def is_resolved(self) -> bool:
@@ -109,20 +116,30 @@ def look_at_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
     if not dnsmasq.is_answering:
         return None
     address = host.built_in.address
-    outside = outside_servers(host, dns_client.ask_dnsmasq_for_servers(address))
+    listed = dns_client.ask_dnsmasq_for_servers(address)
+    outside = outside_servers(host, listed)
     forwards = (option.value for option in dnsmasq.options if option.key == "server" and option.domains)
     of_domains = {value.rpartition("/")[2].removesuffix("#53") for value in forwards}
-    servers = tuple(server for server in outside if server not in of_domains) or outside
+    forwarded = order.read(host).addresses if order.FORWARDER in listed else []
+    servers = tuple(server for server in outside if server in forwarded or server not in of_domains) or outside
+    asked = {server: Future(partial(_is_answering, server)) for server in forwarded}
     address_future = Future(lambda: _ask_twice(address, dns_client.A))
     reply = _ask_twice(address, dns_client.NS)
     if reply is None or reply.code == dns_client.REFUSED:
         reply = address_future.get() or reply
-    return Upstreams(servers, reply.code if reply else None)
+    return Upstreams(servers, reply.code if reply else None, {server: each.get() for server, each in asked.items()})
+
+
+def _is_answering(server: str) -> bool:
+    address, _, port = server.partition("#")
+    return dns_client.ask(address, int(port or 53), ".") is not None
 
 
 def outside_servers(host: Host, servers: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the servers that dnsmasq has listed, without Consul."""
-    return tuple(each.removesuffix("#53") for each in servers if not each.startswith(f"{host.built_in.address}#"))
+    """Return the servers that dnsmasq has listed, without Consul, and with those of the forwarder in its place."""
+    forwarded = order.read(host).addresses if order.FORWARDER in servers else []
+    others = (each for each in servers if each != order.FORWARDER and not each.startswith(f"{host.built_in.address}#"))
+    return tuple(dict.fromkeys(each.removesuffix("#53") for each in (*forwarded, *others)))
 
 
 def _ask_twice(address: str, kind: int) -> Reply | None:

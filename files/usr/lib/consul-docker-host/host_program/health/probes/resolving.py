@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from typing import Any
 
+from host_program.dns import resolv_conf
 from host_program.health.probes.docker import Docker
 from host_program.settings import Host, is_address
 from host_program.system import dns_client, netns
@@ -13,7 +13,6 @@ from host_program.system.threads import for_each
 
 # The container can write to the file.
 RESOLV_CONF_LIMIT = 65536
-SERVER = re.compile(r"^nameserver\s+(\S+)", re.MULTILINE)
 AT_ONCE = 25
 SECONDS = 5.0
 
@@ -44,4 +43,4 @@ def _servers(host: Host, container: dict[str, Any]) -> list[str]:
     if container.get("HostConfig", {}).get("Dns") or "/etc/resolv.conf" in mounted:
         return []
     text = read_text(host.path(str(container.get("ResolvConfPath") or "")), RESOLV_CONF_LIMIT)
-    return [] if host.built_in.address in text else list(filter(is_address, SERVER.findall(text)))[:3]
+    return [] if host.built_in.address in text else list(filter(is_address, resolv_conf.servers(text)))[:3]
