@@ -6,14 +6,17 @@ import os
 import socket
 import time
 from collections.abc import Iterator
+from types import SimpleNamespace
 
 import pytest
 
-from host_program.consul import account, api
+from host_program.cluster import backups, restoration, retirement, snapshot
+from host_program.consul import account, api, quorum
 from host_program.consul.admin import maintenance
 from host_program.consul.admin.instances import Reader
 from host_program.consul.client import Client
 from host_program.containers import drain
+from host_program.containers.registrar import engine, forget, services
 from host_program.settings import load_host
 from host_program.system import http, sockets
 from host_program.system.output import Failure
@@ -143,3 +146,74 @@ def test_check_reports_any_unusable_answer(healthy: HealthyHost, monkeypatch, ca
     )
     (line,) = (each for each in json.loads(command("check", "--json", code=2))["links"] if each["name"] == "api")
     assert (line["state"], line["text"].endswith(reason)) == ("broken", True), line
+
+
+FAILED = pytest.mark.parametrize(
+    ("answer", "reason"),
+    [((0, b""), "does not answer"), ((403, b"ACL not found"), "ACL not found"), ((500, b"rpc error"), "rpc error")],
+    ids=["silent", "forbidden", "error"],
+)
+
+
+def answer_with(monkeypatch, failure: tuple[int, bytes], usual: dict[str, object]) -> None:
+    """Let the agent answer these paths as usual, and all others with the failure."""
+    monkeypatch.setattr(
+        api, "fetch", lambda _, path, **__: (200, json.dumps(usual[path]).encode()) if path in usual else failure
+    )
+
+
+@FAILED
+def test_a_failed_query_does_not_mean_that_nothing_is_drained(host: FakeHost, monkeypatch, answer, reason) -> None:
+    answer_with(monkeypatch, answer, {})
+    with pytest.raises(Failure, match=reason):
+        maintenance.read(load_host(str(host.root)), None)
+
+
+@FAILED
+def test_a_server_does_not_leave_while_its_peers_are_unknown(host: FakeHost, monkeypatch, answer, reason) -> None:
+    answer_with(monkeypatch, answer, {"status/leader": "10.0.0.1:8300"})
+    with pytest.raises(Failure, match=reason):
+        quorum.require_quorum_without(Client(load_host(str(host.root))), "10.0.0.1:8300", [])
+
+
+@FAILED
+def test_a_backup_does_not_record_a_cluster_without_servers(host: FakeHost, monkeypatch, answer, reason) -> None:
+    answer_with(monkeypatch, answer, {"agent/self": {}})
+    with pytest.raises(Failure, match=reason):
+        backups._manifest(load_host(str(host.root)))
+
+
+def test_the_removal_of_a_server_asks_again_for_its_peers(host: FakeHost, monkeypatch) -> None:
+    usual = {"status/leader": "10.0.0.2:8300"}
+    answer_with(monkeypatch, (500, b"rpc error"), usual)
+    monkeypatch.setattr(quorum.time, "sleep", lambda _: usual.update({"status/peers": ["10.0.0.2:8300"]}))
+    quorum.remove(Client(load_host(str(host.root))), "10.0.0.1:8300")
+    assert "status/peers" in usual
+
+
+@FAILED
+def test_a_restore_goes_on_and_says_that_names_may_be_taken(host, monkeypatch, capsys, answer, reason) -> None:
+    """The snapshot may have replaced the token."""
+    known = load_host(str(host.root))
+    answer_with(monkeypatch, answer, {"agent/members": []})
+    monkeypatch.setattr(snapshot, "unblocked", lambda *_: contextlib.nullcontext(Client(known)))
+    monkeypatch.setattr(snapshot, "upload", lambda *_: None)
+    restoration._load(known, SimpleNamespace(snapshot=None, size=0))
+    assert reason in capsys.readouterr().err
+
+
+@UNUSABLE
+@pytest.mark.parametrize("has_raft", [False, True])
+def test_leave_does_not_take_a_busy_agent_for_a_stopped_one(host, monkeypatch, has_raft, answer, reason) -> None:
+    monkeypatch.setattr(api, "exchange", lambda *_, **__: answer())
+    with pytest.raises(Failure, match=reason):
+        retirement._leave(load_host(str(host.root)), lambda _: None, has_raft=has_raft)
+
+
+@UNUSABLE
+def test_unknown_services_are_not_reported_as_gone(host: FakeHost, monkeypatch, answer, reason) -> None:
+    monkeypatch.setattr(api, "exchange", lambda *_, **__: answer())
+    monkeypatch.setattr(engine, "is_stopped", lambda _: True)
+    for command in (forget, services):
+        with pytest.raises(Failure, match=reason):
+            command.main(load_host(str(host.root)), [])

@@ -32,7 +32,7 @@ from host_program.consul.credentials import MANAGEMENT
 from host_program.settings import SET, Host, membership
 from host_program.settings.membership import Member
 from host_program.system.files import write_private
-from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.output import PROGRAM, Failure, say, shorten, warn
 from host_program.system.public_key import public_key
 from host_program.system.threads import Future
 
@@ -200,9 +200,15 @@ def _load(host: Host, backup: Backup) -> None:
         snapshot.upload(agent, backup.snapshot, backup.size)
         if host.member and not host.member.is_forming:
             _keep_secrets(host, backup)
+        try:
+            members, nodes = agent.items("agent/members"), agent.items("catalog/nodes")
+        except Failure as failure:
+            # The snapshot may have replaced the token.
+            warn(f"a node of the backup may still reserve the name of a replaced host: {failure}")
+            return
         # A node of the snapshot would reserve its name for ever against the host that has replaced it.
-        present = {each["Name"]: each["Tags"].get("id") for each in agent.items("agent/members")}
-        for node in agent.items("catalog/nodes"):
+        present = {each["Name"]: each["Tags"].get("id") for each in members}
+        for node in nodes:
             if present.get(node["Node"], node["ID"]) != node["ID"]:
                 agent.call("PUT", "catalog/deregister", {"Node": node["Node"]})
 

@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 from host_program import settings, state
 from host_program.cluster import activate, farewell, local, preconditions, snapshot
+from host_program.consul import api
 from host_program.consul.admin import command, leave
 from host_program.consul.config import effective
 from host_program.consul.restarting import restart
@@ -76,7 +77,7 @@ def idle_keys(host: Host) -> dict[str, str | None]:
 def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> None:
     """Let a running agent leave its cluster, or ask if a server cannot do so."""
     agent = snapshot.own_api(host)
-    itself = agent.read("agent/self")
+    itself = api.require(agent.read("agent/self"))
     name = itself.text("Config", "NodeName")
     if not (itself.pick("Config", "Server") if itself.is_ok else has_raft):
         # Where no API answers, the stop makes a client leave.

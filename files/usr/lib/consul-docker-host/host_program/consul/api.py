@@ -89,9 +89,9 @@ def describe_failure(answer: Answer) -> str:
     return with_reason("Consul gives no usable answer", answer) if answer.status else "Consul does not answer"
 
 
-def require(answer: Answer) -> Answer:
-    """Return the answer; raise Failure if it is unusable."""
-    if answer.is_unusable:
+def require(answer: Answer, *, is_ok: bool = False) -> Answer:
+    """Return the answer; raise Failure if it is unusable, and with ``is_ok`` after any other failure too."""
+    if answer.is_unusable or (is_ok and not answer.is_ok):
         raise Failure(f"{describe_failure(answer)}; see {PROGRAM} check")
     return answer
 

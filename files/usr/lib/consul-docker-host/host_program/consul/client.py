@@ -35,8 +35,8 @@ class Client(NamedTuple):
         return api.ask(self.host, path, at=self.place) if answer.is_refused and self.token else answer
 
     def items(self, path: str) -> list[Any]:
-        """Return the list at a path; empty if there is none. An unusable answer raises Failure."""
-        value = api.require(self.read(path)).value
+        """Return the list at a path; raise Failure if the query fails."""
+        value = api.require(self.read(path), is_ok=True).value
         return value if isinstance(value, list) else []
 
     def request(self, method: str, path: str, content: bytes = b"") -> tuple[int, bytes]:

@@ -79,7 +79,7 @@ def remove(caller: Client, own: str) -> None:
             # That saves an election. Where it fails, as in an old Consul, the leader removes itself.
             has_transferred = True
             caller.transfer_leader()
-        elif leader and own in peers:
+        elif leader and own in (peers or ()):
             status, reason = caller.send("DELETE", f"operator/raft/peer?address={quote(own, safe='')}")
             if status in api.REFUSED:
                 reason += "; set CONSUL_HTTP_TOKEN to a token with operator:write"

@@ -46,8 +46,8 @@ def token_key(service: str) -> str:
 
 
 def read(host: Host, place: Address | None) -> tuple[Maintenance, ...]:
-    """Return what is in maintenance as far as the agent's token may see; raise Failure for an unusable answer."""
-    return among(api.require(api.ask(host, "agent/checks", at=place)).value)
+    """Return what is in maintenance as far as the agent's token may see; raise Failure if the query fails."""
+    return among(api.require(api.ask(host, "agent/checks", at=place), is_ok=True).value)
 
 
 def among(checks: Any) -> tuple[Maintenance, ...]:

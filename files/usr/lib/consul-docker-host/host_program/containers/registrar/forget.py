@@ -32,8 +32,8 @@ def main(host: Host, arguments: list[str]) -> int:
     if is_left_to_another(host):
         return 0
     token, place = token_of(host), api.find(host)
-    deregister(host, registered(host, token, place), token, place)
-    kept = len(registered(host, token, place))
+    deregister(host, registered(host, token, place, is_required=True), token, place)
+    kept = len(registered(host, token, place, is_required=True))
     if kept:
         services = "1 service" if kept == 1 else f"{kept} services"
         raise Failure(
@@ -54,9 +54,15 @@ def token_of(host: Host) -> str:
     return read_token(host, "REGISTRATOR_TOKEN_FILE") or read_token(host, "AGENT_TOKEN_FILE")
 
 
-def registered(host: Host, token: str, place: Address | None, *, is_marked: bool = False) -> list[str]:
-    """Return the IDs of the services that were registered for containers of this host; see is_of_container."""
-    services = ask(host, "agent/services", token=token, at=place).value
+def registered(
+    host: Host, token: str, place: Address | None, *, is_marked: bool = False, is_required: bool = False
+) -> list[str]:
+    """Return the IDs of the services that were registered for containers of this host; see is_of_container.
+
+    If the answer ``is_required``, an unusable one raises Failure.
+    """
+    answer = ask(host, "agent/services", token=token, at=place)
+    services = (api.require(answer) if is_required else answer).value
     entries = services if isinstance(services, dict) else {}
     return [name for name, entry in entries.items() if is_of_container(name, entry, is_marked=is_marked)]
 

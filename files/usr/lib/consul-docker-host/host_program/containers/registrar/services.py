@@ -31,7 +31,7 @@ IMAGE = (
 def main(host: Host, arguments: list[str]) -> int:
     """Print the services of this host's containers; change nothing."""
     if engine.is_stopped(host):
-        left = shorten(" ".join(forget.registered(host, forget.token_of(host), api.find(host))))
+        left = shorten(" ".join(forget.registered(host, forget.token_of(host), api.find(host), is_required=True)))
         raise Failure(f"Docker is stopped, and Consul still has: {left}" if left else STOPPED)
     registrar = Registrar(host, is_report=True)
     try:
