@@ -368,3 +368,15 @@ def test_an_agent_is_not_restarted_into_an_address_that_the_host_has_lost(answer
     monkeypatch.setattr(outdated, "other_address", lambda _: "10.0.0.5")
     with pytest.raises(Failure, match=r'bind_addr = "10.0.0.5" in /etc/consul.d/.*: consul-docker-host set HOST_IP='):
         restart_checks.require_safe(host, agent_config.read(host))
+
+
+def test_a_client_is_not_restarted_while_its_servers_are_unknown(
+    answering: Callable[..., Host], healthy: HealthyHost, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    be_existing(healthy, monkeypatch)
+    host = answering(CLIENT)
+    monkeypatch.setattr(api, "exchange", lambda *_, **__: (429, b"too many concurrent connections"))
+    verdict, output = restart_checks.decide(host)
+    assert (verdict, "too many concurrent connections" in output) == (Verdict.LEFT_ALONE, True)
+    with pytest.raises(Failure, match="too many concurrent connections"):
+        restart_checks.require_safe(host, agent_config.read(host))

@@ -90,12 +90,13 @@ def decide(host: Host) -> Decision:
     if reason:
         return Decision(Verdict.LEFT_ALONE, f"consul is not restarted and runs as before, because {reason}")
     agent = api.ask(host, "agent/self")
-    servers, silence = (
-        find_lost_servers(host, effective_config.config),
-        api_unreachable_reason(host, effective_config, agent),
-    )
-    if servers or silence:
-        loss = _loss(servers) if servers else f"{silence}; {APPLY} restarts it at once"
+    try:
+        servers = find_lost_servers(host, effective_config.config)
+        silence = api_unreachable_reason(host, effective_config, agent)
+        loss = _loss(servers) if servers else silence and f"{silence}; {APPLY} restarts it at once"
+    except Failure as failure:
+        loss = str(failure)
+    if loss:
         return Decision(Verdict.LEFT_ALONE, f"consul is not restarted and runs as before: {loss}")
     if agent.pick("Config", "Server") if agent.is_ok else may_be_server(host, theirs):
         return _of_server(host)
@@ -222,6 +223,7 @@ def find_lost_servers(host: Host, config: AgentConfig) -> list[str]:
 
     Somebody joined it by hand, or a script did, with `consul join`. An agent that leaves its cluster when it stops
     forgets the other members: https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general
+    An unusable answer raises Failure.
     """
     if any(config.get(key) for key in FINDING):
         return []
@@ -229,7 +231,7 @@ def find_lost_servers(host: Host, config: AgentConfig) -> list[str]:
     is_server = bool(agent.pick("Config", "Server")) if agent.is_ok else may_be_server(host, config)
     if is_server and not _leaves_at_stop(config):
         return []
-    peers = api.ask(host, "status/peers").value
+    peers = api.require(api.ask(host, "status/peers")).value
     # The addresses of the servers' RPC, such as 10.0.0.1:8300 and [2001:db8::1]:8300.
     # They become part of a command for people, and while Consul is away, anybody may answer in its place.
     hosts = [str(peer).rpartition(":")[0].strip("[]") for peer in peers] if isinstance(peers, list) else []
