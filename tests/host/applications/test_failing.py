@@ -8,6 +8,7 @@ import pytest
 
 from host_program.applications import compose, failing, serving
 from host_program.applications.project import Application, Record, Service
+from host_program.consul.api import Answer
 from host_program.system.process import Done
 from tests.host.applications.test_serving import container
 
@@ -27,7 +28,7 @@ def printed(monkeypatch, tmp_path, capfd):
     os.utime(shop.host.path(shop.requested), (0, time.time() - 10))
     monkeypatch.setattr(failing.selection, "selected", lambda _: ["never-started", "shop"])
     monkeypatch.setattr(failing.docker, "may_ask", lambda: True)
-    monkeypatch.setattr(serving.api, "ask", lambda *_: SimpleNamespace(value={}))
+    monkeypatch.setattr(serving.api, "ask", lambda *_: Answer(200, {}))
     monkeypatch.setattr(serving, "run", lambda *_: Done(0, "2027-01-01T00:00:00Z wrong password made-up-value", ""))
     monkeypatch.setattr(Application, "fingerprint", lambda _: "new")
 

@@ -9,8 +9,10 @@ import pytest
 
 from host_program.applications import serving
 from host_program.applications.project import Application, Service
+from host_program.consul.api import Answer, ask
 from host_program.containers.registrar import held, listening
 from host_program.settings import load_host
+from host_program.system.output import Failure
 
 HOST = SimpleNamespace(root="", path=str, built_in=SimpleNamespace(registrator=False))
 UNHEALTHY = {"Status": "unhealthy", "Log": [{"Output": "no database\n"}]}
@@ -52,7 +54,7 @@ def container(*, age=600, restarts=0, port=0, labels=None, **state):
 )
 def test_a_container_serves_or_has_a_fault(monkeypatch, given, options, text, is_starting):
     monkeypatch.setattr(serving, "containers", lambda _: [container(**given)])
-    monkeypatch.setattr(serving.api, "ask", lambda *_: SimpleNamespace(value={}))
+    monkeypatch.setattr(serving.api, "ask", lambda *_: Answer(200, {}))
     faults = serving.faults(Application(HOST, "shop"), {"web": Service("", **options)})
     assert [(text in each.text, each.is_starting) for each in faults] == [(True, is_starting)] * bool(text)
 
@@ -61,7 +63,7 @@ def test_a_critical_check_in_consul_is_a_fault_but_a_drain_is_not(monkeypatch):
     critical = {"Status": "critical", "ServiceID": "web", "Output": "404"}
     answers = {"agent/services": {"web": {"Meta": {"docker-container": "0123456789ab"}}}}
     monkeypatch.setattr(serving, "containers", lambda _: [container(age=99999)])
-    monkeypatch.setattr(serving.api, "ask", lambda _, path: SimpleNamespace(value=answers[path]))
+    monkeypatch.setattr(serving.api, "ask", lambda _, path: Answer(200, answers[path]))
     found = []
     for ident in ("service:web", "_service_maintenance:web"):
         answers["agent/checks"] = {ident: critical}
@@ -79,6 +81,23 @@ def test_a_port_on_the_loopback_is_closed_to_others():
 def test_a_dead_name_in_the_hosts_network_is_a_fault(host, monkeypatch, labels, count):
     one = container(age=99999, Running=True, labels={"SERVICE_PORTS": "1", **labels})
     monkeypatch.setattr(serving, "containers", lambda _: [one | {"HostConfig": {"NetworkMode": "host"}}])
-    monkeypatch.setattr(serving.api, "ask", lambda *_: SimpleNamespace(value={}))
+    monkeypatch.setattr(serving.api, "ask", lambda *_: Answer(200, {}))
     faults = serving.faults(Application(load_host(str(host.root)), "shop"), {"web": Service("")})
     assert [each.text for each in faults] == ["shop-web-1 does not listen at its published port 1"] * count
+
+
+@pytest.mark.parametrize("path", ["agent/checks", "agent/services"])
+def test_a_version_does_not_serve_while_its_checks_are_unknown(docker, release, monkeypatch, path):
+    answers = {"agent/checks": (200, b'{"web": {"Status": "critical", "ServiceID": "web"}}')}
+    answers[path] = (429, b"too many concurrent connections")
+    monkeypatch.setattr(serving.api, "ask", ask)
+    monkeypatch.setattr(serving.api, "unusable", {})
+    monkeypatch.setattr(serving.api, "fetch", lambda _, asked, **__: answers[asked])
+    with pytest.raises(Failure, match="too many concurrent connections"):
+        release()
+    assert docker.events[-1] == "undrain"
+    answers[path] = (0, b"")
+    application = release()
+    # The item "api" of `check` has the reason and the remedy.
+    answers[path] = (429, b"too many concurrent connections")
+    assert serving.faults(application, {"web": Service("")}) == []

@@ -17,7 +17,7 @@ from host_program.containers.registrar.options import read_options
 from host_program.containers.registrar.readiness import age_of
 from host_program.settings import Host
 from host_program.system import docker
-from host_program.system.output import shorten
+from host_program.system.output import Failure, shorten
 from host_program.system.process import run, timeout_factor
 
 # How long a container may take to listen and to pass Consul's checks.
@@ -83,10 +83,16 @@ def label(container: Container, name: str) -> str:
     return str((container["Config"].get("Labels") or {}).get(name, ""))
 
 
-def faults(application: Application, services: dict[str, Service]) -> list[Fault]:
-    """Return all reasons why it does not serve, the lasting ones first. The container of a job may have been pruned."""
-    found, failing = containers(application), _failing_checks(application)
-    result = []
+def faults(application: Application, services: dict[str, Service], *, needs_checks: bool = False) -> list[Fault]:
+    """Return all reasons why it does not serve, the lasting ones first. The container of a job may have been pruned.
+
+    If the caller ``needs_checks``, an unusable answer of Consul is the reason of last resort.
+    """
+    found, result, unknown = containers(application), [], []
+    try:
+        failing = _failing_checks(application)
+    except Failure as failure:
+        failing, unknown = {}, [Fault(str(failure))] if needs_checks else []
     for name, service in services.items():
         own = [each for each in found if label(each, held.SERVICE) == name]
         if len(own) < service.replicas and not service.is_job:
@@ -100,7 +106,7 @@ def faults(application: Application, services: dict[str, Service]) -> list[Fault
             if first := next(reasons, None):
                 rank = _rank(container, service)
                 result.append(Fault(f"{name_of(container)} {first[0]}", name_of(container), first[1], rank))
-    return sorted(result, key=lambda fault: (fault.is_starting, fault.rank))
+    return sorted(result, key=lambda fault: (fault.is_starting, fault.rank)) or unknown
 
 
 def _rank(container: Container, service: Service) -> int:
@@ -168,13 +174,13 @@ def _closed_ports(host: Host, container: Container) -> dict[int, str]:
 
 def _failing_checks(application: Application) -> dict[str, str]:
     """Return the output of a critical check by the ID of its container; other items report a Consul that is down."""
-    checks = api.ask(application.host, "agent/checks").value
+    checks = api.require(api.ask(application.host, "agent/checks")).value
     critical = [
         check
         for ident, check in (checks.items() if isinstance(checks, dict) else ())
         if check.get("Status") == "critical" and check.get("ServiceID") and not ident.startswith(OF_SERVICE)
     ]
-    services = api.ask(application.host, "agent/services").value if critical else None
+    services = api.require(api.ask(application.host, "agent/services")).value if critical else None
     metadata = {ident: each.get("Meta") or {} for ident, each in services.items()} if isinstance(services, dict) else {}
     return {
         metadata.get(check["ServiceID"], {}).get(CONTAINER, ""): check.get("Output") or "it has not run yet"

@@ -101,7 +101,7 @@ def _publish_when_serving(application: Application, services: dict[str, Service]
     _wait(application, services)
     traffic.undrain(application)
     # Consul runs its own checks only once a container is registered.
-    _wait(application, services)
+    _wait(application, services, needs_checks=True)
 
 
 @contextlib.contextmanager
@@ -141,9 +141,9 @@ def write_private(application: Application, path: str, text: str) -> None:
     changes.execute(changes.write(application.host, "application", path, text.encode(), mode=0o600))
 
 
-def _wait(application: Application, services: dict[str, Service]) -> None:
+def _wait(application: Application, services: dict[str, Service], *, needs_checks: bool = False) -> None:
     end = time.monotonic() + GRACE_SECONDS * timeout_factor()
-    while faults := serving.faults(application, services):
+    while faults := serving.faults(application, services, needs_checks=needs_checks):
         if not faults[0].is_starting and time.monotonic() > end:
             raise Failure(f"{application.name} does not serve: {serving.explained(application, faults[0])}")
         time.sleep(PAUSE)
