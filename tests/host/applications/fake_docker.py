@@ -58,8 +58,6 @@ class FakeDocker:
 
     def _list(self, _host, path, **_):
         project = found[1] if (found := re.search(rf"{held.PROJECT}=(\w+)", path)) else None
-        if path.startswith("/volumes"):
-            return {"Volumes": [each for name, each in self.volumes.items() if name.startswith(f"{project}_")]}
         listed = (each | {"Labels": each["Config"]["Labels"]} for each in self.containers.values())
         return [each for each in listed if project in {None, each["Labels"][held.PROJECT]}]
 

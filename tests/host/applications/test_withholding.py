@@ -123,3 +123,22 @@ def test_a_version_that_begins_to_keep_data_waits_for_a_setting_while_the_former
     host.configure("APPLICATIONS=blog,cache,shop\n")
     unit.start(project.Application(load_host(str(host.root)), "shop"))
     assert "create web" in docker.events
+
+
+def test_volumes_that_docker_does_not_list_are_not_taken_for_missing(host, docker, release):
+    declare(host, [])
+    release()
+    docker.add_volume("shop_rows")
+    declare(host, ["volume rows"])
+    docker.failing["volume ls"] = "the plugin does not answer"
+    with pytest.raises(StartError, match="the plugin does not answer"):
+        release(volumes=[VOLUME])
+    docker.failing.clear()
+    release(volumes=[VOLUME])
+    assert "create web" in docker.events
+
+
+def test_it_stays_withheld_while_docker_does_not_list_its_volumes(host, docker):
+    docker.add_volume("shop_rows")
+    docker.failing["volume ls"] = "the plugin does not answer"
+    assert selected(host) == ["blog", "cache"]

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 
 from host_program.applications import left_data, memory, project, serving, storage
+from host_program.applications.compose import StartError
 from host_program.applications.mounts import Mount
 from host_program.applications.project import Application
 from host_program.applications.serving import Container
 from host_program.applications.stored_data import files_below
-from host_program.containers.registrar import UnansweredError, held
+from host_program.containers.registrar import UnansweredError
 from host_program.system import docker
-from host_program.system.process import timeout_factor
 
 
 def is_here(application: Application) -> bool:
@@ -26,7 +26,7 @@ def is_here(application: Application) -> bool:
         return True
     try:
         return docker.may_ask() and _has_storage(application, serving.containers(application))
-    except UnansweredError:
+    except (UnansweredError, StartError):
         return False
 
 
@@ -39,11 +39,7 @@ def is_first(application: Application, containers: list[Container], wanted: list
 
 
 def _has_storage(application: Application, containers: list[Container]) -> bool:
-    if storage.of_containers(application, containers):
-        return True
-    path = f'/volumes?filters={{"label":["{held.PROJECT}={application.name}"]}}'
-    listed = docker.ask_socket(application.host, path, seconds=docker.SECONDS * timeout_factor())
-    return isinstance(listed, dict) and bool(listed.get("Volumes"))
+    return bool(storage.of_containers(application, containers) or storage.volumes_of(application, docker.SECONDS))
 
 
 def _has_own_files(application: Application) -> bool:

@@ -45,10 +45,10 @@ def of_application(application: Application, containers: list[Container]) -> lis
     return [*of_containers(application, containers), *(each for each in remembered if each.service not in present)]
 
 
-def volumes_of(application: Application) -> list[str]:
+def volumes_of(application: Application, seconds: float = compose.SECONDS) -> list[str]:
     """Return the named volumes that Compose has created for an application."""
     label = f"--filter=label={held.PROJECT}={application.name}"
-    return compose.docker(application, "volume", "ls", "--quiet", label).split()
+    return compose.docker(application, "volume", "ls", "--quiet", label, seconds=seconds).split()
 
 
 def declared_by(application: Application, image: str) -> set[str]:
