@@ -77,3 +77,13 @@ def test_a_directory_of_the_host_counts_only_if_it_is_a_written_database(
     application = release(volumes=[DATA | {"source": f"{host.root}/srv/shop", "read_only": read_only}])
     remove(host, docker, application)
     assert left_data.of_application(application) == [f"{host.root}/srv/shop"] * is_left
+
+
+def test_left_data_is_unknown_while_docker_does_not_answer(host, docker, release, monkeypatch):
+    application = release(volumes=[VOLUME])
+    host.write("volumes/shop_rows/row", "1")
+    remove(host, docker, application)
+    monkeypatch.setattr(left_data.docker, "ask_socket", lambda *_, **__: None)
+    (warning,) = left_data.warnings(application.host)
+    assert warning.text == "applications may have left data: Docker does not answer"
+    assert "rm" not in warning.remedy

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from host_program.containers import docker_bind
 from host_program.containers.docker_bind import BINDING, DEFAULTS, SYSCTL
 from tests.host.conftest import COMMAND
 
@@ -96,3 +97,14 @@ def test_a_setting_leaves_a_new_docker_alone(host):
     host.write(path, json.dumps(built_in))
     assert host.call(COMMAND, "docker-dns", "new", code=None).returncode == 1
     assert not (host.root / FILE).exists()
+
+
+@pytest.mark.parametrize(
+    ("networks", "said"), [([], ""), ([{"Name": "shop"}], "as before: shop;"), (None, "Docker does not answer")]
+)
+def test_networks_that_keep_their_default_are_named_or_unknown(monkeypatch, capsys, networks, said):
+    monkeypatch.setattr(docker_bind.docker, "may_ask", lambda: True)
+    monkeypatch.setattr(docker_bind.docker, "ask_socket", lambda *_, **__: networks)
+    docker_bind._name_other_networks(None, "10.0.0.5")
+    warning = capsys.readouterr().err
+    assert said in warning if said else not warning

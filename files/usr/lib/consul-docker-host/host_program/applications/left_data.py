@@ -19,6 +19,8 @@ from host_program.settings import Host
 from host_program.system import docker
 from host_program.system.files import locked
 
+UNKNOWN = Difference("applications may have left data: Docker does not answer", "see journalctl -u docker")
+
 
 class Left(NamedTuple):
     """Data of an ``application``, which had it at ``target``.
@@ -76,15 +78,12 @@ def of_application(application: Application) -> list[str]:
 
 
 def warnings(host: Host) -> list[Difference]:
-    """Return the unused data of applications that the package has dropped, or after which another started empty.
-
-    The list is empty if Docker does not answer.
-    """
+    """Return the unused data of applications that the package has dropped, or after which another started empty."""
     shipped = project.shipped(host)
     left = {source: each for source, each in read(host).items() if each.heir or each.application not in shipped}
-    listed = docker.ask_socket(host, "/containers/json?all=1", seconds=docker.SECONDS) if left else None
+    listed = docker.ask_socket(host, "/containers/json?all=1", seconds=docker.SECONDS) if left else []
     if not isinstance(listed, list):
-        return []
+        return [UNKNOWN]
     used = {storage.source_of(mount) for container in listed for mount in container.get("Mounts") or ()}
     try:
         return [
@@ -93,7 +92,7 @@ def warnings(host: Host) -> list[Difference]:
             if source not in used and storage.holds_data(Application(host, each.application), source)
         ]
     except UnansweredError:
-        return []
+        return [UNKNOWN]
 
 
 def _warning(source: str, left: Left) -> Difference:

@@ -151,9 +151,11 @@ def _bridge_options(file: str, settings: dict[str, Any]) -> dict[str, str]:
 def _name_other_networks(host: Host, wanted: str) -> None:
     """Warn of networks that keep the default with which they were created."""
     path = '/networks?filters={"driver":["bridge"],"type":["custom"]}'
-    networks = docker.ask_socket(host, path, seconds=docker.SECONDS) if docker.may_ask() else None
-    listed = networks if isinstance(networks, list) else []
-    names = [str(each.get("Name")) for each in listed if (each.get("Options") or {}).get(BINDING, "") != wanted]
+    networks = docker.ask_socket(host, path, seconds=docker.SECONDS) if docker.may_ask() else []
+    if not isinstance(networks, list):
+        warn("Docker does not answer; its networks may go on publishing as before, so recreate them after the restart")
+        return
+    names = [str(each.get("Name")) for each in networks if (each.get("Options") or {}).get(BINDING, "") != wanted]
     if names:
         again = "after the restart, recreate them, such as by: docker compose down && docker compose up -d"
         warn(f"these networks go on publishing as before: {shorten(' '.join(sorted(names)))}; {again}")
