@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from host_program.applications import left_data, project, unit
+from host_program.applications import left_data, project, storage, unit
 from host_program.applications.compose import StartError
 from host_program.applications.project import Application
 from host_program.health.probes.applications import look_at_left_data
@@ -301,3 +301,11 @@ def test_an_unrelated_application_replaces_a_dropped_one(docker, rename):
     unit.start(shop)
     unit.start(store)
     assert list(docker.containers) == ["store-web-1"]
+
+
+def test_docker_is_asked_once_for_the_volumes_of_each_versions_image(release, monkeypatch):
+    release(volumes=[VOLUME])
+    asked = []
+    monkeypatch.setattr(storage, "declared_by", lambda _, image: asked.append(image) or set())
+    release("web:2", volumes=[VOLUME])
+    assert sorted(asked) == ["sha256:1", "sha256:2"]

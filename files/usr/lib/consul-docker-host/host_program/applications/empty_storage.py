@@ -41,7 +41,9 @@ class Successor:
     ) -> None:
         self._application, self._config, self._containers = application, config, containers
         self._volumes = {each["name"]: (key, each) for key, each in (config.get("volumes") or {}).items()}
-        self._images = {name: images[service["image"]] for name, service in config["services"].items()}
+        self._declared = {
+            name: storage.declared_by(application, images[each["image"]]) for name, each in config["services"].items()
+        }
         self._left = left_data.read(application.host)
         self.former = storage.of_application(application, containers)
         self.mounts = list(self._find_mounts())
@@ -53,8 +55,8 @@ class Successor:
         inherited = {each[::2]: each.source for each in running if storage.ANONYMOUS.fullmatch(each.source)}
         found = {
             (name, target): Mount(name, "", target, is_writable=True)
-            for name, image in self._images.items()
-            for target in sorted(storage.declared_by(self._application, image))
+            for name, targets in self._declared.items()
+            for target in sorted(targets)
         }
         found |= {(each.service, each.target): each for each in of_project(self._config)}
         for each in found.values():
@@ -63,9 +65,9 @@ class Successor:
     def find_losses(self, *, has_served: bool) -> list[Loss]:
         """Return the data that services would miss. A version that ``has_served`` here needs no later one's mounts."""
         former = {each.service for each in self.former}
-        kept = (name for name in self._images if name in former)
+        kept = (name for name in self._declared if name in former)
         pairs = [pair for name in kept for pair in self._pair_kept(name, has_served=has_served)]
-        orphans = [(self._application.name, each) for each in self.former if each.service not in self._images]
+        orphans = [(self._application.name, each) for each in self.former if each.service not in self._declared]
         if not self._containers:
             orphans += predecessors.find(self._application, self._config, self.former)
         new = [each for each in self.mounts if each.service not in former and each.is_writable]
@@ -93,7 +95,7 @@ class Successor:
         may_lack = (has_served and not added) or self._config["services"][name].get("volumes_from")
         # A new image may keep its data at another path, as PostgreSQL 18 does.
         image = next((each["Image"] for each in self._containers if serving.label(each, held.SERVICE) == name), "")
-        now = storage.declared_by(self._application, self._images[name])
+        now = self._declared[name]
         before = storage.declared_by(self._application, image) if image else now
         elsewhere = [new[target] for target in sorted(now - before)]
         yield from (self._pair(owner, old[target], elsewhere) for target in old if elsewhere and target in before - now)
