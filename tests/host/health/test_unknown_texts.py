@@ -8,7 +8,7 @@ import pytest
 from host_program.cluster import fetch
 from host_program.cluster.join_token import JoinToken
 from host_program.consul import api, redundancy
-from host_program.health.probes import join
+from host_program.health.probes import cache, join
 from host_program.system.output import Failure
 from tests.host.faults import LOOPING, Fault
 from tests.host.faults_cluster import described, membership
@@ -53,6 +53,23 @@ def test_a_client_without_a_certificate(healthy, texts, log, said):
 def test_a_failed_join(log, reason):
     error = join.parse(log)
     assert (error and error.reason) == reason
+
+
+@pytest.mark.parametrize(
+    ("line", "names"),
+    [
+        ("[ERROR] agent.rpcclient.health: subscribe call failed: err=EOF key=web topic=ServiceHealth", ["web"]),
+        (
+            "[ERROR] agent.rpcclient.health: subscribe call failed: err=EOF key=web topic=ServiceHealth error=EOF",
+            ["web"],
+        ),
+        ('{"@level":"error","@message":"subscribe call failed","err":"EOF","error":"EOF","key":"web"}', ["web"]),
+        ("[INFO]  agent.rpcclient.health: subscribe call failed due to ACL change: failure_count=1 key=web", []),
+    ],
+    ids=["1.14", "2.1", "2.1 as JSON", "2.1 after a change of ACLs"],
+)
+def test_the_names_that_have_lost_their_server(line, names):
+    assert cache.FAILED.findall(line) == names
 
 
 @pytest.mark.parametrize(

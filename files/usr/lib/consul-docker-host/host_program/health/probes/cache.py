@@ -22,7 +22,8 @@ from host_program.system.threads import Future
 
 # A name without a connection tries again, and logs its failure, more often than this.
 RECENT = "--since=-200s"
-FAILED = re.compile(r'subscribe call failed.*?[ "]key(?:=|":")([A-Za-z0-9_-]{1,63})\b')
+# Consul 2.1 also logs "failed due to ACL change", after which it subscribes again.
+FAILED = re.compile(r'subscribe call failed(?! due).*?[ "]key(?:=|":")([A-Za-z0-9_-]{1,63})\b')
 # The part of Consul that keeps the cached services has no other error than the one above, whatever its key is.
 ERROR = re.compile(r"^(?:\S+ ){0,2}\[ERROR\]\s+agent\.rpcclient\.health: (.*)", re.MULTILINE)
 KNOWN = re.compile("subscribe call failed.* key=")
