@@ -14,8 +14,11 @@ printf '{original}' >/etc/resolv.conf
 {tailscale} 2>/dev/null &
 until grep -q tailscale /etc/resolv.conf; do sleep 1; done
 resolver=/usr/lib/consul-docker-host/resolver
-$resolver fix >/dev/null
-sleep 1
+# Tailscale may write the file after the script has ended, and the path unit then starts it again.
+for change in 1 2 3 4; do
+    $resolver fix >/dev/null
+    sleep 1
+done
 $resolver path
 grep -c '^nameserver 169' /etc/resolv.conf || :
 getent ahostsv4 db.tail1234.ts.net | head -n 1
@@ -32,7 +35,7 @@ kill $!
 @needs_root
 def test_nobody_fights_for_the_file_and_the_remedy_brings_consuls_names(host: FakeHost) -> None:
     host.fake("ss")
-    host.fake("systemctl", "exit 3")
+    host.fake("systemctl", '[ "$1" = --quiet ] || echo inactive; exit 3')
     # The pauses grow, and this is enough for Tailscale.
     host.fake("sleep", "exec /bin/sleep 0.5")
     done = run_in_place(host, SCRIPT.format(original=ORIGINAL.replace("\n", "\\n"), tailscale=tailscale_program()))
