@@ -87,7 +87,9 @@ def test_a_host_with_zypper_alone_is_deployed_from_a_file_and_from_a_repository(
 
         def deploy(version, signer="old"):
             key.write_text(site.keys.public(signer))
-            fleet.write({"cdh_repository_url": URL, "cdh_repository_key": str(key), "cdh_version": version})
+            repository = {"cdh_repository_url": URL, "cdh_repository_key": str(key), "cdh_version": version}
+            # The repository's versions are lower than the file's.
+            fleet.write(repository | {"cdh_protect": False})
             return fleet.report("deploy")
 
         refused = deploy(OLD_VERSION, "wrong")

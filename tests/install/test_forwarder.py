@@ -9,6 +9,7 @@ from consul_docker_host.testbed.lab import reboot
 from tests.install.sites_kit import IS_SETTLED, SITE, WAYS, site_host, site_image
 from tests.support.packages import ADDRESS, NAME
 from tests.support.programs.site_servers import INTERNAL
+from tests.support.sites import Way
 
 pytestmark = [
     pytest.mark.long,
@@ -101,6 +102,8 @@ def test_names_resolve_while_the_forwarder_cannot_run(site, fault, fix):
     assert host.output(ask("before")) == FIRST
     try:
         host.run(fault)
+        # The query that finds the fault needs the client's second attempt.
+        assert host.output(f"{ask('first')} +time=5 +tries=2").endswith(FIRST)
         assert host.output(ask("meanwhile")) == FIRST
         (item,) = check_upstreams(host)
     finally:
@@ -110,6 +113,13 @@ def test_names_resolve_while_the_forwarder_cannot_run(site, fault, fix):
     site.use("answers denies")
     assert host.output(ask("afterwards")) == FIRST
     assert ([item["state"] for item in check_upstreams(host)], host.failed_units()) == (["ok"], "")
+
+
+@pytest.mark.parametrize("servers", ["answers", "answers answers"])
+def test_a_server_with_cookies_does_not_make_c_ares_drop_consuls_answers(site, servers):
+    """Once a server has sent a cookie, c-ares takes its answers without one for forged."""
+    trial, way = site.use(servers), Way("bridge", "c-ares")
+    assert site.resolve({way: f"{trial.name(way)},{CONSUL}."})[way][0] == site.host.address()
 
 
 def test_check_names_a_silent_first_server(site):
@@ -155,7 +165,8 @@ def test_a_single_server_needs_no_forwarder(site):
 
 def test_a_boot_keeps_the_order_and_a_removal_leaves_nothing(site, installer):
     host, trial = site.host, site.use("answers denies")
-    host.run("rm /run/site")
+    # A boot of a test host writes its first resolv.conf again.
+    host.run([NAME, "set", f"UPSTREAMS={' '.join(trial.stages[0].addresses)}"])
     reboot(host)
     host.run(SITE)
     site.start_servers(trial)

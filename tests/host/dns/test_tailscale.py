@@ -18,6 +18,8 @@ resolver=/usr/lib/consul-docker-host/resolver
 for change in 1 2 3 4; do
     $resolver fix >/dev/null
     sleep 1
+    # It misses a change that coincides with its own.
+    touch /etc/resolv.conf
 done
 $resolver path
 grep -c '^nameserver 169' /etc/resolv.conf || :

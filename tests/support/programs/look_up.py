@@ -29,19 +29,21 @@ def ask_glibc(name: str) -> str:
         return FAILED if error.errno == socket.EAI_AGAIN else DENIED
 
 
-def ask_cares(name: str) -> str:
+def ask_cares(names: str) -> str:
+    """Ask for several names with commas in turn, and return the result of the last one."""
     import pycares  # noqa: PLC0415 - the quick tests run without it
 
     results = queue.SimpleQueue()
     flags = pycares.ARES_FLAG_USEVC if "use-vc" in os.environ.get("RES_OPTIONS", "") else 0
     # ARES_FLAG_EDNS, without which c-ares sends no cookie
     channel = pycares.Channel(flags=flags | 1 << 8)
-    channel.search(name, pycares.QUERY_TYPE_A, lambda *result: results.put(result))
-    while results.empty():
-        time.sleep(0.01)
-        for handle in {each for handles in channel.getsock() for each in handles}:
-            channel.process_fd(handle, handle)
-    records, error = results.get()
+    for name in names.split(","):
+        channel.search(name, pycares.QUERY_TYPE_A, lambda *result: results.put(result))
+        while results.empty():
+            time.sleep(0.01)
+            for handle in {each for handles in channel.getsock() for each in handles}:
+                channel.process_fd(handle, handle)
+        records, error = results.get()
     return records[0].host if records else DENIED if error == pycares.errno.ARES_ENOTFOUND else FAILED
 
 
