@@ -112,7 +112,7 @@ def write_seed(seed: Path, *, name: str, user_data: Sequence[str | dict[str, Any
         user, meta = Path(folder, "user-data"), Path(folder, "meta-data")
         user.write_text(f"#cloud-config-archive\n{json.dumps(archive)}\n")
         meta.write_text(f"instance-id: {name}\nlocal-hostname: {name}\n")
-        run(["mkfs.vfat", "-C", "-n", "CIDATA", str(seed), "2048"])
+        run(["mkfs.vfat", "-C", "-n", "CIDATA", str(seed), str(2048 + user.stat().st_size // 1024)])
         run(["mcopy", "-i", str(seed), str(user), str(meta), "::/"])
 
 
