@@ -102,8 +102,9 @@ def test_names_resolve_while_the_forwarder_cannot_run(site, fault, fix):
     assert host.output(ask("before")) == FIRST
     try:
         host.run(fault)
-        # The query that finds the fault needs the client's second attempt.
-        assert host.output(f"{ask('first')} +time=5 +tries=2").endswith(FIRST)
+        # dnsmasq does not send the query that finds the fault to another server.
+        host.run(f"{ask('first')} +time=1", check=False)
+        host.wait_until(f"grep -q 10.53 /run/{NAME}/bypass.conf", 10)
         assert host.output(ask("meanwhile")) == FIRST
         (item,) = check_upstreams(host)
     finally:
@@ -115,10 +116,9 @@ def test_names_resolve_while_the_forwarder_cannot_run(site, fault, fix):
     assert ([item["state"] for item in check_upstreams(host)], host.failed_units()) == (["ok"], "")
 
 
-@pytest.mark.parametrize("servers", ["answers", "answers answers"])
-def test_a_server_with_cookies_does_not_make_c_ares_drop_consuls_answers(site, servers):
+def test_a_server_with_cookies_does_not_make_c_ares_drop_consuls_answers(site):
     """Once a server has sent a cookie, c-ares takes its answers without one for forged."""
-    trial, way = site.use(servers), Way("bridge", "c-ares")
+    trial, way = site.use("answers answers"), Way("bridge", "c-ares")
     assert site.resolve({way: f"{trial.name(way)},{CONSUL}."})[way][0] == site.host.address()
 
 

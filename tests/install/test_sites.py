@@ -44,7 +44,7 @@ def hosts(request, lab, image, installer):
 
 
 @pytest.mark.parametrize(
-    ("hosts", "site"), [(each.manager, each) for each in SITES], indirect=["hosts"], ids=map(str, SITES)
+    ("hosts", "site"), [(each.manager, each) for each in SITES], indirect=["hosts"], scope="module", ids=map(str, SITES)
 )
 def test_names_resolve_as_on_a_host_without_the_package(hosts, site):
     (control, own), trial = hosts, Trial(site)
