@@ -46,12 +46,13 @@ def hosts(request, lab, image, installer):
 @pytest.mark.parametrize(
     ("hosts", "site"), [(each.manager, each) for each in SITES], indirect=["hosts"], scope="module", ids=map(str, SITES)
 )
-def test_names_resolve_as_on_a_host_without_the_package(hosts, site):
+def test_names_resolve_as_on_a_host_without_the_package(hosts, site, record_property):
     (control, own), trial = hosts, Trial(site)
     with ThreadPoolExecutor() as pool:
         # By TCP, glibc waits for a silent server without end.
         before = pool.submit(control.try_stages, trial, [way for way in WAYS if way.protocol == "udp"])
         after = own.try_stages(trial, WAYS)
+    record_property("results", repr((before.result(), after)))
     faults = [
         f"stage {number}: {fault}"
         for number, results in enumerate(zip(before.result(), after, strict=True), 1)

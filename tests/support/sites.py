@@ -99,31 +99,33 @@ QUICK = [
 
 
 def find_faults(site, control, own):
-    """Yield each way in which the host with the package differs from glibc at the same place of the control.
+    """Yield each way in which the host with the package differs from glibc on the control.
 
-    The arguments have the result and its seconds by the way. A library may fail, or wait, where it does so on the
-    control too: musl waits for its timeout after an error, and tries no further search domain.
+    The arguments have the result and its seconds by the way. With resolved, glibc in a container asks the servers
+    itself, and may get another result than on the host. Either is right.
     """
+    references = [control[way] for way in (Way("host", "glibc"), Way("bridge", "glibc")) if way in control]
+    wanted = {result for result, _ in references}
     for way, (result, seconds) in own.items():
-        wanted, limit = control[Way(way.place, "glibc")]
         usual, usual_seconds = control[way._replace(protocol="udp")]
-        is_found = result not in {DENIED, FAILED}
-        # resolved keeps to a later server after an outage, and dig may pass over an error at which glibc stops.
-        is_better = is_found and (
-            (site.manager == "resolved" and wanted != result and _is_first_answer(site, result))
-            or (wanted == FAILED and result == usual)
-        )
-        # By TCP, glibc reports an error as a denial.
-        failures = {FAILED, DENIED} if way[1:] == ("glibc", "tcp") else {FAILED}
-        if result != wanted and not is_better and not (usual == FAILED and result in failures):
-            yield f"{way}: {result} in place of {wanted}"
+        limit = max(usual_seconds, *(each for _, each in references))
+        # resolved keeps to a later server after an outage.
+        is_better = (site.manager == "resolved" or FAILED in wanted) and _is_first_answer(site, result)
+        # A library may fail where it does so on the control too. Only glibc goes on searching after an error, and by
+        # TCP it reports an error as a denial.
+        is_own_search = way.client != "glibc" and SEARCH in OPTIONS[site.options] and result == usual
+        is_own_failure = usual == FAILED and result in {FAILED, DENIED if way[1:] == ("glibc", "tcp") else FAILED}
+        if not (result in wanted or is_better or is_own_search or is_own_failure):
+            yield f"{way}: {result} in place of {' or '.join(wanted)}"
         # Without any answer a program waits for each line of resolv.conf, and ours is one more.
         is_unanswered = result == FAILED and limit >= 1
-        if not is_unanswered and not is_within(seconds - max(limit, usual_seconds), LATER_SECONDS):
+        if not is_unanswered and not is_within(seconds - limit, LATER_SECONDS):
             yield f"{way}: {result} after {seconds} s in place of {limit} s"
 
 
 def _is_first_answer(site, result):
-    """Return whether no server before the one that gives this address always answers or denies."""
+    """Return whether this is an address, and no server before the one that gives it always answers or denies."""
+    if result in {DENIED, FAILED}:
+        return False
     before = site.servers.split()[: int(result.rpartition(".")[2]) - 1]
     return not {"answers", "denies"}.intersection(before)
