@@ -105,21 +105,32 @@ def find_faults(site, control, own):
     itself, and may get another result than on the host. Either is right.
     """
     references = [control[way] for way in (Way("host", "glibc"), Way("bridge", "glibc")) if way in control]
-    wanted = {result for result, _ in references}
+    has_search = SEARCH in OPTIONS[site.options]
     for way, (result, seconds) in own.items():
         usual, usual_seconds = control[way._replace(protocol="udp")]
-        limit = max(usual_seconds, *(each for _, each in references))
+        here, here_seconds = control[Way(way.place, "glibc")]
+        # After an error, and in version 20.10 after a denial, Docker's resolver asks the host's other servers itself.
+        # If it waits for a silent one on the control, it does so here too, and ours has taken the place of the third.
+        has_waited = here_seconds >= (1 if here == FAILED else 4)
+        if way.place == "network" and has_waited and (here == FAILED or len(site.servers.split()) == 3):
+            continue
+        wanted, limit = {here, *(each for each, _ in references)}, max(usual_seconds, *(each for _, each in references))
+        is_unanswered = FAILED in wanted and limit >= 1
         # resolved keeps to a later server after an outage.
         is_better = (site.manager == "resolved" or FAILED in wanted) and _is_first_answer(site, result)
+        is_better |= is_unanswered and result == DENIED and "answers" not in site.servers
         # A library may fail where it does so on the control too. Only glibc goes on searching after an error, and by
         # TCP it reports an error as a denial.
-        is_own_search = way.client != "glibc" and SEARCH in OPTIONS[site.options] and result == usual
+        is_own_search = (
+            way.client != "glibc" and has_search and (result == usual or {result, usual} == {DENIED, FAILED})
+        )
         is_own_failure = usual == FAILED and result in {FAILED, DENIED if way[1:] == ("glibc", "tcp") else FAILED}
         if not (result in wanted or is_better or is_own_search or is_own_failure):
             yield f"{way}: {result} in place of {' or '.join(wanted)}"
-        # Without any answer a program waits for each line of resolv.conf, and ours is one more.
-        is_unanswered = result == FAILED and limit >= 1
-        if not is_unanswered and not is_within(seconds - limit, LATER_SECONDS):
+        # After an error or no answer, a program goes on to the other lines of resolv.conf, and waits there for a
+        # silent server once more. The manual has this among the known problems.
+        waits_twice = limit >= 1 and (result == FAILED or (has_search and way.client != "cookies"))
+        if not waits_twice and not is_within(seconds - limit, LATER_SECONDS):
             yield f"{way}: {result} after {seconds} s in place of {limit} s"
 
 

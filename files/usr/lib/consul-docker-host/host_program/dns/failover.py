@@ -35,7 +35,7 @@ class Server:
         if not reply.done():
             await asyncio.wait([reply], timeout=min(left, SHORT + self._delay) if self._is_silent else left)
         # A server that answers other queries is only slow with this name.
-        self._is_silent = self._answered < begin and not reply.done()
+        self._is_silent |= self._answered < begin and not reply.done()
 
     async def ask(self, query: bytes) -> bytes:
         """Return its reply, which is empty if it cannot be reached."""
@@ -43,6 +43,8 @@ class Server:
         try:
             reply = await (self._ask_by_tcp if self._is_tcp else self._ask_by_udp)(query)
         except (OSError, EOFError):
+            # A host reports a closed port only once a second.
+            self._is_silent = True
             return b""
         self._answered, self._is_silent = time.monotonic(), False
         self._delay = min(self._answered - begin, 1.0)
@@ -71,7 +73,7 @@ class Server:
                             break
                     except BlockingIOError:
                         timer.cancel()
-                        timer = loop.call_later(pause := pause * 4, due.set)
+                        timer = loop.call_later(pause := min(2 * pause, 3 * SHORT), due.set)
                         link.send(query)
                 return reply
             finally:
@@ -132,14 +134,16 @@ class Lookup:
                 self._ask(server)
 
     async def _take_any(self) -> bytes:
-        """Return the first late answer, or else the last server's error, by which a client goes on searching."""
+        """Return a late answer, or else the last error, by which a client goes on searching; wait for either."""
         while True:
             replies = [each.result() for each in self._asked.values() if each.done() and each.result()]
             waiting = [each for each in self._asked.values() if not each.done()]
-            left = (self._deadline if replies else self._begin + LONGEST) - time.monotonic()
-            answer = next((each for each in replies if not packets.is_error(each)), b"")
-            if answer or not waiting or left <= 0:
-                return answer or (replies[-1] if replies else b"" if waiting else packets.refuse(self._query))
+            if replies:
+                return next((each for each in replies if not packets.is_error(each)), replies[-1])
+            if not waiting:
+                return packets.refuse(self._query)
+            if (left := self._begin + LONGEST - time.monotonic()) <= 0:
+                return b""
             await asyncio.wait(waiting, timeout=left, return_when=asyncio.FIRST_COMPLETED)
 
 

@@ -138,5 +138,5 @@ class Forwarder:
         for name in self._servers.addresses:
             query = make_query(f"{os.urandom(8).hex()}.test", TXT)
             self._tests[query[HEADER.size : HEADER.size + 17]] = name
-            test = asyncio.ensure_future(Server(name, is_tcp=False).ask(query))
+            test = asyncio.ensure_future(self._server(name, is_tcp=False).ask(query))
             asyncio.get_running_loop().call_later(DEADLINE, test.cancel)
