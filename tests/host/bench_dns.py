@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.report import stage
+from host_program.dns import stray_queries
 from tests.host.bench_guard import DOCKERS_RULES, prepare_guard
 from tests.host.conftest import FakeHost
 from tests.host.dns_cluster import (
@@ -24,6 +25,7 @@ from tests.host.dns_cluster import (
     NEXT_SITE,
     OURS,
     REMOTE,
+    RUN,
     STOCK,
     Cluster,
     running_cluster,
@@ -77,12 +79,15 @@ class Bench:
 
     @contextlib.contextmanager
     def guarded(self, server):
-        """Load the guard while the package is measured; the peers have none."""
+        """Load the guard and dnsmasq's rules while the package is measured; the peers have none."""
+        nft = [*self.cluster.enter, "nft"]
         if server == OWN:
             self.host.run([*self.cluster.enter, str(self.host.root / GUARD), "up"])
+            self.host.run([*nft, "-f", str(self.cluster.host.root / RUN / "names.nft")])
         yield
         if server == OWN:
             self.host.run([*self.cluster.enter, str(self.host.root / GUARD), "down"])
+            self.host.run([*nft, "delete", "table", "inet", stray_queries.TABLE])
 
     def ask(self, server, size, containers, *options):
         """Run dnsperf in so many containers at once, each with the names in its own order; return their outputs."""
