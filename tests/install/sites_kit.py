@@ -84,8 +84,8 @@ systemd-run --quiet --unit=site -p NetworkNamespacePath=/run/netns/site -p Stand
         # The package pauses if it seems to fight with another program for resolv.conf.
         self.host.run(f"rm -f /run/{NAME}/fixed; {self._write_servers(stage, options)}")
         if self.has_package:
-            # The unit starts a moment after the change.
-            self.host.wait_until(f"sleep 0.3; {IS_SETTLED}", 30)
+            listed = f"grep -qF {stage.addresses[-1]} /run/{NAME}/forwarded || ! test -e /run/{NAME}/forwarded"
+            self.host.wait_until(f"sleep 0.3; {{ {listed}; }} && {IS_SETTLED}", 30)
         self.host.run("docker restart bridge network", seconds=60)
 
     def _write_servers(self, stage, options):

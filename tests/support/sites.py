@@ -23,6 +23,11 @@ class Site(NamedTuple):
     options: str = "plain"
     manager: str = MANAGERS[0]
 
+    @property
+    def has_search(self):
+        """Whether programs ask for a short name, for whose first domain every server fails."""
+        return SEARCH in OPTIONS[self.options]
+
     def __str__(self):
         return "-".join((self.manager, *self.servers.split(), self.options))
 
@@ -65,7 +70,7 @@ class Trial:
     def name(self, way):
         """Return the name that a program asks for in each stage; dig has its own rules for search domains."""
         label = "-".join((*way, str(self.number)))
-        return label if SEARCH in self.options and way.client != "cookies" else f"{label}.{INTERNAL}."
+        return label if self.site.has_search and way.client != "cookies" else f"{label}.{INTERNAL}."
 
 
 def list_sites():
@@ -101,42 +106,60 @@ QUICK = [
 def find_faults(site, control, own):
     """Yield each way in which the host with the package differs from glibc on the control.
 
-    The arguments have the result and its seconds by the way. With resolved, glibc in a container asks the servers
-    itself, and may get another result than on the host. Either is right.
+    The arguments have the result and its seconds by the way. resolved and Docker's resolver have rules of their own,
+    so glibc may get another result in a container than on the host. Either is right.
     """
-    references = [control[way] for way in (Way("host", "glibc"), Way("bridge", "glibc")) if way in control]
-    has_search = SEARCH in OPTIONS[site.options]
     for way, (result, seconds) in own.items():
+        places = dict.fromkeys(Way(place, "glibc") for place in ("host", "bridge", way.place))
+        references = [control[each] for each in places if each in control]
         usual, usual_seconds = control[way._replace(protocol="udp")]
-        here, here_seconds = control[Way(way.place, "glibc")]
-        # After an error, and in version 20.10 after a denial, Docker's resolver asks the host's other servers itself.
-        # If it waits for a silent one on the control, it does so here too, and ours has taken the place of the third.
-        has_waited = here_seconds >= (1 if here == FAILED else 4)
-        if way.place == "network" and has_waited and (here == FAILED or len(site.servers.split()) == 3):
+        if _waits_in_docker(site, way, *control[Way(way.place, "glibc")]):
             continue
-        wanted, limit = {here, *(each for each, _ in references)}, max(usual_seconds, *(each for _, each in references))
-        is_unanswered = FAILED in wanted and limit >= 1
-        # resolved keeps to a later server after an outage.
-        is_better = (site.manager == "resolved" or FAILED in wanted) and _is_first_answer(site, result)
-        is_better |= is_unanswered and result == DENIED and "answers" not in site.servers
-        # A library may fail where it does so on the control too. Only glibc goes on searching after an error, and by
-        # TCP it reports an error as a denial.
-        is_own_search = (
-            way.client != "glibc" and has_search and (result == usual or {result, usual} == {DENIED, FAILED})
-        )
-        is_own_failure = usual == FAILED and result in {FAILED, DENIED if way[1:] == ("glibc", "tcp") else FAILED}
-        if not (result in wanted or is_better or is_own_search or is_own_failure):
-            yield f"{way}: {result} in place of {' or '.join(wanted)}"
+        wanted, limit = {each for each, _ in references}, max(usual_seconds, *(each for _, each in references))
+        # Where the control gives up, the answer that it has waited for is right too.
+        if site.manager == "resolved" or (FAILED in wanted and limit >= 1):
+            wanted |= _list_late_answers(site, way)
+        if result not in wanted and not _fails_by_itself(site, way, result, usual, usual_seconds):
+            yield f"{way}: {result} in place of {' or '.join(sorted(wanted))}"
         # After an error or no answer, a program goes on to the other lines of resolv.conf, and waits there for a
         # silent server once more. The manual has this among the known problems.
-        waits_twice = limit >= 1 and (result == FAILED or (has_search and way.client != "cookies"))
-        if not waits_twice and not is_within(seconds - limit, LATER_SECONDS):
+        waits_twice = limit >= 1 and (result == FAILED or (site.has_search and way.client != "cookies"))
+        # After an error, resolved tries each server in several ways, which takes up to 4 s on either host.
+        is_probing = site.manager == "resolved" and site.has_search and way.place != "bridge"
+        if not (waits_twice or is_probing) and not is_within(seconds - limit, LATER_SECONDS):
             yield f"{way}: {result} after {seconds} s in place of {limit} s"
 
 
-def _is_first_answer(site, result):
-    """Return whether this is an address, and no server before the one that gives it always answers or denies."""
-    if result in {DENIED, FAILED}:
-        return False
-    before = site.servers.split()[: int(result.rpartition(".")[2]) - 1]
-    return not {"answers", "denies"}.intersection(before)
+def _waits_in_docker(site, way, result, seconds):
+    """Return whether Docker's resolver fails on the control, or needs the third server, whose place ours has taken.
+
+    It asks the host's other servers itself after an error, and in version 20.10 after a denial.
+    """
+    has_three = len(site.servers.split()) == 3
+    return way.place == "network" and (seconds >= 1 if result == FAILED else seconds >= 4 and has_three)
+
+
+def _list_late_answers(site, way):
+    """Return the results of the servers up to the first that always has one; resolved may keep to any after a fault."""
+    behaviours, results = site.servers.split(), set()
+    has_fault = site.has_search or not {"answers", "denies", "replaced"}.issuperset(behaviours)
+    keeps_any = site.manager == "resolved" and way.place != "bridge" and has_fault
+    for number, behaviour in enumerate(behaviours, 1):
+        results |= {DENIED} if behaviour in {"denies", "replaced"} else set()
+        results |= {f"10.7.7.{number}"} if behaviour in {"answers", "returns", "replaced"} else set()
+        if behaviour in {"answers", "denies"} and not keeps_any:
+            break
+    return results if keeps_any or site.manager != "resolved" else results - {DENIED}
+
+
+def _fails_by_itself(site, way, result, usual, seconds):
+    """Return whether the library fails on the control too, and not by the race of musl.
+
+    Only glibc goes on searching after an error, and by TCP it reports an error as a denial. By TCP, c-ares 1.18 asks
+    only once, and waits no longer than resolved waits for a silent server.
+    """
+    if way == ("host", "c-ares", "tcp") and site.manager == "resolved" and seconds >= 5:
+        return result == FAILED
+    if site.has_search and way.client != "glibc":
+        return {result, usual} <= {DENIED, FAILED}
+    return usual == FAILED and (result == FAILED or (result == DENIED and way[1:] == ("glibc", "tcp")))

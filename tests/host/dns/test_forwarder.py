@@ -45,6 +45,12 @@ def test_a_silent_server_is_waited_for_in_full_only_once(tmp_path):
         assert cluster.inside(lambda: dns.query.udp(query, OURS, 3)).answer[0][0].address == "10.7.7.2"
 
 
+def test_a_late_refusal_reaches_the_client(tmp_path):
+    with running_site(tmp_path, Site("silent refuses", "impatient")) as (cluster, _):
+        codes = [cluster.ask(PORT_53, f"{label}.{NAME}").rcode() for label in "ab"]
+    assert codes == [dns.rcode.REFUSED] * 2
+
+
 def test_a_flood_of_unanswered_names_takes_neither_the_memory_nor_the_next_answer(tmp_path):
     with running_site(tmp_path, Site("stopped stopped")) as (cluster, trial):
         process = Path(f"/proc/{cluster.processes['forwarder'].pid}")

@@ -10,6 +10,7 @@ import contextlib
 import os
 import re
 import socket
+from collections import Counter
 from collections.abc import Callable
 from functools import cache, partial
 
@@ -25,10 +26,12 @@ UDP, TCP = 3, 4
 # The oldest query gives way to a new one, so that a flood of slow names takes neither the memory nor others' answers.
 MOST_QUERIES = 1000
 # Docker's resolver waits 4 s, and libc 5 s unless resolv.conf has another timeout.
-DEADLINE, MARGIN = 3.5, 0.2
+DEADLINE, MARGIN = 3.5, 0.3
 TIMEOUT = re.compile(r"^options.*[ \t]timeout:([0-9]+)", re.MULTILINE)
 # The query of dnsmasq's dns-loop-detect. If it came back, dnsmasq would give up the forwarder, and so all servers.
 LOOP_TEST = re.compile(rb"\x08[0-9a-f]{8}\x04test\0\0\x10")
+# A query's sender and ID
+Key = tuple[tuple[str, int], bytes]
 
 
 def main(host: Host, arguments: list[str]) -> int:
@@ -50,7 +53,7 @@ class Forwarder:
         self._tests: dict[bytes, str] = {}
         self._looping: set[str] = set()
         self._tasks: dict[asyncio.Future[None], None] = {}
-        self._unanswered: set[object] = set()
+        self._times_asked: Counter[Key] = Counter()
 
     async def serve(self) -> None:
         """Listen at systemd's sockets."""
@@ -64,22 +67,24 @@ class Forwarder:
         await server.serve_forever()
 
     def _receive(self, link: socket.socket) -> None:
-        def send(reply: bytes, client: tuple[str, int]) -> None:
-            self._unanswered.discard((client, reply[:2]))
-            with contextlib.suppress(OSError):
-                link.sendto(reply, client)
+        def send(key: Key, reply: bytes) -> None:
+            # dnsmasq passes an error on only after it has asked once more, and has a reply to each repetition.
+            times = self._times_asked.pop(key, 1)
+            for _ in range(times + 1 if packets.is_error(reply) else 1):
+                with contextlib.suppress(OSError):
+                    link.sendto(reply, key[0])
 
         with contextlib.suppress(BlockingIOError):
             for _ in range(64):
                 query, client = link.recvfrom(4096)
-                # dnsmasq repeats a query after 250 ms.
-                if (key := (client, query[:2])) not in self._unanswered:
-                    self._unanswered.add(key)
-                    task = self._start(query, partial(send, client=client), is_tcp=False)
+                key = client, query[:2]
+                self._times_asked[key] += 1
+                if self._times_asked[key] == 1:
+                    task = self._start(query, partial(send, key), is_tcp=False)
                     task.add_done_callback(partial(self._forget, key))
 
-    def _forget(self, key: object, _: object) -> None:
-        self._unanswered.discard(key)
+    def _forget(self, key: Key, _: object) -> None:
+        del self._times_asked[key]
 
     async def _serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError, EOFError, asyncio.TimeoutError):
