@@ -45,10 +45,16 @@ def test_a_silent_server_is_waited_for_in_full_only_once(tmp_path):
         assert cluster.inside(lambda: dns.query.udp(query, OURS, 3)).answer[0][0].address == "10.7.7.2"
 
 
-def test_a_late_refusal_reaches_the_client(tmp_path):
-    with running_site(tmp_path, Site("silent refuses", "impatient")) as (cluster, _):
-        codes = [cluster.ask(PORT_53, f"{label}.{NAME}").rcode() for label in "ab"]
-    assert codes == [dns.rcode.REFUSED] * 2
+def test_a_late_refusal_reaches_each_client(tmp_path):
+    """After 50 queries dnsmasq sends one to all its servers, and counts the replies to its repetitions."""
+    with (
+        running_site(tmp_path, Site("silent refuses", "impatient")) as (cluster, _),
+        cluster.inside(lambda: socket.socket(type=socket.SOCK_DGRAM)) as link,
+    ):
+        link.settimeout(5)
+        for number in range(60):
+            link.sendto(dns.message.make_query(f"{number}.{NAME}", "A").to_wire(), PORT_53)
+        assert [dns.message.from_wire(link.recv(512)).rcode() for _ in range(60)] == [dns.rcode.REFUSED] * 60
 
 
 def test_a_flood_of_unanswered_names_takes_neither_the_memory_nor_the_next_answer(tmp_path):
