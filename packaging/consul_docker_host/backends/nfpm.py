@@ -25,7 +25,7 @@ RPM_SCRIPTS = ("posttrans",)
 RPM_COMPRESSIONS = {"xz": "zstd:22", "gzip": "gzip"}
 DEB_COMPRESSIONS = {"xz": "none", "gzip": "gzip"}
 # The longest step of a build. Against xz's defaults, these take a quarter less time, for 3 % more bytes.
-XZ = {"id": lzma.FILTER_LZMA2, "preset": 6, "dict_size": 1 << 20, "pb": 0, "nice_len": 32, "depth": 16}
+XZ = {"id": lzma.FILTER_LZMA2, "preset": 6, "dict_size": 1 << 22, "pb": 0, "nice_len": 32, "depth": 16}
 # Before each member of a deb is a header, with the name in its first 16 bytes and the size in the last 10 before an end
 # mark: https://manpages.debian.org/deb.5
 HEADER = 60

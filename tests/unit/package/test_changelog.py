@@ -112,9 +112,9 @@ def test_nfpm_reads_the_same_entries(releases: tuple[Release, ...]) -> None:
     assert second["date"].startswith("2026-01-31")
 
 
-def test_an_rpm_has_the_three_newest_releases() -> None:
+def test_an_rpm_has_the_two_newest_releases() -> None:
     many = tuple(Release(version=f"1.{n}.0", day=date(2026, 1, n), notes=("A note.",)) for n in range(7, 0, -1))
-    versions = ["1.7.0-1", "1.6.0-1", "1.5.0-1"]
+    versions = ["1.7.0-1", "1.6.0-1"]
     assert [each["semver"] for each in json.loads(as_chglog(many, maintainer=WHO, revision="1"))] == versions
     lines = as_spec(many, maintainer=WHO, revision="1").splitlines()
     assert [line.split()[-1] for line in lines if line.startswith("*")] == versions
