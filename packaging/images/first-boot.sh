@@ -7,6 +7,7 @@ shift $(($# < 2 ? $# : 2))
 # The key must outlast the boots with which applications are tested.
 (umask 077 && head -c 32 /dev/urandom | base64 >/var/lib/proof/gossip.key)
 consul-docker-host set ROLE=server BOOTSTRAP_EXPECT=1 JOIN_TOKEN_FILE= JOIN_TOKEN_COMMAND= \
-    GOSSIP_KEY_FILE=/var/lib/proof/gossip.key BACKUP_DIR= ${applications:+"APPLICATIONS=$applications"}
+    GOSSIP_KEY_FILE=/var/lib/proof/gossip.key BACKUP_DIR= \
+    ${applications:+"APPLICATIONS=$applications"}
 systemd-run --no-block --unit=proof --setenv=GROWN_KIB="$size" --setenv=EXCUSED="$*" \
     sh /run/boot-test.sh

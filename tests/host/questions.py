@@ -57,6 +57,7 @@ QUESTIONS: dict[str, tuple[str, ...]] = {
         "run --rm --name consul-docker-host-agent *",
         "run --rm --restart no --name consul-docker-host-registrator *",
         "version",
+        "volume ls --quiet --filter=label=com.docker.compose.project=*",
     ),
     "podman": (),
     "dockerd": ("--help", "--validate --config-file *"),

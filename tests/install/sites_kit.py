@@ -3,15 +3,12 @@
 import contextlib
 import json
 import shlex
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
-from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.host import Host
-from consul_docker_host.testbed.images import base_image, system_recipe
-from consul_docker_host.testbed.with_docker import with_engine
 from tests.install.test_existing_names import INSTALL, RESOLVED_PACKAGE, with_downloads
-from tests.support.containers.settled import ready_image
+from tests.support.containers.application import ready_with_cares
 from tests.support.machines.hosts import image_tar
 from tests.support.machines.musl import musl_program
 from tests.support.packages import FORMER_SERVER_SETTINGS, NAME, SERVER_SETTINGS, wait_for_consul
@@ -56,11 +53,7 @@ IS_SETTLED = f'[ "$(systemctl is-active {NAME}-resolver dnsmasq | xargs)" = "ina
 
 def site_image(lab, distribution, installer):
     """Return the image of a host with Docker, Consul and c-ares, which can install each manager of resolv.conf."""
-    client = ["docker-cli"] if distribution.name != "debian-12" else []
-    recipe = system_recipe(distribution, "docker.io", *client, "python3-pycares")
-    name = f"sites-{distribution.name}"
-    base = with_engine(lab.client, base_image(lab.client, replace(recipe, name=name)))
-    ready = ready_image(lab, consul_image(lab.client, base, distribution), name, installer)
+    ready = ready_with_cares(lab, distribution, installer)
     return with_downloads(lab.client, ready, "sites", (RESOLVED_PACKAGE, "resolvconf", "openresolv"))
 
 

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
+from host_program.dns.dnsmasq_args import RETRY
 from tests.host.dns_cluster import OURS, make_cluster, wait_until
 from tests.support.programs import look_up, site_servers
 from tests.support.sites import Site, Trial, Way
@@ -22,7 +23,8 @@ def running_site(directory, site: Site):
         cluster.start("site", sys.executable, site_servers.__file__, str(directory / "away"), *trial.arguments)
         enter_stage(cluster, trial, trial.stages[0])
         wait_until((directory / "site.log").read_text, "the site's servers")
-        cluster.start_dnsmasq()
+        # The package adds this option only after it has tested the real dnsmasq.
+        cluster.start_dnsmasq(f"{RETRY.removeprefix('--')}\n")
         yield cluster, trial
 
 

@@ -81,6 +81,15 @@ def ready_with_ssh(lab, installer):
     return derived_image(lab.client, ready, "keys", key=[MAKE_KEYS], change=lambda each: prepare(each, MAKE_KEYS))
 
 
+def ready_with_cares(lab, distribution, installer):
+    """Return the image of a Debian with Consul, Docker, c-ares and all that the package depends on."""
+    client = ["docker-cli"] if distribution.name != "debian-12" else []
+    recipe = system_recipe(distribution, "docker.io", *client, "python3-pycares")
+    name = f"sites-{distribution.name}"
+    base = with_engine(lab.client, base_image(lab.client, replace(recipe, name=name)))
+    return ready_image(lab, consul_image(lab.client, base, distribution), name, installer)
+
+
 def settled_with_ssh(lab, installer):
     """Return the same with the package."""
     return settled_image(lab, ready_with_ssh(lab, installer), RECIPES["docker-ssh"].name, installer)
