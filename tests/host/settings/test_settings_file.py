@@ -146,6 +146,5 @@ def test_an_upstream_server_may_have_a_port(host: FakeHost) -> None:
 
     output = host.script("dnsmasq").stderr
 
-    line = (host.root / "run/consul-docker-host/dnsmasq.env").read_text()
-    assert "--no-resolv --server=192.0.2.1 --server=127.0.0.1#5353" in line
+    assert host.read("run/consul-docker-host/forwarded") == "\n192.0.2.1 127.0.0.1#5353\n"
     assert "UPSTREAMS" not in output

@@ -219,8 +219,8 @@ def _upstreams(host: Host, facts: Facts, names: Names) -> tuple[list[str], list[
     without_file = f" {' '.join(vendor)} ".replace(f" -r {resolv_conf.OF_DNSMASQ} ", " ", 1).split()
     # With all-servers the administrator says that the order does not matter.
     if order.needs_forwarder(host, names.servers) and not config.has("all-servers"):
-        has_own_file = len(config.values("resolv-file")) > (without_file != vendor)
-        is_fixed = has_own_file or facts.is_confined or config.has("no-resolv", "no-poll")
+        removed = [resolv_conf.OF_DNSMASQ] if without_file != vendor else []
+        is_fixed = config.values("resolv-file") != removed or facts.is_confined or config.has("no-resolv", "no-poll")
         bypass = ["--no-resolv"] if is_fixed else [f"--resolv-file={host.path(state.BYPASS)}", "--clear-on-reload"]
         return without_file, [*bypass, order.ARGUMENT], [*bypass, order.ARGUMENT]
     listed = ["--no-resolv", *(f"--server={server}" for server in names.servers.addresses)]
