@@ -126,7 +126,9 @@ def find_faults(site, control, own):
         waits_twice = limit >= 1 and (result == FAILED or (site.has_search and way.client != "cookies"))
         # After an error, resolved tries each server in several ways, which takes up to 4 s on either host.
         is_probing = site.manager == "resolved" and site.has_search and way.place != "bridge"
-        if not (waits_twice or is_probing) and not is_within(seconds - limit, LATER_SECONDS):
+        # Docker 20.10 passes over a denial, and here the next two servers have only errors, at which musl waits.
+        is_passed_over = (way.place, result, usual) == ("network", FAILED, DENIED) and site.has_search
+        if not (waits_twice or is_probing or is_passed_over) and not is_within(seconds - limit, LATER_SECONDS):
             yield f"{way}: {result} after {seconds} s in place of {limit} s"
 
 
