@@ -62,7 +62,6 @@ def places(host, container):
 
 def test_a_container_from_before_the_installation_is_named_until_it_resolves(host):
     start(host, "new", "")
-    host.run([NAME, "docker-dns", "on"])
     (line,) = faults(host, "container")
     assert (line["state"], line["text"].rpartition(": ")[2]) == ("warn", "old")
     host.run(f"docker rm --force new && {line['remedy'].partition('; ')[0]}", seconds=120)

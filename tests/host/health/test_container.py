@@ -62,7 +62,6 @@ def test_a_container_that_has_ended_is_not_cut_off_from_a_service(monkeypatch, p
 
 
 SITE = "192.0.2.1"
-RESTART = "systemctl restart docker && docker restart old; "
 
 
 @pytest.fixture
@@ -94,7 +93,7 @@ def test_a_container_whose_name_server_lacks_consuls_names_is_a_warning(healthy,
         "warn",
         f"cannot resolve Consul's names, because they do not use {ADDRESS}: old",
     )
-    assert line["remedy"].startswith(RESTART if is_on else f"consul-docker-host docker-dns on && {RESTART}")
+    assert line["remedy"].startswith("docker restart old; ")
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from host_program.health.probes.docker import Asked
 from host_program.health.probes.reach import Reach
 from host_program.settings import APPLY
 from host_program.system.http import with_port
-from host_program.system.output import PROGRAM, shorten
+from host_program.system.output import shorten
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -50,11 +50,8 @@ def check(facts: Facts) -> Iterator[Finding]:
 def _unresolving(facts: Facts) -> Finding:
     """Docker chooses a container's name servers at each start."""
     address, names = facts.host.built_in.address, " ".join(facts.unresolving)
-    remedy = f"recreate them with --dns {address}"
-    if not facts.docker.engine.is_podman:
-        first = "" if facts.docker.is_leading else f"{PROGRAM} docker-dns on && "
-        restart = f"systemctl restart {facts.docker_unit.name.removesuffix('.service')} && docker restart {names}"
-        remedy = f"{first}{restart}; that stops all containers, so you may prefer to {remedy}"
+    engine = "podman" if facts.docker.engine.is_podman else "docker"
+    remedy = f"{engine} restart {names}; if that does not help, recreate them with --dns {address}"
     return warn(f"cannot resolve Consul's names, because they do not use {address}: {shorten(names)}", remedy)
 
 
