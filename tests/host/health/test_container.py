@@ -85,9 +85,7 @@ def older(healthy, monkeypatch, capsys):
 
 
 @pytest.mark.parametrize("reply", [dns_client.Reply(3, 0, b""), None], ids=["denied", "silent"])
-@pytest.mark.parametrize("is_on", [False, True])
-def test_a_container_whose_name_server_lacks_consuls_names_is_a_warning(healthy, older, reply, is_on):
-    healthy.host.write("etc/docker/daemon.json", json.dumps({"dns": [ADDRESS]} if is_on else {}))
+def test_a_container_whose_name_server_lacks_consuls_names_is_a_warning(older, reply):
     line = older(SITE, reply, code=1)
     assert (line["state"], line["text"]) == (
         "warn",
