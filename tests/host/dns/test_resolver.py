@@ -398,6 +398,18 @@ def test_servers_named_for_the_host_replace_those_of_resolv_conf(host: FakeHost)
     assert host.read("run/consul-docker-host/bypass.conf") == "nameserver 10.0.0.3\nnameserver 10.0.0.4\n"
 
 
+def test_a_start_of_dnsmasq_keeps_asking_the_servers_itself_until_the_forwarder_runs(host: FakeHost) -> None:
+    host.configure("UPSTREAMS='10.0.0.3 10.0.0.4'\n")
+    host.script("dnsmasq")
+    host.script("dnsmasq", "--bypass")
+
+    host.script("dnsmasq")
+
+    assert host.read("run/consul-docker-host/bypass.conf") == "nameserver 10.0.0.3\nnameserver 10.0.0.4\n"
+    host.script("dnsmasq", "--no-bypass")
+    assert host.read("run/consul-docker-host/bypass.conf") == "nameserver 0.0.0.0\n"
+
+
 def test_a_file_rewritten_while_it_is_repaired_is_repaired_once_more(host: FakeHost) -> None:
     """Systemd does not look at the file while the service runs, so nobody else would come back to it."""
     host.write(FILE, "nameserver 10.0.0.1\n")

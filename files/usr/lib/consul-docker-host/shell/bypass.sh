@@ -26,7 +26,8 @@ prepare_bypass() {
     read -r arguments <"$RUN/dnsmasq.env" || :
     case $arguments in
         *--server=127.0.0.1#153*)
-            close_bypass
+            # Only a forwarder that has started closes an open bypass.
+            [ -e "$BYPASS" ] || close_bypass
             ! is_systemd || is_active $FORWARDER.socket || open_bypass || :
             ;;
         *)

@@ -111,4 +111,5 @@ def _upstreams(host: Host, network: Network) -> tuple[str, ...]:
     """Return dnsmasq's servers for outside names; where dnsmasq does not answer yet, those of resolv.conf."""
     # While no interface has our address, the query would leave the host.
     servers = dns_client.ask_dnsmasq_for_servers(host.built_in.address, seconds=SECONDS) if network.holders else ()
-    return names.outside_servers(host, servers) or names.servers_of_resolv_conf(host)
+    outside = names.outside_servers(host, servers, names.list_forwarded(host, servers))
+    return outside or names.servers_of_resolv_conf(host)

@@ -117,10 +117,10 @@ def look_at_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
         return None
     address = host.built_in.address
     listed = dns_client.ask_dnsmasq_for_servers(address)
-    outside = outside_servers(host, listed)
+    forwarded = list_forwarded(host, listed)
+    outside = outside_servers(host, listed, forwarded)
     forwards = (option.value for option in dnsmasq.options if option.key == "server" and option.domains)
     of_domains = {value.rpartition("/")[2].removesuffix("#53") for value in forwards}
-    forwarded = order.read(host).addresses if order.FORWARDER in listed else []
     servers = tuple(server for server in outside if server in forwarded or server not in of_domains) or outside
     asked = {server: Future(partial(_is_answering, server)) for server in forwarded}
     address_future = Future(lambda: _ask_twice(address, dns_client.A))
@@ -135,9 +135,13 @@ def _is_answering(server: str) -> bool:
     return dns_client.ask(address, int(port or 53), ".") is not None
 
 
-def outside_servers(host: Host, servers: tuple[str, ...]) -> tuple[str, ...]:
+def list_forwarded(host: Host, servers: tuple[str, ...]) -> list[str]:
+    """Return the forwarder's servers, if it is among those that dnsmasq has listed."""
+    return order.read(host).addresses if order.FORWARDER in servers else []
+
+
+def outside_servers(host: Host, servers: tuple[str, ...], forwarded: list[str]) -> tuple[str, ...]:
     """Return the servers that dnsmasq has listed, without Consul, and with those of the forwarder in its place."""
-    forwarded = order.read(host).addresses if order.FORWARDER in servers else []
     others = (each for each in servers if each != order.FORWARDER and not each.startswith(f"{host.built_in.address}#"))
     return tuple(dict.fromkeys(each.removesuffix("#53") for each in (*forwarded, *others)))
 
