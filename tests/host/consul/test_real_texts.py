@@ -5,6 +5,7 @@ import subprocess
 import uuid
 
 import dns.exception
+import dns.query
 import pytest
 
 from host_program.cli import deploy
@@ -139,7 +140,8 @@ def test_a_cached_name_that_has_no_server(cluster):
     with client(cluster, retry_join=[REMOTE], dns_config={"use_cache": True}) as logged:
 
         def names(log):
-            with contextlib.suppress(dns.exception.Timeout):
+            # The late reply to an earlier query may reach the same port.
+            with contextlib.suppress(dns.exception.Timeout, dns.query.BadResponse):
                 cluster.ask((CLIENT, 8600), "web.service.consul", seconds=0.1)
             return cache.FAILED.findall(log)
 
