@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.support.machines.guest import COMMAND_SECONDS, Guest
+from tests.support.machines.guest import Guest
 from tests.support.machines.lan import NETWORK, ROUTER, address_of
 from tests.support.packages import ADDRESS, NAME
 from tests.support.programs.registrator import standin_program
@@ -127,8 +127,8 @@ def settings_text(settings: Mapping[str, str]) -> str:
     return "".join(f'{key}="{value}"\n' for key, value in settings.items())
 
 
-def configure(guest: Guest, *, seconds: float = COMMAND_SECONDS, **settings: str) -> None:
-    """Set keys of the host's own file and put them into effect."""
+def configure(guest: Guest, *, seconds: float = SETTLED_SECONDS, **settings: str) -> None:
+    """Set keys of the host's own file and put them into effect; `apply` alone waits a minute for Consul."""
     guest.put("/var/tmp/settings", settings_text(settings))
     guest.run(f"cat /var/tmp/settings >>{SETTINGS_PATH} && {NAME} apply", seconds=seconds)
 
