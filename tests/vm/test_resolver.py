@@ -93,13 +93,12 @@ OWNERS = {
         prepare=f"ifdown eth0; dpkg --purge isc-dhcp-client; {APT} dhcpcd-base && rm -f /etc/resolv.conf && ifup eth0",
         decision="our nameserver line was added",
     ),
-    # It names 127.0.0.1 alone, which Docker leaves out.
+    # Without the package it names 127.0.0.1 alone, which Docker leaves out.
     "resolvconf": Owner(
         distribution="debian-12",
         uplink=ifupdown(NUMBER, is_dhcp=True),
         prepare=f"{APT} resolvconf && ifdown eth0 && ifup eth0 && systemctl restart dnsmasq",
         decision="dnsmasq's own hook",
-        copied=("8.8.8.8", "8.8.4.4"),
     ),
 }
 
