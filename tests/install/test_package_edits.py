@@ -146,4 +146,7 @@ def test_from_the_last_release_and_back_to_it(new_host, packages, expected, dist
         install(host, packages[1])
         assert_becomes(host, expected[1])
         install(host, released)
-        assert_becomes(host, expected[0] | {"files": as_new})
+        # That release has neither the forwarder nor the rules for names.
+        units = [each for each in expected[0]["units"] if "forwarder" not in each]
+        tables = [each for each in expected[0]["tables"] if not each.endswith("_names")]
+        assert_becomes(host, expected[0] | {"files": as_new, "units": units, "tables": tables})

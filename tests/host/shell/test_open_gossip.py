@@ -40,5 +40,5 @@ def test_only_a_host_of_an_earlier_release_is_noted(tmp_path: Path, files: dict[
 @pytest.mark.parametrize(("defaults", "sign"), [("ROLE=client\n", "#"), ("OPEN_GOSSIP=no\n", "")])
 def test_only_a_release_without_the_key_gets_it_as_a_comment(tmp_path: Path, defaults: str, sign: str) -> None:
     write(tmp_path, {DEFAULTS: defaults, SETTINGS: 'ROLE=server\nOPEN_GOSSIP="yes"\n'})
-    call(tmp_path, "after-removal.sh", "hide_open_gossip")
+    call(tmp_path, "after-removal.sh", "prepare_former_release")
     assert (tmp_path / SETTINGS).read_text() == f'ROLE=server\n{sign}OPEN_GOSSIP="yes"\n'
