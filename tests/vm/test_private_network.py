@@ -87,7 +87,7 @@ def test_check_names_a_public_port_and_one_command_closes_it(guests):
     second.run("docker network create shop && " + WEB.format("shop", "--network shop --publish 8081:80"))
     second.run(WEB.format("proxy", "--network shop --label SERVICE_IGNORE=1 --publish 0.0.0.0:80:80"))
     resolves(first, "shop", TUNNEL[1])
-    assert [is_open(first, TUNNEL[1], port) for port in (8080, 8081)] == [True, True]
+    first.wait_until(lambda: all(is_open(first, TUNNEL[1], port) for port in (8080, 8081)), 30, what="both answer")
     assert [is_open(first, PUBLIC, port) for port in (8080, 8081, 80)] == [False, False, True]
     assert found(second, "exposure") == []
 
