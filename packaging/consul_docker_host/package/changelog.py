@@ -13,7 +13,7 @@ from consul_docker_host.core.errors import BuildError
 # gzip and rpm have 32 bits for a time stamp.
 LATEST = 2**32 - 1
 # An rpm has its changelog in the header, uncompressed, so it leaves out older releases.
-RPM_RELEASES = 2
+RPM_RELEASES = 1
 HEADING = re.compile(r"## (?P<version>[0-9][^ ]*) - (?P<date>[0-9]{4}-[0-9]{2}-[0-9]{2})")
 
 

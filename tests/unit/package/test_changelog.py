@@ -105,16 +105,16 @@ def test_no_percent_sign_is_a_macro_in_the_spec_file(releases: tuple[Release, ..
 
 
 def test_nfpm_reads_the_same_entries(releases: tuple[Release, ...]) -> None:
-    first, second = json.loads(as_chglog(releases, maintainer=WHO, revision="2"))
+    (first,) = json.loads(as_chglog(releases, maintainer=WHO, revision="2"))
     assert first["semver"] == "1.1.0-2"
     assert first["packager"] == WHO
     assert [change["note"] for change in first["changes"]] == list(releases[0].notes)
-    assert second["date"].startswith("2026-01-31")
+    assert first["date"].startswith(releases[0].day.isoformat())
 
 
-def test_an_rpm_has_the_two_newest_releases() -> None:
+def test_an_rpm_has_the_newest_release() -> None:
     many = tuple(Release(version=f"1.{n}.0", day=date(2026, 1, n), notes=("A note.",)) for n in range(7, 0, -1))
-    versions = ["1.7.0-1", "1.6.0-1"]
+    versions = ["1.7.0-1"]
     assert [each["semver"] for each in json.loads(as_chglog(many, maintainer=WHO, revision="1"))] == versions
     lines = as_spec(many, maintainer=WHO, revision="1").splitlines()
     assert [line.split()[-1] for line in lines if line.startswith("*")] == versions
