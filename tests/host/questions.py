@@ -12,7 +12,7 @@ UNKNOWN = "unknown-questions"
 
 STATES = "--property=Id --property=LoadState --property=ActiveState --property=SubState"
 STATES += " --property=ActiveEnterTimestampMonotonic --property=StateChangeTimestampMonotonic"
-STATES += " --property=InvocationID --property=NRestarts --property=NeedDaemonReload"
+STATES += " --property=InvocationID --property=NRestarts --property=NeedDaemonReload --property=Job"
 JOURNAL = "-q -o cat -n 30 _SYSTEMD_UNIT={unit} + UNIT={unit} _UID=0 + SYSLOG_IDENTIFIER={name} _UID=0"
 UNITS = (
     "agent",

@@ -12,7 +12,7 @@ from consul_docker_host.testbed.images import put_file
 from consul_docker_host.testbed.lab import Lab
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
-from tests.support.packages import ADDRESS, DIG, NAME, NEXT, NO_DOCKER, Installer
+from tests.support.packages import ADDRESS, DIG, FIRST_STEP, NAME, NEXT, NO_DOCKER, Installer
 
 # What apt-get prints is judged; test_rpm tells it of rpm.
 pytestmark = [pytest.mark.family("deb"), pytest.mark.sequence, pytest.mark.runs_on("debian-13")]
@@ -39,7 +39,11 @@ def test_the_install_prints_only_what_is_missing_and_next(host: Host, installer:
     # dpkg's terminal ends some lines with two carriage returns, which are no empty line to a reader.
     own = result.stdout.replace("\r", "").partition(f"Setting up {NAME}")[2].splitlines()[1:]
     words = ("Created symlink", "Processing triggers")
-    assert [line for line in own if not line.startswith(words)] == [NO_CONSUL, NO_DOCKER, NEXT]
+    assert [line for line in own if not line.startswith(words)] == [
+        NO_CONSUL,
+        NO_DOCKER,
+        f"{NEXT}install Consul; then {FIRST_STEP}",
+    ]
     assert result.stderr.replace(APT_UTILS, "").strip() == ""
 
 

@@ -13,7 +13,7 @@ from tests.install.kit import ENVIRONMENT, STARTED, assert_late_writers_leave_no
 from tests.install.rpm_kit import Rpm, is_settled
 from tests.support.containers import upstream
 from tests.support.containers.upstream import Upstream
-from tests.support.packages import ADDRESS, BLOCKS, DIG, NAME, NEXT, NO_DOCKER, Installer, wait_for_consul
+from tests.support.packages import ADDRESS, BLOCKS, DIG, FIRST_STEP, NAME, NEXT, NO_DOCKER, Installer, wait_for_consul
 from tests.support.variants import build_variant
 
 pytestmark = [pytest.mark.family("rpm"), pytest.mark.long_also_on("rpm-13")]
@@ -49,7 +49,7 @@ def test_an_install_prints_only_the_next_step_and_starts_the_units(
     host: Host, before: tree.Tree, installer: Installer
 ) -> None:
     result = Rpm(host).run("--upgrade", installer.target)
-    assert result.output.strip().splitlines() == [NO_DOCKER, BLOCKS, NEXT]
+    assert result.output.strip().splitlines() == [NO_DOCKER, BLOCKS, NEXT + FIRST_STEP]
     host.wait_until(lambda: is_settled(host), 30)
     assert host.failed_units() == ""
 

@@ -25,8 +25,9 @@ NO_DOCKER = (
     "consul-docker-host: Docker is not installed, so no container is published;"
     " install it by https://docs.docker.com/engine/install/"
 )
-# The last line of a first installation.
-NEXT = "consul-docker-host: next: consul-docker-host check"
+# The last line of a first installation begins with NEXT.
+FIRST_STEP = f"to start a cluster: {NAME} init; or to join one with its token: {NAME} join -"
+NEXT = f"{NAME}: next: "
 INSTALL_SECONDS = 180.0
 READY_SECONDS = 60.0
 DIG = "dig +short +time=2 +tries=2"

@@ -88,8 +88,8 @@ undo_former_settings() {
     rm -f /run/consul-docker-host/defaults.former
 }
 
-# take_effect installed|upgraded: start or restart units as needed, without waiting for Consul; a
-# disabled target stays disabled
+# take_effect installed|upgraded COMMAND: start or restart units as needed, without waiting for
+# Consul; a disabled target stays disabled. With a version appended, COMMAND installs that version.
 take_effect() {
     # The deploy has found that no unit and no setting changes, and its next step is `apply`.
     if [ -n "${CONSUL_DOCKER_HOST_ONLY_APPLICATIONS:-}" ]; then
@@ -104,9 +104,12 @@ take_effect() {
     esac
     systemctl daemon-reload >/dev/null 2>&1 || true
     if [ "$1" = upgraded ]; then
+        version=$(sed -n 's/^VERSION=//p' /run/consul-docker-host/defaults.former 2>/dev/null |
+            tr -d "'")
         stop_former_units
         undo_former_settings
-        /usr/lib/consul-docker-host/apply --upgrade || true
+        CONSUL_DOCKER_HOST_FORMER=$version CONSUL_DOCKER_HOST_REINSTALL=$2$version \
+            /usr/lib/consul-docker-host/apply --upgrade || true
         # Release 0.8.0 has loaded this table.
         nft delete table inet consul_docker_host_failover 2>/dev/null || true
     else
@@ -142,4 +145,4 @@ keep_files_at_symlinks() {
 }
 
 # print_next: the last line of a first installation; an upgrade has nothing to go on with
-print_next() { echo 'consul-docker-host: next: consul-docker-host check'; }
+print_next() { consul-docker-host next-step 2>/dev/null || true; }

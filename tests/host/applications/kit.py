@@ -3,7 +3,8 @@
 import hashlib
 import shutil
 
-from host_program.applications import project, unit
+from host_program.applications import project, staging, unit
+from host_program.applications.copy_plan import CopyPlan
 from host_program.applications.project import Application
 from host_program.settings import load_host
 
@@ -25,6 +26,12 @@ def ship(host, files, name="shop"):
     lines = (f"0644 {hashlib.sha256(text.encode()).hexdigest()} {path}\n" for path, text in files.items())
     host.write(f"{shipped}.files", "".join(lines))
     return Application(load_host(str(host.root)), name)
+
+
+def install(application, plan=None):
+    """Carry out a plan, and return the saved copies. Without a plan, every file may be data."""
+    staging.stage(application, plan or CopyPlan(application, ["/"]))
+    return staging.commit(application)
 
 
 def ship_database(host):

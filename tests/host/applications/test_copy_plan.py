@@ -7,10 +7,10 @@ import subprocess
 
 import pytest
 
-from host_program.applications import directory, project
+from host_program.applications import project
 from host_program.applications.compose import StartError
 from host_program.applications.copy_plan import CopyPlan
-from tests.host.applications.kit import COPY, SHIPPED, copied, ship
+from tests.host.applications.kit import COPY, SHIPPED, copied, install, ship
 
 SQLITE = "SQLite format 3\0"
 POSTGRES = {"d/PG_VERSION": "17", "d/base/1": "seed", "d/base/2": "seed"}
@@ -21,7 +21,7 @@ def update(host, files, writable=("d",), exclude=""):
     application = ship(host, files)
     host.write(f"{project.SHIPPED[1:]}/shop.exclude", exclude)
     plan = CopyPlan(application, [str(host.root / COPY / "shop" / name) for name in writable])
-    return [each.text for each in (*plan.differences, *directory.install(application, plan))]
+    return [each.text for each in (*plan.differences, *install(application, plan))]
 
 
 def write(host, files):
@@ -135,7 +135,7 @@ def test_the_advice_to_use_the_packages_file_overwrites_no_saved_copy(host, own,
 def test_a_file_gets_the_packages_mode_and_its_name_may_have_spaces(host):
     application = ship(host, {"a private key": "1"})
     host.write(f"{SHIPPED}.files", host.read(f"{SHIPPED}.files").replace("0644", "0600"))
-    directory.install(application)
+    install(application)
     assert stat.S_IMODE((host.root / COPY / "shop/a private key").stat().st_mode) == 0o600
     assert (update(host, {}), copied(host)) == ([], {})
 
@@ -154,5 +154,5 @@ def test_nothing_is_removed_behind_a_link_that_has_taken_the_place_of_a_file(hos
     (host.root / "srv/empty").mkdir(parents=True)
     (host.root / COPY / "shop/d").mkdir(parents=True)
     (host.root / COPY / "shop/d/a").symlink_to(host.root / "srv")
-    directory.install(application, plan)
+    install(application, plan)
     assert (copied(host), (host.root / "srv/empty").is_dir()) == ({"d/a": "1"}, True)

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from host_program.applications import compose, compose_files, directory, selection
+from host_program.applications import compose, compose_files, selection
 from host_program.settings import load_host
 from host_program.system.output import Failure
-from tests.host.applications.kit import COPY, copied, ship
+from tests.host.applications.kit import COPY, copied, install, ship
 
 
 @pytest.mark.parametrize(
@@ -46,27 +46,27 @@ def test_the_files_are_those_that_compose_reads(names, chosen):
 
 
 def test_an_update_loses_nothing_that_a_container_has_written(host):
-    directory.install(ship(host, dict.fromkeys(("d/seed", "d/edited", "d/gone", "d/gone and edited"), "1")))
+    install(ship(host, dict.fromkeys(("d/seed", "d/edited", "d/gone", "d/gone and edited"), "1")))
     for name in ("seed", "edited", "gone and edited", "own"):
         host.write(f"{COPY}/shop/d/{name}", "data")
-    directory.install(ship(host, {"d/seed": "1", "d/edited": "2"}))
+    install(ship(host, {"d/seed": "1", "d/edited": "2"}))
     kept = dict.fromkeys(("d/seed", "d/edited.saved", "d/gone and edited", "d/own"), "data")
     assert copied(host) == {**kept, "d/edited": "2"}
 
 
 def test_a_file_and_a_directory_may_take_each_others_place(host):
-    directory.install(ship(host, {"a/file": "1", "b": "1"}))
-    directory.install(ship(host, {"a": "2", "b/file": "2"}))
+    install(ship(host, {"a/file": "1", "b": "1"}))
+    install(ship(host, {"a": "2", "b/file": "2"}))
     assert copied(host) == {"a": "2", "b/file": "2"}
 
 
 def test_a_link_that_a_container_has_made_is_not_followed(host, tmp_path):
-    directory.install(ship(host, {"www/css/a": "1"}))
+    install(ship(host, {"www/css/a": "1"}))
     shutil.rmtree(host.root / COPY / "shop/www/css")
     (outside := tmp_path / "outside").mkdir()
     Path(host.root, COPY, "shop/www/css").symlink_to(outside)
     with pytest.raises(Failure, match="www/css is a link"):
-        directory.install(ship(host, {"www/css/a": "2"}))
+        install(ship(host, {"www/css/a": "2"}))
     assert list(outside.iterdir()) == []
 
 

@@ -97,6 +97,12 @@ def make_first_server(healthy: HealthyHost) -> None:
     (healthy.host.root / faults_cluster.BACKUP[0]).unlink()
 
 
+def test_a_registrar_that_waits_for_its_turn_is_starting(healthy, check):
+    name = "Id=consul-docker-host-registrator.service\n"
+    healthy.set_answer("units", units(registrator="loaded inactive dead").replace(name, f"{name}Job=412\n"))
+    assert {item["name"]: item["state"] for item in check("starting")["links"]}["registrator"] == "starting"
+
+
 def test_nothing_is_wrong_with_a_healthy_host(healthy: HealthyHost, check: Check) -> None:
     make_first_server(healthy)
     report = check("ok")

@@ -12,7 +12,7 @@ from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, See
 @pytest.mark.parametrize(
     ("seen", "is_running", "code"),
     [
-        ({"is_queued": True}, False, "application-working"),
+        ({"has_job": True}, False, "application-working"),
         ({"awaited": "its unit waits for the job a"}, True, "application-working"),
         ({}, True, "application-finishing"),
         ({}, False, "application-outdated"),
@@ -24,7 +24,7 @@ from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, See
 )
 def test_the_line_of_an_application_has_its_code(monkeypatch, seen, is_running, code):
     monkeypatch.setattr(application.project, "key_problem", lambda _host: None)
-    unit = Mock(is_masked=False, is_failing=False, is_running=is_running)
+    unit = Mock(is_masked=False, is_failing=False, is_running=is_running, has_job=seen.pop("has_job", False))
     (finding,) = application.check(Mock(applications=[Seen("shop", unit, **seen)], withheld=()))
     (line,) = as_json((Line("application", finding),))["links"]
     assert (line["code"], line["application"]) == (code, "shop")

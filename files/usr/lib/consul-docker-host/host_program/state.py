@@ -10,7 +10,7 @@ import contextlib
 import os
 from collections.abc import Callable
 
-from host_program.system.files import Prefixed, read_text
+from host_program.system.files import SUFFIX, Prefixed, matching, read_text
 
 RUN = "/run/consul-docker-host"
 STATE = "/var/lib/consul-docker-host"
@@ -35,6 +35,11 @@ class StateFile(str):
         """Remove it if it exists."""
         with contextlib.suppress(FileNotFoundError):
             os.unlink(host.path(self))
+
+    def remove_unfinished(self, host: Prefixed) -> None:
+        """Remove the temporary files that a killed writer has left beside it; nobody may be writing it now."""
+        for path in matching(host, f"{self}{SUFFIX}*"):
+            StateFile(path).remove(host)
 
 
 def _stored(name: str, writer: str) -> StateFile:
@@ -202,6 +207,8 @@ SERVED_RELEASE_LOCK = _runtime("served-release.lock", "applications")
 # Each application's own files, by its name. These outlive a boot.
 APPLICATION_COPY = _named(APPLICATIONS, "")  # directory: the project as it runs, with the data of relative mounts
 APPLICATION_COPIED = _named(APPLICATIONS, ".files")  # mode, SHA-256 and path of what the package has put there
+APPLICATION_STAGED = _named(APPLICATIONS, ".staged")  # directory: the files of an update, until all are in place
+APPLICATION_WAY_BACK = _named(APPLICATIONS, ".way-back")  # the last version that has served, until the new one does
 APPLICATION_OVERRIDE = _named(APPLICATIONS, ".override.json")  # our labels and DNS, as a second Compose file
 APPLICATION_STARTED = _named(APPLICATIONS, ".started")  # what its containers were started with; they are ours
 APPLICATION_MEMORY = _named(APPLICATIONS, ".memory")  # what the next update must know, and what `check` reports

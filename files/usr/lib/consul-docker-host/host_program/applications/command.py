@@ -8,7 +8,7 @@ from host_program.system.process import run
 
 
 def main(host: Host, arguments: list[str]) -> int:
-    """Run "start NAME" or "stop NAME"."""
+    """Run an action of unit.py."""
     if len(arguments) == 2 and arguments[0] == "stop" and _is_restarting(Application(host, arguments[1])):
         return 0
     from host_program.applications import unit  # noqa: PLC0415 - see above

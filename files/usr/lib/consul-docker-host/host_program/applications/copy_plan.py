@@ -40,22 +40,22 @@ class CopyPlan:
         for name in sorted(self.former.keys() - self.wanted.keys()):
             if data_files.is_excluded(name, excluded):
                 self.listed[name] = self.former[name]
-            elif not self._has_link(name):
+            elif not find_link(self.directory, name):
                 self._plan_removal(name)
         for name in self.wanted:
             self._plan_file(name)
 
     def path(self, name: str) -> str:
-        """Return a file's path. A container may have put a link above it, which root must not follow."""
-        if self._has_link(name):
-            link = next(path for path in self._above(name) if os.path.islink(path))
-            remedy = f"move it away, or name it in the application's exclude; then: {PROGRAM} apply"
-            raise StartError(f"{link} is a link, where the package has a directory", remedy)
-        return f"{self.directory}/{name}"
+        """Return a file's path."""
+        return refuse_link(self.directory, name)
+
+    def list_digests(self, name: str) -> list[str]:
+        """Return the digests that a file has in the former and in the new package."""
+        return [entries[name].split()[1] for entries in (self.former, self.wanted) if name in entries]
 
     def is_unchanged(self, name: str) -> bool:
         """Return whether the host's file has the content of the former or of the new package."""
-        digests = {entries[name].split()[1] for entries in (self.former, self.wanted) if name in entries}
+        digests = self.list_digests(name)
         return bool(digests) and digest_of(f"{self.directory}/{name}") in digests
 
     def _plan_removal(self, name: str) -> None:
@@ -110,14 +110,6 @@ class CopyPlan:
     def _move_away(path: str) -> str:
         return f"mv {quote(path)} {quote(free_name(path))}"
 
-    def _above(self, name: str) -> list[str]:
-        """Return the directories between the application's and a file, the outermost first."""
-        parts = name.split("/")
-        return ["/".join((self.directory, *parts[:end])) for end in range(1, len(parts))]
-
-    def _has_link(self, name: str) -> bool:
-        return any(map(os.path.islink, self._above(name)))
-
     def _is_writable(self, path: str) -> bool:
         return any(is_below(path, top) for top in self._writable)
 
@@ -126,13 +118,14 @@ class CopyPlan:
         path = self.path(name)
         if os.path.isfile(path) and not os.path.islink(path):
             return "" if name in self.former or self.is_unchanged(name) else path
-        found = (*(each for each in self._above(name) if os.path.isfile(each)), *files_below(path))
+        found = (*(each for each in _list_above(self.directory, name) if os.path.isfile(each)), *files_below(path))
         foreign = next((each for each in found if os.path.relpath(each, self.directory) not in self.removed), "")
         return path if foreign and is_below(foreign, path) else foreign
 
     def _database_of(self, name: str) -> str:
         """Return the path of the host's own database that a file belongs to, or would be written into."""
-        for path in (*self._above(name), f"{self.directory}/{name}", data_files.main_file(f"{self.directory}/{name}")):
+        file = f"{self.directory}/{name}"
+        for path in (*_list_above(self.directory, name), file, data_files.main_file(file)):
             if path not in self._databases:
                 kind = database_at(path)
                 self._databases[path] = kind if kind and not self._is_plain_copy(path) else ""
@@ -149,6 +142,25 @@ class CopyPlan:
             if (name in self.former and self._is_writable(file)) or not self.is_unchanged(name):
                 return False
         return True
+
+
+def _list_above(top: str, name: str) -> list[str]:
+    """Return the directories between the application's and a file, the outermost first."""
+    parts = name.split("/")
+    return ["/".join((top, *parts[:end])) for end in range(1, len(parts))]
+
+
+def find_link(top: str, name: str) -> str:
+    """Return the link that a container has put above a file; empty if there is none."""
+    return next(filter(os.path.islink, _list_above(top, name)), "")
+
+
+def refuse_link(top: str, name: str) -> str:
+    """Return a file's path; raise StartError for a link above it, which root must not follow."""
+    if link := find_link(top, name):
+        remedy = f"move it away, or name it in the application's exclude; then: {PROGRAM} apply"
+        raise StartError(f"{link} is a link, where the package has a directory", remedy)
+    return f"{top}/{name}"
 
 
 def free_name(path: str) -> str:

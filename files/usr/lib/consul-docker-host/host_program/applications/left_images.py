@@ -26,6 +26,7 @@ def remove(application: Application) -> None:
     host = application.host
     # If Docker does not answer, the next run of a unit tries again.
     with locked(host.path(state.SERVED_RELEASE_LOCK)), contextlib.suppress(UnansweredError):
+        state.SERVED_RELEASE.remove_unfinished(host)
         release = _serving_release(host)
         former = _former_release(host)
         if release is None or release == former:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 
-from host_program.applications import differences, edits, left_data, progress, selection
+from host_program.applications import differences, edits, left_data, progress, selection, serving, way_back
 from host_program.applications.project import Application, Difference
 from host_program.containers.registrar import UnansweredError
 from host_program.settings import Host
@@ -15,14 +15,14 @@ from host_program.system.output import PROGRAM, say, warn
 
 def report(application: Application, unit: systemd.Unit | None) -> bool:
     """Print the result of a unit, which is None if it is still at work; return False if an attempt has failed."""
-    name = application.name
+    name, back = application.name, way_back.find(application).advice
     if unit is None:
-        warn(f"{name} is still starting{_awaited(application)}; see {PROGRAM} check")
+        warn(f"{name} does not serve yet: {_explain(application)}{back}")
         return True
     if unit.sub != "exited":
-        reason = "; ".join(application.error.read(application.host).splitlines()) or f"see {PROGRAM} check"
+        reason = "; ".join(application.error.read(application.host).splitlines()) or _explain(application)
         result = "has not come up" if selection.wanted_fingerprint(application) else "is not removed"
-        warn(f"{name} {result}, and systemd keeps trying: {reason}")
+        warn(f"{name} {result}, and systemd keeps trying: {reason}{back}")
         return False
     if selection.wanted_fingerprint(application):
         say(f"{name} serves")
@@ -40,12 +40,15 @@ def report_left_data(host: Host) -> None:
     _warn(left_data.warnings(host) if docker.may_ask() else ())
 
 
-def _awaited(application: Application) -> str:
-    unit = systemd.show(application.unit).get(application.unit)
+def _explain(application: Application) -> str:
+    """Return what the unit waits for, or else the first fault of the containers."""
+    unit, record = systemd.show(application.unit).get(application.unit), application.record()
     with contextlib.suppress(UnansweredError):
         if unit and (text := progress.awaited(application, unit)):
-            return f": {text}"
-    return ""
+            return text
+        for fault in serving.faults(application, record.services) if record and docker.may_ask() else ():
+            return serving.explained(application, fault)
+    return f"see {PROGRAM} check"
 
 
 def _warn(found: Iterable[Difference], prefix: str = "") -> None:

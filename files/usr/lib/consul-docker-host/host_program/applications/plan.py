@@ -71,9 +71,8 @@ def wait(applications: list[Application], seconds: float) -> bool:
 
 def _result(application: Application, end: float) -> systemd.Unit | None:
     while time.monotonic() < end:
-        is_queued = systemd.has_job(application.unit)
         unit = systemd.show(application.unit, seconds=30).get(application.unit)
-        if unit and not is_queued and (unit.sub == "exited" or unit.is_failing or unit.is_stopped):
+        if unit and not unit.has_job and (unit.sub == "exited" or unit.is_failing or unit.is_stopped):
             return unit
         _pause(application)
     return None

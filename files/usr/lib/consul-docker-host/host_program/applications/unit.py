@@ -18,6 +18,7 @@ from host_program.applications import (
     renaming,
     selection,
     serving,
+    staging,
     storage,
     traffic,
     variables,
@@ -38,12 +39,13 @@ PAUSE = 0.1
 
 
 def main(host: Host, arguments: list[str]) -> int:
-    """Run "start NAME" or "stop NAME"."""
-    if len(arguments) != 2 or arguments[0] not in {"start", "stop"}:
-        raise Failure("application takes start NAME or stop NAME", 3)
+    """Run "start NAME", "stop NAME" or "settle NAME"."""
+    actions = {"start": start, "stop": stop, "settle": staging.settle}
+    if len(arguments) != 2 or arguments[0] not in actions:
+        raise Failure("application takes start, stop or settle, and a name", 3)
     application = Application(host, arguments[1])
     try:
-        (start if arguments[0] == "start" else stop)(application)
+        actions[arguments[0]](application)
     except UnansweredError as error:
         raise Failure(str(error)) from None
     return 0
@@ -59,6 +61,7 @@ def start(application: Application) -> None:
     enter = functools.partial(progress.enter, application, former=former)
     enter(progress.PREPARE)
     with _reporting(application):
+        staging.settle(application)
         update, fingerprint = _read_project(application, fingerprint)
         update.replace(fingerprint, lambda other: enter(progress.PREPARE, awaited=[other]))
         # The error of a job stays while it is repeated.

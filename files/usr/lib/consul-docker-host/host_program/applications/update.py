@@ -21,8 +21,10 @@ from host_program.applications import (
     secrets,
     selection,
     serving,
+    staging,
     storage,
     traffic,
+    way_back,
 )
 from host_program.applications.compose import StartError
 from host_program.applications.copy_plan import CopyPlan
@@ -63,6 +65,7 @@ class Update:
         losses = self._refuse_empty_storage(successor)
         self._refuse_shared_storage(successor)
         disturbed = self._choose_labels(plan)
+        staging.stage(self.application, plan)
         self._note_what_is_left_behind(successor, losses)
         # From here on, the former version may stop serving.
         self._drain(disturbed)
@@ -84,6 +87,7 @@ class Update:
 
     def finish(self) -> None:
         """Record the jobs that have ended, and remove old images."""
+        way_back.forget(self.application)
         self._note_ended_jobs()
         old_images.remove(self.application, self.memory)
         memory.write(self.application, self.memory)
@@ -144,7 +148,8 @@ class Update:
 
     def _copy_files(self, plan: CopyPlan) -> None:
         """Carry out the plan, and note how the host differs from a new one afterwards."""
-        saved = directory.install(self.application, plan)
+        saved = staging.commit(self.application)
+        directory.link_secrets(self.application, plan.directory)
         earlier = [each for each in self.memory.differences if each.path and os.path.lexists(each.path)]
         found = (*earlier, *saved, *plan.differences, *self._stale_images, *differences.of_variables(self.application))
         self.memory.differences = list(dict.fromkeys(found))

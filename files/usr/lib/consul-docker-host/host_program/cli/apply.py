@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from host_program.applications import plan as applications
+from host_program.applications import way_back
 from host_program.applications.project import Application
 from host_program.applications.selection import describe_withheld, selected
 from host_program.consul import own_address
@@ -37,6 +38,7 @@ def main(host: Host, arguments: list[str]) -> int:
         Application(host, arguments[1]).accept_empty_storage()
         arguments = []
     is_upgrade = arguments == ["--upgrade"]
+    way_back.note(host)
     reconciliation = Reconciliation(
         host,
         Mode.PACKAGE if is_upgrade else Mode("".join(arguments)),

@@ -320,6 +320,7 @@ INTERNAL = {
     "guard": Command("cli.firewall:guard", parses=True),
     "join-unattended": Command("cli.unattended:main"),
     "metrics": Command("cli.check:refresh_metrics"),
+    "next-step": Command("cli.internal:print_next_step"),
     "prepare-boot": Command("next_boot:main"),
     "resolver": Command("cli.dns:resolver", parses=True),
     "watch": Command("cli.firewall:watch"),

@@ -6,7 +6,7 @@ from host_program import restarts
 from host_program.settings import Host
 from host_program.settings.shell import as_assignments
 from host_program.system.changes import REPORTED
-from host_program.system.output import Failure, say, warn
+from host_program.system.output import PROGRAM, Failure, say, warn
 
 
 def print_advertised_address(host: Host, arguments: list[str]) -> int:
@@ -31,6 +31,22 @@ def print_selected_address(host: Host, arguments: list[str]) -> int:
     except Failure as failure:
         warn(str(failure))
         return REPORTED
+    return 0
+
+
+def print_next_step(host: Host, arguments: list[str]) -> int:
+    """Print what follows a first installation."""
+    del arguments
+    from host_program.consul import admission, missing  # noqa: PLC0415 - they take most of the time of a start
+    from host_program.consul.config import effective  # noqa: PLC0415
+
+    step = f"{PROGRAM} check"
+    theirs = effective.read(host).theirs
+    if admission.is_closed(host, theirs) and not (host.awaits_join or admission.wants_cluster(host, theirs)):
+        step = f"to start a cluster: {PROGRAM} init; or to join one with its token: {PROGRAM} join -"
+    if missing.consul(host):
+        step = f"install Consul; then {step}"
+    say(f"{PROGRAM}: next: {step}")
     return 0
 
 

@@ -28,6 +28,7 @@ PROPERTIES = (
     "InvocationID",
     "NRestarts",
     "NeedDaemonReload",
+    "Job",
 )
 UP = ("active", "activating", "reloading")
 # A program that answers nothing yet is taken for starting as long as this after its unit's last change.
@@ -50,6 +51,7 @@ class Unit(NamedTuple):
     invocation: str = ""
     restarts: int = 0
     needs_reload: bool = False
+    has_job: bool = False
 
     @property
     def is_known(self) -> bool:
@@ -196,6 +198,7 @@ def show(*names: str, seconds: float = 5.0) -> dict[str, Unit]:
                 invocation=values.get("InvocationID", ""),
                 restarts=_number(values.get("NRestarts", "")),
                 needs_reload=values.get("NeedDaemonReload") == "yes",
+                has_job=values.get("Job", "") not in {"", "0"},
             )
     return units
 

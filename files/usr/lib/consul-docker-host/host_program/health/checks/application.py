@@ -60,9 +60,10 @@ def _evaluate(facts: Facts, seen: Seen) -> Finding:
         is_former = not (seen.fault or seen.is_current)
         # While Compose is at work, some containers are stopped or missing.
         is_new = seen.container and not seen.awaited and seen.container not in seen.error
-        also = "the former version still serves" if is_former else seen.fault if is_new else ""
-        return broken("; ".join(filter(None, (seen.error, also))), seen.remedy)
-    if seen.is_queued or seen.awaited:
+        former = f"the former version still serves{seen.way_back.version and f' ({seen.way_back.version})'}"
+        also = former if is_former else seen.fault if is_new else ""
+        return broken("; ".join(filter(None, (seen.error, also))), seen.remedy + seen.way_back.advice)
+    if unit.has_job or seen.awaited:
         awaited = seen.awaited or "its unit gets the images and starts the containers"
         return coded(starting(awaited), codes.APPLICATION_WORKING)
     return _of_containers(facts, seen)
@@ -73,7 +74,8 @@ def _of_containers(facts: Facts, seen: Seen) -> Finding:
     if seen.is_starting:
         return starting(seen.fault)
     if seen.container:
-        return broken(seen.fault, f"docker logs {seen.container}; after a fix: docker restart {seen.container}")
+        then = seen.way_back.advice or f"; after a fix: docker restart {seen.container}"
+        return broken(seen.fault, f"docker logs {seen.container}{then}")
     if seen.fault:
         remedy = f"systemctl restart {unit.name}" if facts.docker.is_answering else 'fix "docker" first'
         return coded(broken(seen.fault, remedy), CODES.get(seen.fault, ""))

@@ -77,7 +77,8 @@ def stopped(facts: Facts, name: str) -> Finding:
         remedy = f"correct the files of systemctl cat {name}, then: systemctl daemon-reload && systemctl start {name}"
         return broken(with_complaint(f"{name} cannot be loaded", facts, name), remedy)
     if unit.is_stopped:
-        return broken(f"{name} is stopped", f"systemctl start {name}")
+        queued = starting(f"{name} waits for the units that start before it")
+        return queued if unit.has_job else broken(f"{name} is stopped", f"systemctl start {name}")
     if unit.is_failing:
         again = (
             f"once fixed: {after_failure(name)}" if unit.active == "failed" else "it restarts automatically once fixed"

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from host_program import state
 from host_program.applications import project, selection
 from host_program.applications.project import Application, Difference
+from host_program.applications.way_back import WayBack, find
 from host_program.settings import Host
 from host_program.system import docker, systemd
 from host_program.system.systemd import Unit
@@ -16,7 +17,7 @@ UNANSWERED = "the container engine does not answer"
 
 
 class Seen(NamedTuple):
-    """An application: its unit, and whether that waits for another one; then what only root can see.
+    """An application: its unit, and then what only root can see.
 
     ``error`` is why its unit did not start the containers, with the ``remedy``. ``is_current``: they were started with
     today's files and secrets. ``fault`` is why they do not serve, ``container`` the one concerned, and ``is_starting``
@@ -25,7 +26,6 @@ class Seen(NamedTuple):
 
     name: str
     unit: Unit
-    is_queued: bool = False
     error: str = ""
     remedy: str = ""
     is_current: bool = False
@@ -34,6 +34,7 @@ class Seen(NamedTuple):
     is_starting: bool = False
     awaited: str = ""
     differences: tuple[Difference, ...] = ()
+    way_back: WayBack = WayBack()
 
 
 class Stopped(Seen):
@@ -46,9 +47,7 @@ def look(host: Host, *, is_root: bool) -> tuple[Seen, ...]:
     """Return the selected applications."""
     applications = [Application(host, name) for name in selection.selected(host)]
     units = systemd.show(*(each.unit for each in applications)) if applications else {}
-    seen = [
-        Seen(each.name, units.get(each.unit) or Unit(each.unit), systemd.has_job(each.unit)) for each in applications
-    ]
+    seen = [Seen(each.name, units.get(each.unit) or Unit(each.unit)) for each in applications]
     return tuple(map(_inside, applications, seen)) if is_root else tuple(seen)
 
 
@@ -72,7 +71,7 @@ def _inside(application: Application, seen: Seen) -> Seen:
     error, _, remedy = application.error.read(application.host).partition("\n")
     record = application.record()
     is_current = bool(record and record.fingerprint == application.fingerprint())
-    seen = seen._replace(error=error, remedy=remedy, is_current=is_current)
+    seen = seen._replace(error=error, remedy=remedy, is_current=is_current, way_back=find(application))
     if not docker.may_ask():
         return seen._replace(fault="Docker is stopped" if record else NOT_STARTED)
     try:
@@ -84,7 +83,7 @@ def _inside(application: Application, seen: Seen) -> Seen:
             seen = seen._replace(differences=tuple(differences.current(application, is_serving=not faults)))
         elif not seen.awaited:
             seen = seen._replace(differences=tuple(differences.of_files(application, serving.containers(application))))
-        stop = None if seen.is_queued else stopped.find(application, record.services, seen.unit)
+        stop = None if seen.unit.has_job else stopped.find(application, record.services, seen.unit)
     except UnansweredError as unanswered:
         return seen._replace(fault=str(unanswered))
     if stop:
