@@ -5,14 +5,9 @@ from pathlib import PurePath
 
 import pytest
 
-from consul_docker_host.backends import choose_backend
-from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.package.plans import make_plan
-from consul_docker_host.settings.load import project_settings
 from pyinfra_deploy import script
-from tests.support.overlay import write_overlay
 from tests.support.packages import NAME
-from tests.support.private_root import PrivateRoot
+from tests.support.private_root import PrivateRoot, build_package
 from tests.support.releases import STORED
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root", "rpm")]
@@ -31,12 +26,6 @@ MOVED = LINKS | {"etc/acme/chain": PurePath("target"), "etc/acme/added": "packag
 FORMERS = pytest.mark.parametrize(("family", "former"), [("deb", "released"), ("deb", "copies"), ("rpm", "copies")])
 
 
-def write_project(project, files, version):
-    write_overlay(project, files)
-    (project / "own.toml").write_text(f'package.version = "{version}"\noverlay.directory = "overlay"\n')
-    return project / "own.toml"
-
-
 @pytest.fixture(params=["deb", "rpm"])
 def family(request):
     return request.param
@@ -45,10 +34,7 @@ def family(request):
 def build_packages(tmp_path_factory, family):
     made = {"released": STORED / "0.5.0-symlinks.deb"}
     for number, (name, files) in enumerate({"copies": COPIES, "links": LINKS, "moved": MOVED}.items(), 1):
-        work = Workspace(own=tmp_path_factory.mktemp(name))
-        plan = make_plan(project_settings(work, write_project(work.project, files, f"1.{number}")), work)
-        made[name] = work.project / f"{name}.{family}"
-        choose_backend("nfpm").backend.build(plan, family, made[name])
+        made[name] = build_package(tmp_path_factory.mktemp(name), family, files, f"1.{number}")
     return made
 
 

@@ -19,7 +19,5 @@ put_former_files_aside() {
         done
 }
 
-# is_packaged FILE: a package has it; dpkg takes a bracket for the beginning of a pattern
-is_packaged() {
-    dpkg-query --search "$(printf '%s\n' "$1" | sed 's/\[/\\[/g')" >/dev/null 2>&1
-}
+# list_packaged: print the files in /etc that any package has
+list_packaged() { dpkg-query --search '/etc/*' 2>/dev/null || :; }

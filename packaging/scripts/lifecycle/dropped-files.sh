@@ -1,6 +1,7 @@
 #!/bin/sh
 # Part of the scripts that run before dpkg or rpm change files: prepares for what the installed
-# version has in /etc, and the one that comes has not. It needs save-own-files.sh.
+# version has in /etc, and the one that comes has not. It needs save-own-files.sh and
+# path-lists.sh.
 # shellcheck disable=SC2154 # each script sets it
 
 # is_coming FILE: the builder sets the list of this version's files in /etc
@@ -8,13 +9,10 @@ is_coming() { printf '%s\n' "$ETC_FILES" | grep -qxF "$1"; }
 
 # dropped_files: print "DIGEST PATH" for each. The first release's settings have their own rules.
 dropped_files() {
-    packaged_digests | grep '^[^ ]* /etc/' | LC_ALL=C sort -u | while read -r sum path; do
-        case $path in
-            /etc/default/consul-docker-host) ;;
-            /etc/consul.d/agent.json | /etc/consul.d/interfaces.json) ;;
-            *) is_coming "$path" || printf '%s %s\n' "$sum" "$path" ;;
-        esac
-    done
+    settings=$(printf '/etc/%s\n' default/consul-docker-host consul.d/agent.json \
+        consul.d/interfaces.json)
+    packaged_digests | grep '^[^ ]* /etc/' | LC_ALL=C sort -u | without "$ETC_FILES" |
+        without "$settings"
 }
 
 # keep_edited_files: copy each dropped file that is not as the package wrote it to "before", from
@@ -25,7 +23,9 @@ keep_edited_files() {
         [ ! -e "$list" ] || while read -r path; do
             is_coming "$path" || [ ! -e "$root$path" ] || printf '%s\n' "$path"
         done <"$list"
-        dropped_files | while read -r sum path; do keep_edited_file "$sum" "$path"; done
+        dropped=$(dropped_files)
+        printf '%s\n' "$dropped" | without "$(printf '%s\n' "$dropped" | list_untouched)" |
+            while read -r sum path; do keep_edited_file "$sum" "$path"; done
     )
     rm -f "$list"
     [ -z "$edited" ] || printf '%s\n' "$edited" | LC_ALL=C sort -u >"$list"

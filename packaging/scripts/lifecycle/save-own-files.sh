@@ -11,11 +11,15 @@ save_own_files() {
     digests=$(packaged_digests)
     listed=$(cat "$root/usr/share/consul-docker-host/overlay" 2>/dev/null ||
         cat "$root/var/lib/consul-docker-host/overlay.removed" 2>/dev/null) || listed=
+    # A first installation may precede that of awk, so uniq takes these out of the list.
+    untouched=$(printf '%s\n' "$digests" | grep -v ' /usr/[a-z]*/consul-docker-host/' |
+        list_untouched)
     {
         printf '%s\n' "$1" | cut -d ' ' -f 3-
         printf '%s\n' "$digests" | sed -nE '/consul-docker-host|\/dnsmasq.d\/consul.conf$/d
             /\/consul.d\/(agent|interfaces).json$/d; s|^[^ ]* (/etc/.*)|\1|p'
-    } | LC_ALL=C sort -u | while read -r path; do
+    } | LC_ALL=C sort -u | { cat && printf '%s\n' "$untouched" "$untouched"; } |
+        LC_ALL=C sort | LC_ALL=C uniq -u | while read -r path; do
         save_own_file "$1" "$path" || exit
     done
 }
@@ -59,4 +63,18 @@ entry_of() {
 digest_by() {
     { dd if="$root$file" iflag=nofollow,nonblock || echo link; } 2>/dev/null |
         "$1" | cut -d ' ' -f 1
+}
+
+# list_untouched <LINES "DIGEST PATH": print the files that are as the package has written them, and
+# that have no copy. Consul's user may put a pipe in the place of a file at any time.
+list_untouched() {
+    sums=$(while read -r sum path; do
+        for other in "$path.dpkg-dist" "$path.rpmnew" "/var/lib/consul-docker-host/before$path"; do
+            [ ! -e "$root$other" ] && [ ! -L "$root$other" ] || continue 2
+        done
+        [ -L "$root$path" ] || [ ! -f "$root$path" ] || printf '%s  .%s\n' "$sum" "$path"
+    done)
+    for program in md5sum sha256sum; do
+        printf '%s\n' "$sums" | (cd "$root/" && LC_ALL=C timeout 60 "$program" -c) || :
+    done 2>/dev/null | sed -n 's/^\.\(.*\): OK$/\1/p'
 }

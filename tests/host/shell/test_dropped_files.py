@@ -8,7 +8,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
 UPGRADE = """
-for part in save-own-files overlay-has dropped-files restore-own-files; do . ./$part.sh; done
+for part in path-lists save-own-files overlay-has dropped-files restore-own-files; do . ./$part.sh; done
 packaged_digests() { printf '%s /etc/%s\\n' "$SUM" edited "$SUM" unchanged; }
 keep_edited_files
 rm "$root/etc/edited" "$root/etc/unchanged"
