@@ -33,6 +33,7 @@ MANAGERS = {"deb": "apt", "rpm": "dnf, zypper"}
 # These two name the packages' digests, so every build of a package writes them as well.
 PACKAGE_SNIPPET = "cloud-init/package.yaml"
 INSTALLER = installer.NAME
+INLINE_SNIPPET = "cloud-init/inline.yaml"
 # Builds up to 0.8.0 wrote these into dist/, where they would keep outdated settings.
 OBSOLETE = ("cloud-init/standalone.yaml", "cloud-init/standalone-dnf.yaml")
 
@@ -88,6 +89,9 @@ def build(
                 same = [name for name, key in former.trees.items() if key == tree] if former else []
                 downloads = downloads_of(work, plan, same, Path(beside)) if is_wanted else {}
                 artefacts += make_downloaders(work, plan, Path(beside), downloads)
+            lacks_inline = "cloud-init" in targets and not cloudinit.fits_inline(plan)
+            if lacks_inline:
+                (work.dist / INLINE_SNIPPET).unlink(missing_ok=True)
             modes = {artefact.name: artefact.mode for artefact in artefacts}
             outputs = replace_artefacts(work, list(modes), beside, former, modes)
         trees = {name: former.trees.get(name, "") for name in outputs} if former else {}
@@ -100,6 +104,9 @@ def build(
         lines += (*summary(work, artefacts, answers, choice), *leftovers(work, trees, tree))
         if is_wanted and (reason := _why_no_snippet(work, plan, downloads)):
             lines += (f"{work.shown(work.dist)}/{PACKAGE_SNIPPET} was not built: {reason}",)
+        if lacks_inline:
+            reason = f"the files have more than {cloudinit.INLINE_MIB} MiB"
+            lines += (f"{work.shown(work.dist)}/{INLINE_SNIPPET} was not built: {reason}",)
         key_file = plan.repository.key_file
         outside = {str(key_file): file_digest(key_file)} if key_file else {}
         built = last.Built(

@@ -91,7 +91,7 @@ def _reported() -> Iterator[None]:
         raise Exit(code=1) from None
     except ReportedInterrupt:
         raise Exit(code=130) from None
-    except (KeyboardInterrupt, BuildError, OSError, MemoryError) as error:
+    except (KeyboardInterrupt, BuildError, OSError, MemoryError, RecursionError) as error:
         if was_interrupted(error):
             raise Exit("interrupted: dist/ contains only finished artefacts", code=130) from None
         raise Exit(describe(error), code=1) from None

@@ -7,8 +7,9 @@ import posixpath
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
-from consul_docker_host.compose.document import Reader, Value
+from consul_docker_host.compose.document import LARGEST_MIB, Reader, Value
 from consul_docker_host.compose.shapes import nearest, without_resets
+from consul_docker_host.core.content import Content, read_content
 from consul_docker_host.core.errors import BuildError
 from pyinfra_deploy import host_code
 
@@ -29,7 +30,7 @@ class Project:
     """
 
     shown: str
-    files: Mapping[str, bytes]
+    files: Mapping[str, Content]
     exclude: tuple[str, ...] = ()
     top: Value = field(default_factory=Value)
     strings: list[Value] = field(default_factory=list)
@@ -42,6 +43,10 @@ class Project:
         """The services that start without a profile."""
         found = self.top.get("services").keys.items()
         return {name: each for name, each in found if each.kind == "mapping" and not each.get("profiles").items}
+
+    def read(self, name: str, limit: int = -1) -> bytes:
+        """Return a file's content, or its first bytes; empty if the project has no such file."""
+        return read_content(self.files.get(name, b""), limit)
 
     def load(self) -> Project:
         """Read the files that Compose finds by itself, and return the project."""
@@ -79,7 +84,7 @@ class Project:
     def _documents(self, name: str, home: str) -> list[Value]:
         reader = Reader(shown=f"{self.shown}/{name}", home=home, strings=self.strings, errors=self.errors)
         try:
-            return reader.read(self.files[name])
+            return reader.read(self.read(name, (LARGEST_MIB << 20) + 1))
         except BuildError as error:
             self.errors.append(error)
             self.is_complete = False

@@ -16,6 +16,7 @@ from consul_docker_host.compose.project import ENV, Project
 from consul_docker_host.compose.project_name import VARIABLE
 from consul_docker_host.compose.shapes import HEALTHCHECK, PROJECT, SERVICE, UnknownKeyError, check_shape
 from consul_docker_host.compose.variables import substitute
+from consul_docker_host.core.content import Content, read_content, write_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.programs import compose_programs
 from consul_docker_host.core.run import run
@@ -87,7 +88,7 @@ def _validate(program: Path, version: str, copy: Path, project: Project, values:
     variables = host_code.env_file.as_text({**placeholders, **values})
     for name, content in {**_without_host_files(project), ENV: variables.encode()}.items():
         (copy / name).parent.mkdir(parents=True, exist_ok=True)
-        (copy / name).write_bytes(content)
+        write_content(content, copy / name)
     argv = [str(program), "--ansi=never", f"--project-name={values[VARIABLE]}", f"--project-directory={copy}"]
     argv += [f"--file={copy / name}" for name in host_code.compose_files.choose(project.files)]
     result = run([*argv, "config", "--quiet"], cwd=copy, check=False, timeout=SECONDS)
@@ -107,16 +108,16 @@ def _validate(program: Path, version: str, copy: Path, project: Project, values:
     return Verdict(version=version, refusal=reason, needs_profile=not again.returncode)
 
 
-def _without_host_files(project: Project) -> dict[str, bytes]:
+def _without_host_files(project: Project) -> dict[str, Content]:
     """Return the files with an empty one in place of each env file outside the project, which may have secrets."""
     files = dict(project.files)
     for each in env_files(project):
         if "$" in each.text or each.text.startswith(("/", "~")) or path_in(each).startswith("../"):
             name = each.place.removeprefix(f"{project.shown}/").rpartition(":")[0]
             pattern = rb"(?<![\w./-])%b(?![\w./-])" % re.escape(each.text.encode())
-            if not re.search(pattern, project.files[name]):
+            if not re.search(pattern, project.read(name)):
                 raise BuildError(f"{each.place} names a file that only hosts have")
-            files[name] = re.sub(pattern, os.devnull.encode(), files[name])
+            files[name] = re.sub(pattern, os.devnull.encode(), read_content(files[name]))
     return files
 
 

@@ -63,6 +63,8 @@ class Mistakes:
 
 def describe(error: BaseException) -> str:
     """Return the text of an error for the user: a BuildError's own, else the system's reason with the file's name."""
+    if isinstance(error, RecursionError):
+        return "an input is nested too deeply, or includes itself"
     if not isinstance(error, OSError):
         return str(error) or type(error).__name__
     file = f"{error.filename}: " if error.filename else ""

@@ -125,7 +125,8 @@ def content_key(parts: Iterable[bytes | str]) -> str:
 def file_digest(path: Path) -> str:
     """Return a file's SHA-256 in hexadecimal, empty for a file that cannot be read."""
     try:
-        return hashlib.sha256(path.read_bytes()).hexdigest()
+        with path.open("rb") as file:
+            return hashlib.file_digest(file, "sha256").hexdigest()
     except OSError:
         return ""
 
@@ -164,6 +165,6 @@ def copy_entry(source: Path, target: Path, path: str, mode: int, epoch: int) -> 
     """Copy one file to the same path below another root, with the mode and the time stamp given."""
     copied = target / path
     copied.parent.mkdir(parents=True, exist_ok=True)
-    copied.write_bytes((source / path).read_bytes())
+    (source / path).copy(copied)
     copied.chmod(mode)
     os.utime(copied, (epoch, epoch))

@@ -223,9 +223,7 @@ def inputs_of(request: Request) -> dict[str, str]:
     """Return the inputs of an image by name."""
     files = {path.name: path for path in (*request.debs, *request.preload)}
     digests = {f"file {name}": digest_of(path) for name, path in files.items()}
-    digests |= {
-        f"files /{file.path}": f"{file.mode:04o} {hashlib.sha256(file.content).hexdigest()}" for file in request.files
-    }
+    digests |= {f"files /{file.path}": f"{file.mode:04o} {file.as_entry().sha256}" for file in request.files}
     digests |= {f"files /{file.path}": f"symlink to {file.link}" for file in request.files if file.link}
     digests |= {f"script {number} {path.name}": digest_of(path) for number, path in enumerate(request.scripts, 1)}
     return {

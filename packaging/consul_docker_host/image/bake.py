@@ -13,6 +13,7 @@ from pathlib import Path
 
 from consul_docker_host.core import proxy
 from consul_docker_host.core.architectures import own_architecture
+from consul_docker_host.core.content import Content, write_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, stage, warn
 from consul_docker_host.core.run import TAIL_LINES, Result, network_environment, run
@@ -156,16 +157,16 @@ def _stage_own_files(directory: Path, files: tuple[Rendered, ...]) -> None:
             _stage_file(path, file.content, file.mode)
 
 
-def _stage_file(path: Path, content: bytes, mode: int) -> None:
+def _stage_file(path: Path, content: Content, mode: int) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_bytes(content)
+    write_content(content, path)
     path.chmod(mode)
 
 
 def _run_script(work: Workspace, request: Request, root: Root, script: Path, *, epoch: int) -> None:
     """Run a script of the user in the root, with the network; raise BuildError with its name if it fails."""
     inside, name = f"{BAKE}/scripts/{script.name}", f"--script {work.shown(script)}"
-    _stage_file(root.tree / inside, script.read_bytes(), 0o755)
+    _stage_file(root.tree / inside, script, 0o755)
     runner, seconds = work.packaging / "images" / "script.sh", SCRIPT_SECONDS * timeout_factor(request)
     online = replace(root, enter=ENTER_FOREIGN, emulated=(*root.emulated, *CONFINED))
     try:

@@ -4,9 +4,11 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
+from consul_docker_host.core.content import find_lines, read_content
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.workspace import Workspace, only_one
+from consul_docker_host.package.line_ends import check_line_ends
 from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY, render_overlay
 from consul_docker_host.package.plan import Rendered
 from consul_docker_host.package.plans import make_plan
@@ -58,11 +60,11 @@ def _check_script(path: str) -> None:
     refuse_incomplete(Path(path), f"--script {path}")
     if not Path(path).is_file():
         raise BuildError(f"--script {path}: no such file")
-    content = Path(path).read_bytes()
-    if content.partition(b"\n")[0].endswith(b"\r"):
-        raise BuildError(f"--script {path}:1: ends with a carriage return", hint="save it with Unix line ends (LF)")
+    # A shell runs a script that names no interpreter.
+    name = "script" if read_content(Path(path), 2) == b"#!" else "script.sh"
+    for error in check_line_ends(Rendered(path=name, content=Path(path), mode=0o755, origin=f"--script {path}")):
+        raise error
     for pattern, name in ((PRIVATE_KEY, "a private key"), (JOIN_TOKEN, "a join token")):
-        if secret := pattern.search(content):
-            line = content.count(b"\n", 0, secret.start()) + 1
+        for line in find_lines(Path(path), pattern):
             hint = "everybody who gets the image can read it: remove it here, and copy it to each host"
             raise BuildError(f"--script {path}:{line}: contains {name}", hint=hint)

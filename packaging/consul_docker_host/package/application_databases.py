@@ -65,11 +65,11 @@ def _databases(project: Project) -> dict[str, str]:
     rules = host_code.data_files
     entries: dict[PurePosixPath, set[str]] = {}
     kinds: dict[PurePosixPath, str] = {}
-    for name, content in project.files.items():
+    for name in project.files:
         path = PurePosixPath(name)
         for each in (path, *path.parents[:-1]):
             entries.setdefault(each.parent, set()).add(each.name)
-        if kind := rules.database_in_file(content[: rules.HEAD_BYTES]):
+        if kind := rules.database_in_file(project.read(name, rules.HEAD_BYTES)):
             kinds[path] = f"{kind} database"
         elif project.is_excluded(rules.main_file(name)):
             kinds[path] = "database journal"
@@ -79,7 +79,7 @@ def _databases(project: Project) -> dict[str, str]:
     return {str(path): kinds[path] for path in sorted(kinds) if kinds.keys().isdisjoint(path.parents)}
 
 
-def _patterns(path: str, kind: str, files: Mapping[str, bytes]) -> list[str]:
+def _patterns(path: str, kind: str, files: Mapping[str, object]) -> list[str]:
     """Return the patterns that name a database and its journals."""
     pattern = ("./" if path.startswith("!") else "") + glob.escape(path)
     # SQLite's journals come and go, so the next build may find one.

@@ -126,7 +126,7 @@ def _mounts(project: Project, values: Mapping[str, str], directory: Path) -> Ite
 
 def _dollars(project: Project, values: Mapping[str, str]) -> Iterator[str]:
     for path in {path_in(each): each for each in env_files(project)}:
-        text = project.files.get(path, b"").decode(errors="replace")
+        text = project.read(path).decode(errors="replace")
         for entry in host_code.env_file.open_references(text, values):
             # A value with braces, or with nothing but a variable, is meant for the host's variables.
             if not re.fullmatch(r"\$\w+|(?:[^$]|\$\{)*", entry.value):

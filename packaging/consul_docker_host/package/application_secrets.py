@@ -11,6 +11,7 @@ from consul_docker_host.compose.document import Value
 from consul_docker_host.compose.project import ENV, Project
 from consul_docker_host.compose.project_name import VARIABLE
 from consul_docker_host.compose.variables import as_far_as_known
+from consul_docker_host.core.content import find_lines, read_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.package.application_names import place_of_variable
@@ -45,12 +46,11 @@ def secrets_file(name: str) -> str:
 def _secrets_of_file(name: str, file: Rendered, uses: Sequence[Value], suspects: Suspects) -> Iterator[BuildError]:
     """Yield the errors of a file of the application ``name``; ``uses`` are the entries of env_file that name it."""
 
-    def error(at: int, what: str, hint: str) -> BuildError:
-        line = file.content.count(b"\n", 0, at) + 1
+    def error(line: int, what: str, hint: str) -> BuildError:
         return BuildError(f"{file.origin}:{line}: {what}", hint=hint)
 
     if _is_own_env(name, file) or (PurePosixPath(file.path).name == ENV and not suspects.is_harmless(file.origin)):
-        refusal = error(0, "a .env file must not be in the package", _edits(name, file, uses))
+        refusal = error(1, "a .env file must not be in the package", _edits(name, file, uses))
         # On a host, the project's own .env is a link to the secrets file.
         if _is_own_env(name, file):
             suspects.never(file.origin)
@@ -58,17 +58,18 @@ def _secrets_of_file(name: str, file: Rendered, uses: Sequence[Value], suspects:
         yield from suspects.file(file.origin, refusal)
         return
     if (uses or is_env_file(file.path)) and not suspects.is_harmless(file.origin):
-        lines = {key: at for key, at in secrets_of_env_file(file.content).items() if key not in suspects.declared}
+        found = secrets_of_env_file(read_content(file.content))
+        lines = {key: at for key, at in found.items() if key not in suspects.declared}
         if lines:
             reason = f"{file.origin}:{min(lines.values())}: contains a password, token or key, and {PUBLIC}"
             yield from suspects.variables(list(lines), BuildError(reason, hint=_edits(name, file, uses)))
-    for token in JOIN_TOKEN.finditer(file.content):
+    for line in find_lines(file.content, JOIN_TOKEN):
         suspects.never(file.origin)
         hint = f"{PUBLIC}: move it to {secrets_file(name)} on each host, which Compose reads there as .env"
-        yield error(token.start(), "contains a join token", hint)
-    if key := PRIVATE_KEY.search(file.content):
+        yield error(line, "contains a join token", hint)
+    if line := next(find_lines(file.content, PRIVATE_KEY), 0):
         hint = f"{PUBLIC}: copy it to each host and mount it by its absolute path, or use {secrets_file(name)}"
-        yield from suspects.file(file.origin, error(key.start(), "contains a private key", hint))
+        yield from suspects.file(file.origin, error(line, "contains a private key", hint))
 
 
 def _is_own_env(name: str, file: Rendered) -> bool:
@@ -80,7 +81,7 @@ def secrets_in(
 ) -> Iterator[BuildError]:
     """Yield the errors for the secrets that the package would have, except those among the project's errors."""
     # The values of a refused .env count too, so that one refusal has the edits of the files that they select.
-    in_env = {each.name: each.value for each in _variables(decoded(project.files.get(ENV, b"")))}
+    in_env = {each.name: each.value for each in _variables(decoded(project.read(ENV)))}
     choices: list[Mapping[str, str]] = [{}, application.variables, in_env]
     users = (*project.top.get("services").keys.values(), *project.top.get("include").items)
     uses: dict[str, list[Value]] = {}
@@ -148,7 +149,7 @@ def _variables(text: str) -> Iterator[_Variable]:
 def _edits(name: str, file: Rendered, uses: Sequence[Value]) -> str:
     """Return every edit that replaces an env file, one in each line."""
     path = file.path.removeprefix(f"{APPLICATIONS}{name}/")
-    variables = {each.name: each for each in _variables(decoded(file.content))}.values()
+    variables = {each.name: each for each in _variables(decoded(read_content(file.content)))}.values()
     edits = []
     if plain := ", ".join(f'{each.name} = "{each.value}"' for each in variables if each.kind == "plain"):
         edits.append(f"add to [[applications]] of {name}: variables = {{ {plain} }}")

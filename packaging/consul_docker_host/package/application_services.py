@@ -1,4 +1,4 @@
-"""Refuse a default service name that another application has too, because a look-up would get either of them."""
+"""Refuse a service name that DNS cannot find, and a default one that another application has too."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,16 +23,31 @@ ADDRESS, SOME_PORT = "192.0.2.1", 65535
 class _Name(NamedTuple):
     name: str
     is_default: bool
+    has_dns_name: bool
     application: str
     service: str
     image: Value
 
 
-def shared_names(projects: Sequence[tuple[Application, Project]], settings: Settings) -> Iterator[BuildError]:
+def check_names(projects: Sequence[tuple[Application, Project]], settings: Settings) -> Iterator[BuildError]:
+    """Yield the errors of the names under which the registrar would publish the applications."""
+    if settings.registrator.enabled:
+        names = [name for application, project in projects for name in _names(application, project, settings)]
+        yield from _check_dns(names)
+        yield from _check_shared(names)
+
+
+def _check_dns(names: Sequence[_Name]) -> Iterator[BuildError]:
+    for each in {(each.application, each.service): each for each in names if not each.has_dns_name}.values():
+        wanted = re.sub(r"[^a-zA-Z0-9]+", "-", each.name)[:56].strip("-") or each.service
+        yield each.image.mistake(
+            f"{each.service} of {each.application} gets the service name {each.name}, which DNS cannot find",
+            f"give it the label SERVICE_NAME={wanted}, or SERVICE_IGNORE=1 if it needs no name",
+        )
+
+
+def _check_shared(names: Sequence[_Name]) -> Iterator[BuildError]:
     """Yield an error for each Compose service whose default name another application has, on whichever host."""
-    if not settings.registrator.enabled or len(projects) < 2:
-        return
-    names = [name for application, project in projects for name in _names(application, project, settings)]
     fold = host_code.contract.fold
     for own in (each for each in names if each.is_default):
         others = (each for each in names if each.application != own.application and fold(each.name) == fold(own.name))
@@ -54,7 +69,8 @@ def _names(application: Application, project: Project, settings: Settings) -> It
         container = _container(key, service, project, values)
         for each in host_code.contract.describe(container, publisher).services:
             if "$" not in each.name:
-                yield _Name(each.name, not each.is_named, application.name, key, service.get("image"))
+                has_dns_name = each.has_dns_name or each.is_carrier
+                yield _Name(each.name, not each.is_named, has_dns_name, application.name, key, service.get("image"))
 
 
 def _publisher(settings: Settings) -> Any:
@@ -81,7 +97,7 @@ def _container(key: str, service: Value, project: Project, values: Mapping[str, 
     """Return what Docker would report of a service's container, as far as the Compose file tells."""
     variables: dict[str, str] = {}
     for path in (path_in(each.short("path")) for each in service.get("env_file").listed()):
-        entries = host_code.env_file.entries(decoded(project.files.get(path, b"")))
+        entries = host_code.env_file.entries(decoded(project.read(path)))
         variables |= values if path == ENV else {each.name: each.value for each in entries}
     variables |= _pairs(service.get("environment"), values)
     labels = _pairs(service.get("labels"), values)

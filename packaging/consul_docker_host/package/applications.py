@@ -18,9 +18,10 @@ from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.application_databases import packaged_databases
 from consul_docker_host.package.application_names import name_warnings
 from consul_docker_host.package.application_secrets import removal, secrets_file, secrets_in, written_secrets
-from consul_docker_host.package.application_services import shared_names
+from consul_docker_host.package.application_services import check_names
 from consul_docker_host.package.application_variables import as_started, host_variables
 from consul_docker_host.package.harmless import Suspects, collecting
+from consul_docker_host.package.line_ends import check_line_ends
 from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
 from consul_docker_host.package.secret_files import secret_files
@@ -87,13 +88,14 @@ def _render(settings: Settings, work: Workspace, suspects: Suspects) -> list[Ren
             bindings = read_bindings(project)
             errors = without_new_keys(project.errors, project, _values(application))
             errors = [*errors, *check_bindings(bindings, _taken_ports(settings))]
+            errors += [error for file in own.values() for error in check_line_ends(file)]
             errors += secrets_in(application, project, own, suspects)
             errors += _exposed(application, project, settings, work, suspects)
             if not settings.docker.applications or {name, "all"} & set(settings.docker.applications):
                 errors += [error for binding in bindings for error in conflicts(binding, selected, SHARED_PORT)]
                 selected += bindings
             mistakes.errors += sorted(errors, key=_position)
-    mistakes.errors += shared_names(projects, settings)
+    mistakes.errors += check_names(projects, settings)
     mistakes.refuse()
     if index := [_index_entry(*each) for each in projects]:
         files.append(Rendered(path=f"{APPLICATIONS}index.json", content=f"{json.dumps(index, indent=2)}\n".encode()))
@@ -266,7 +268,7 @@ def _read(application: Application, settings: Settings, work: Workspace, mistake
         symlink = file.copied_directory or (file.name if file.link else "")
         files[file.name] = Rendered(
             path=f"{APPLICATIONS}{application.name}/{file.name}",
-            content=(directory / file.name).read_bytes(),
+            content=directory / file.name,
             mode=0o755 if file.is_executable else 0o644,
             origin=origin,
             note=copy_note(work.shown(directory / symlink), _NO_SYMLINKS) if symlink else "",

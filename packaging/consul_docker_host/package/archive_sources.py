@@ -5,6 +5,7 @@ dpkg asks no question about a file that was copied by hand before the package ca
 and has its own texts; a test compares them with these.
 """
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -16,7 +17,7 @@ PACKAGE = f"{PROJECT}-archive-keyring"
 INCLUDED = ("consul", PROJECT, PACKAGE)
 CHANNELS = ("stable", "testing")
 # Every machine has this channel; testing is added to it.
-DEFAULT_CHANNEL = CHANNELS[0]
+DEFAULT_CHANNEL, TESTING = CHANNELS
 KEY_NAME = f"{PACKAGE}.asc"
 APT_KEY = f"usr/share/keyrings/{KEY_NAME}"
 APT_PIN = f"etc/apt/preferences.d/{PROJECT}"
@@ -75,6 +76,12 @@ def apt_source(url: str, channel: str, package: str = PROJECT) -> str:
     lines = ("Types: deb", f"URIs: {url.rstrip('/')}/apt", f"Suites: {channel}", "Components: main")
     # Since apt 3.1 no other package can come from here; older versions ignore the field.
     return "\n".join((*lines, f"Include: {included(package)}", f"Signed-By: /{APT_KEY}", ""))
+
+
+def source_pattern(url: str) -> str:
+    """Return what `grep -E` finds in any source of the repository; apt ignores the scheme and the login."""
+    place = re.sub(r"^\w+://([^/]*@)?", "", url.rstrip("/"))
+    return f"^[^#]*[/@]{re.sub(r'[][.+*?(){}|^$]', r'\\\g<0>', place)}/apt/*([[:space:]]|$)"
 
 
 def yum_source(url: str, channel: str) -> str:

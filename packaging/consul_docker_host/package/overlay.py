@@ -7,11 +7,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
+from consul_docker_host.core.content import Content, find_lines, read_content
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package import symlinks
 from consul_docker_host.package.description import PARTIAL, TEMPLATE_SUFFIX
 from consul_docker_host.package.harmless import PUBLIC, Suspects, collecting
+from consul_docker_host.package.line_ends import check_line_ends
 from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import MOVED, Entry, Rendered
 from consul_docker_host.package.secret_files import secret_files
@@ -103,16 +105,14 @@ def _render(
                 raise BuildError(f"{origin}: {file.fault}")
             for reason, remedy in _collisions(path, ours, reserved):
                 raise BuildError(f"{origin}: {reason}", hint=remedy)
-            if file.fault:
-                content = b""
-            elif _is_template(file):
+            content: Content = b"" if file.fault else directory / file.name
+            if _is_template(file) and not file.fault:
                 shown = work.shown(directory)
                 content = render_own_template(directory, file.name, variables, shown=shown, readable=readable).encode()
-            else:
-                content = (directory / file.name).read_bytes()
             mistakes.errors += _secrets(path, origin, content, suspects)
             mode = modes.get(path, 0o755 if file.is_executable else 0o644)
             files[path] = Rendered(path=path, content=content, mode=mode, origin=origin, replaces=path in replacing)
+            mistakes.errors += check_line_ends(files[path])
     mistakes.errors += secret_files(work, directory, found, suspects, lambda _: TO_SECRETS)
     mistakes.errors += _nested(origins)
     mistakes.errors += _unused("modes", settings.overlay.modes, origins)
@@ -248,27 +248,27 @@ def _collisions(path: str, ours: Collection[str], reserved: Mapping[str, tuple[s
         yield f"/{path} is a directory on a host", "make it a directory, and put your file into it"
 
 
-def _secrets(path: str, origin: str, content: bytes, suspects: Suspects) -> Iterator[BuildError]:
+def _secrets(path: str, origin: str, content: Content, suspects: Suspects) -> Iterator[BuildError]:
     """Yield the errors for the secrets in a file. The secrets of a cluster are never harmless."""
 
     def error(line: int, what: str) -> BuildError:
         return BuildError(f"{origin}:{line}: contains {what}, and {PUBLIC}", hint=TO_SECRETS)
 
-    def line_of(secret: re.Match[bytes]) -> int:
-        return content.count(b"\n", 0, secret.start()) + 1
+    def find(pattern: re.Pattern[bytes]) -> int:
+        return next(find_lines(content, pattern), 0)
 
     is_env = is_env_file(path) or path.startswith(ENV_FILES)
-    if secret := JOIN_TOKEN.search(content):
+    if line := find(JOIN_TOKEN):
         suspects.never(origin)
-        yield error(line_of(secret), "a join token")
-    elif path.startswith("etc/consul.d/") and (secret := GOSSIP_KEY.search(content)):
+        yield error(line, "a join token")
+    elif path.startswith("etc/consul.d/") and (line := find(GOSSIP_KEY)):
         suspects.never(origin)
-        yield error(line_of(secret), "a gossip key")
-    elif secret := PRIVATE_KEY.search(content):
-        yield from suspects.file(origin, error(line_of(secret), "a private key"))
+        yield error(line, "a gossip key")
+    elif line := find(PRIVATE_KEY):
+        yield from suspects.file(origin, error(line, "a private key"))
     # A .env is refused by its name.
     elif is_env and PurePosixPath(path).name != ".env" and not suspects.is_harmless(origin):
-        for name, line in secrets_of_env_file(content).items():
+        for name, line in secrets_of_env_file(read_content(content)).items():
             yield from suspects.variables([name], error(line, f"a secret in {name}"))
 
 

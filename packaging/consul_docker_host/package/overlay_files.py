@@ -3,6 +3,7 @@
 This module has no heavy imports, because a build that is up to date lists them to find that out.
 """
 
+import codecs
 import fnmatch
 import itertools
 import os
@@ -12,6 +13,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.incomplete import content_fault, find_gaps
 from consul_docker_host.core.workspace import content_key, file_digest
@@ -26,8 +28,13 @@ IGNORED_AT_TOP = ("README.md", ".gitignore", ".gitattributes", ".editorconfig")
 # rpmbuild takes these for patterns, macros or quotes.
 SPECIAL = re.compile(r"""[*?%${}"'\\]""")
 LARGEST_MIB = 256
-# The limits of one application, whose files a build holds in memory.
+# The limits of one application.
 MOST_FILES, MOST_MIB = 10_000, 512
+# Each link to a directory becomes a copy, so a few of them can multiply a tree.
+MOST_COPIED_DIRECTORIES = 1000
+# In bytes. dpkg, rpm and an update add endings to a name, and dpkg reads a path of up to 1,000 bytes.
+LONGEST_NAME, LONGEST_PATH = 240, 800
+PROGRAMS = (b"#!", b"\x7fELF", codecs.BOM_UTF8 + b"#!")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,7 +66,7 @@ def list_overlay(
     top = Path(os.path.realpath(directory))
     skipped = set(map(os.path.realpath, without))
     gaps = _gaps(top, skipped, exclude)
-    found = (file for file in _walk(top, "", (top,), exclude) if file.name not in gaps)
+    found = (file for file in _walk(top, "", (top,), exclude, itertools.count(1)) if file.name not in gaps)
     wanted = (file for file in found if not skipped or os.path.realpath(top / file.name) not in skipped)
     files = itertools.chain(gaps.values(), wanted)
     return list(_within_limits(files, application) if application else files)
@@ -114,8 +121,14 @@ def _is_excluded(name: str, exclude: Sequence[str]) -> bool:
     return bool(exclude and host_code.data_files.is_excluded(name, exclude))
 
 
-def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]) -> Iterator[Found]:
-    """Yield the files in ``top/below``; ``above`` are the real paths of that directory and of those that lead to it."""
+def _walk(
+    top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str], copies: Iterator[int]
+) -> Iterator[Found]:
+    """Yield the files in ``top/below``; ``above`` are the real paths of that directory and of those that lead to it.
+
+    ``copies`` counts the directories that are reached through a link.
+    """
+    _count_copy(top / below, above[-1], copies)
     try:
         paths = sorted((top / below).iterdir())
     except OSError as error:
@@ -129,26 +142,47 @@ def _walk(top: Path, below: str, above: tuple[Path, ...], exclude: Sequence[str]
         link = str(path.readlink()) if path.is_symlink() else ""
         if real != path and top in real.parents and _is_excluded(target := str(real.relative_to(top)), exclude):
             yield Found(name=name, fault=f"leads to {target}, which is excluded; remove the link")
-        elif fault := _name_fault(path.name):
+        elif fault := _name_fault(path.name) or _length_fault(name):
             yield Found(name=name, fault=fault)
         elif fault := _file_fault(path, real, above):
             yield Found(name=name, fault=fault, link=link)
         elif fault := content_fault(path):
             yield Found(name=name, fault=fault)
         elif real.is_dir():
-            for file in _walk(top, name, (*above, real), exclude):
+            for file in _walk(top, name, (*above, real), exclude, copies):
                 yield replace(file, copied_directory=name) if link else file
         else:
             status = real.stat()
-            is_executable = bool(status.st_mode & stat.S_IXUSR)
             yield Found(
                 name=name,
                 size=status.st_size,
-                is_executable=is_executable,
+                is_executable=_is_executable(real, status.st_mode),
                 is_private=is_private(status.st_mode),
                 link=link,
                 source=str(real.relative_to(top)),
             )
+
+
+def _count_copy(directory: Path, real: Path, copies: Iterator[int]) -> None:
+    if directory != real and next(copies) > MOST_COPIED_DIRECTORIES:
+        raise BuildError(
+            f"{directory}: links to directories would become more than {MOST_COPIED_DIRECTORIES:,} copies",
+            hint="remove the links to directories that have such links themselves",
+        )
+
+
+def _is_executable(file: Path, mode: int) -> bool:
+    """Return whether a file is a program. On a drive of Windows, every file has the mode of one."""
+    if not mode & stat.S_IXUSR:
+        return False
+    is_named_so = file.suffix in {"", ".sh"} and stat.S_IMODE(mode) != 0o777
+    return is_named_so or read_content(file, 8).startswith(PROGRAMS)
+
+
+def _length_fault(name: str) -> str:
+    if len(name.rpartition("/")[2].encode()) > LONGEST_NAME:
+        return f"the name has more than {LONGEST_NAME} bytes, so a host could not install it; rename it"
+    return f"the path has more than {LONGEST_PATH} bytes; shorten it" if len(name.encode()) > LONGEST_PATH else ""
 
 
 def _name_fault(name: str) -> str:

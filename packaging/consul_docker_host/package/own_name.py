@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.package.description import Dependency, PackageDescription
 from consul_docker_host.package.plan import Rendered
@@ -31,6 +32,6 @@ def renamed(file: Rendered, name: str) -> Rendered:
     if file.path == f"usr/share/doc/{PROJECT}/copyright":
         return replace(file, path=f"usr/share/doc/{name}/copyright")
     if file.path == f"usr/share/lintian/overrides/{PROJECT}":
-        content = file.content.replace(f"\n{PROJECT}: ".encode(), f"\n{name}: ".encode())
+        content = read_content(file.content).replace(f"\n{PROJECT}: ".encode(), f"\n{name}: ".encode())
         return replace(file, path=f"usr/share/lintian/overrides/{name}", content=content)
     return file

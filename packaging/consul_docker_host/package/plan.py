@@ -1,10 +1,10 @@
 """The plan of one package: everything that a backend needs, the same for all backends."""
 
-import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path, PurePath
 
+from consul_docker_host.core.content import Content, measure
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.package.changelog import Release
 from consul_docker_host.package.description import CONFFILE_FOLDER, FORMATS, Dependency, Format, Relations
@@ -62,7 +62,7 @@ class Rendered:
     """
 
     path: str
-    content: bytes
+    content: Content
     mode: int = 0o644
     formats: tuple[Format, ...] = FORMATS
     origin: str = ""
@@ -77,13 +77,14 @@ class Rendered:
 
     def as_entry(self) -> Entry:
         """Return the file's entry in the plan."""
+        size, sha256 = measure(self.content)
         return Entry(
             path=self.path,
             mode=self.mode,
             is_conffile=self.yields_to_host and not self.link,
             formats=self.formats,
-            size=len(self.content),
-            sha256=hashlib.sha256(self.content).hexdigest(),
+            size=size,
+            sha256=sha256,
             origin=self.origin,
             link=self.link,
         )

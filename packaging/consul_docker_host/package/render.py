@@ -13,6 +13,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
+from consul_docker_host.core.content import write_content
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package import archive_sources, changelog, symlinks
@@ -181,7 +182,7 @@ def write_tree(tree: Path, rendered: list[Rendered], *, folders: tuple[tuple[str
     for file in rendered:
         path = tree / file.path
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(file.content)
+        write_content(file.content, path)
         path.chmod(file.mode)
         os.utime(path, (epoch, epoch))
     for path in modes:
@@ -205,6 +206,7 @@ def _plan(
     entries = tuple(file.as_entry() for file in rendered)
     values = {
         "ADDRESS": str(settings.link.address),
+        "SOURCE_PATTERN": archive_sources.source_pattern(settings.repository.url),
         "OVERLAY": overlay_list(entries).rstrip("\n"),
         "SYMLINKS": symlinks.link_list(rendered).rstrip("\n"),
         "ENABLING": " ".join(symlinks.enabling_links(entries)),

@@ -9,6 +9,7 @@ import re
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 
+from consul_docker_host.core.content import measure
 from consul_docker_host.package.plan import Entry, Rendered
 
 NULL = "dev/null"
@@ -30,7 +31,7 @@ def linked(copy: Rendered, target: Rendered | None, mounted: Collection[str]) ->
     """Return a symlink in place of a copy, if every reader finds the same there; containers have ``mounted``."""
     if target is None:
         reason = "its target is not installed"
-    elif copy.content != target.content:
+    elif measure(copy.content) != measure(target.content):
         reason = "either it or its target is a template; write both without .j2"
     elif copy.mode != target.mode:
         reason = "overlay.modes gives it another mode than its target"

@@ -18,6 +18,7 @@ from consul_docker_host.snippets import installer, programs, writer
 from consul_docker_host.snippets.installer import Download
 
 # User data is too small for documentation.
+INLINE_MIB = 16
 LEFT_OUT = ("usr/share/doc/", "usr/share/lintian/", "usr/share/man/")
 # The placeholder if the settings name no server; the script refuses it with one line.
 NO_URL = "REPLACE-WITH-THE-ADDRESS-OF-THE-PACKAGES"
@@ -59,12 +60,17 @@ def inline_files(plan: Plan) -> tuple[Entry, ...]:
     return tuple(entry for entry in plan.entries if entry.origin or not entry.path.startswith(LEFT_OUT))
 
 
+def fits_inline(plan: Plan) -> bool:
+    """Return whether the files are small enough for user data, which is built and read in memory."""
+    return sum(entry.size for entry in inline_files(plan)) <= INLINE_MIB << 20
+
+
 def snippets(plan: Plan, scripts: Path) -> dict[str, str]:
     """Return the snippets that need no package, by file name; ``scripts`` is the directory of their scripts.
 
     ``repository.yaml`` is written only if the settings name the archive's key.
     """
-    made = {"inline.yaml": inline_snippet(plan, scripts)}
+    made = {"inline.yaml": inline_snippet(plan, scripts)} if fits_inline(plan) else {}
     if plan.repository.key:
         made["repository.yaml"] = repository_snippet(plan, scripts)
     return made

@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Any
 
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import Plan, Rendered
@@ -56,4 +57,4 @@ def _entry(file: Rendered) -> dict[str, Any]:
         entry["permissions"] = writer.Quoted(f"{file.mode:04o}")
     if file.path == ENVIRONMENT:
         entry["append"] = True
-    return entry | content_keys(file.content)
+    return entry | content_keys(read_content(file.content))

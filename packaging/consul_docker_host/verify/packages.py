@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say
@@ -70,7 +71,7 @@ def _verify(
 def shellcheck(plan: Plan) -> Iterator[Result]:
     """Run shellcheck on every script of the tree, every part that scripts read, and every maintainer script."""
     paths = [plan.tree / entry.path for entry in plan.entries if not entry.path.endswith((".py", ".gz"))]
-    scripts = [path for path in paths if is_shell(path.read_bytes())]
+    scripts = [path for path in paths if is_shell(read_content(path, 1 << 16))]
     scripts += [path for named in plan.scripts.values() for name, path in named.items() if name != "triggers"]
     # The scripts read the files of the shell library by their paths on the host, or by $LIB.
     yield check_scripts(scripts, source_paths=(str(plan.tree), str(plan.tree / "usr/lib/consul-docker-host")))

@@ -116,6 +116,8 @@ def check_json(path: str, text: str) -> Iterator[Finding]:
         json.loads(text)
     except json.JSONDecodeError as error:
         yield Finding(path=path, line=error.lineno, reason=error.msg)
+    except RecursionError, ValueError:
+        yield Finding(path=path, line=0, reason="is nested too deeply, or has too long a number")
 
 
 def check_unit(path: str, text: str) -> Iterator[Finding]:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
@@ -22,7 +23,7 @@ def test_files_follow_the_rules_of_the_overlay_and_the_later_directory_counts(wo
     one = write(tmp_path / "one", {"etc/a.j2": "{{ consul.datacenter }}\n", "etc/b": "1", "etc/b~": "", "bin/c": "c"})
     (one / "bin/c").chmod(0o740)
     files = read_files(work, project_settings(work), [one, write(tmp_path / "two", {"etc/b": "2"})])
-    assert {file.path: (file.content, file.mode) for file in files} == {
+    assert {file.path: (read_content(file.content), file.mode) for file in files} == {
         "etc/a": (b"dc1\n", 0o644),
         "etc/b": (b"2", 0o644),
         "usr/bin/c": (b"c", 0o755),
@@ -51,7 +52,7 @@ def test_a_private_key_and_a_file_of_the_package_are_refused(work, tmp_path):
 def test_every_wrong_script_or_directory_is_named(tmp_path, monkeypatch):
     monkeypatch.chdir(write(tmp_path, {"dos.sh": "#!/bin/sh\r\n", "key.sh": f"cat <<E\n{KEY}E\n", "good.sh": ":"}))
     assert find_scripts(["good.sh"]) == (tmp_path / "good.sh",)
-    told = r"(?s)--script none.sh: no such file.*dos.sh:1: ends with a carriage.*key.sh:2: contains a private key"
+    told = r"(?s)--script none.sh: no such file.*dos.sh:1: ends with CRLF.*key.sh:2: contains a private key"
     with pytest.raises(BuildError, match=told):
         find_scripts(["none.sh", "dos.sh", "key.sh"])
     with pytest.raises(BuildError, match=r"--files good\.sh: no such directory"):

@@ -7,6 +7,7 @@ import pytest
 
 from consul_docker_host.build import last
 from consul_docker_host.commands.build import build_into
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.applications import needs_of, notes_of, render_applications
@@ -40,7 +41,9 @@ def mounting(mount, rest=""):
 
 
 def shipped(settings, work):
-    return {file.path.removeprefix(APPLICATIONS): file.content for file in render_applications(settings, work)}
+    return {
+        file.path.removeprefix(APPLICATIONS): read_content(file.content) for file in render_applications(settings, work)
+    }
 
 
 def warnings(folder, *arguments, **named):

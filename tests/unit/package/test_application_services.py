@@ -64,3 +64,20 @@ def test_the_registrars_rule_decides_which_names_are_shared(tmp_path, shop, blog
 )
 def test_names_that_differ_or_were_chosen_or_are_not_published_are_accepted(tmp_path, shop, blog, more):
     assert build(tmp_path, shop, blog, more)
+
+
+@pytest.mark.parametrize(
+    ("shop", "name"),
+    [
+        (f"{DB}, labels: [SERVICE_NAME=shop.v2]", "shop.v2"),
+        (f"{DB}, environment: {{SERVICE_5432_NAME: {'a' * 64}}}", "a" * 64),
+        ("image: 'socket.io:4', ports: ['80']", "socket.io"),
+    ],
+)
+def test_a_name_that_dns_cannot_find_is_refused_until_it_is_the_advised_one(tmp_path, shop, name):
+    with pytest.raises(
+        BuildError, match=f"compose.yaml:2: db of shop gets the service name {name}, which DNS"
+    ) as caught:
+        build(tmp_path, shop, "image: 'a:1'")
+    (label,) = re.findall(r"give it the label (\S+),", str(caught.value))
+    assert build(tmp_path, f"{DB}, labels: [{label}]", "image: 'a:1'")

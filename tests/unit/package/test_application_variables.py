@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.package.applications import needs_of, render_applications
 from consul_docker_host.package.plan import APPLICATIONS
@@ -29,7 +30,9 @@ VARIABLES = 'variables = { TAG = "1.2", PORT = 81, COMPOSE_PROFILES = "jobs", DA
 
 
 def shipped(settings, work):
-    return {each.path.removeprefix(APPLICATIONS): each.content for each in render_applications(settings, work)}
+    return {
+        each.path.removeprefix(APPLICATIONS): read_content(each.content) for each in render_applications(settings, work)
+    }
 
 
 def with_pairs(folder, *pairs):

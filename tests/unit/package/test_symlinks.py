@@ -6,6 +6,7 @@ from pathlib import PurePath
 import pytest
 import yaml
 
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
@@ -58,7 +59,7 @@ def rendered(directory, links, more=""):
 )
 def test_a_symlink_to_an_installed_file_stays_one(tmp_path, links, text, content):
     file = rendered(tmp_path, links)["etc/l"]
-    assert (file.link, file.content, file.note) == (text, content, "")
+    assert (file.link, read_content(file.content), file.note) == (text, content, "")
 
 
 def test_a_path_of_the_build_machine_does_not_reach_the_host(tmp_path):
@@ -77,7 +78,7 @@ def test_a_path_of_the_build_machine_does_not_reach_the_host(tmp_path):
 )
 def test_any_other_is_a_copy_that_is_named(tmp_path, name, text, more, content, reason):
     (file,) = [each for path, each in rendered(tmp_path, {name: text}, more).items() if path.startswith("etc/l")]
-    assert (file.link, file.content) == ("", content)
+    assert (file.link, read_content(file.content)) == ("", content)
     assert file.note.startswith(f"overlay/{name}: this symlink becomes a copy")
     assert reason in file.note
 
@@ -90,7 +91,9 @@ def test_a_symlink_to_nothing_of_the_overlay_is_refused(tmp_path, text):
 
 def test_another_target_with_the_same_content_is_a_change_for_the_build_and_the_deploy(tmp_path):
     first, second = (rendered(tmp_path / text, {"etc/l": text, "etc/m": "a"}) for text in "am")
-    assert [each.content for each in first.values()] != [each.content for each in second.values()]
+    assert [read_content(each.content) for each in first.values()] != [
+        read_content(each.content) for each in second.values()
+    ]
     assert overlay_key(tmp_path / "a/overlay") != overlay_key(tmp_path / "m/overlay")
 
 
