@@ -81,6 +81,7 @@ def repository_installer(plan: RepositoryPlan, scripts: Path, *, has_keyring: bo
         "DEB_KEY": f"/{sources.APT_KEY}",
         "DEB_SOURCE": f"/{sources.apt_source_path(channel)}",
         "DEB_TEXT": sources.apt_source(plan.url, channel, plan.package),
+        "DEB_PATTERN": sources.source_pattern(plan.url),
         "RPM_KEY": f"/{sources.RPM_KEY}",
         "RPM_SOURCE": f"/{sources.yum_source_path(channel)}",
         "RPM_TEXT": sources.yum_source(plan.url, channel),
