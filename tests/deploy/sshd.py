@@ -15,7 +15,7 @@ from docker.errors import APIError
 from docker.models.containers import Container
 
 from consul_docker_host.testbed.distributions import read_distributions
-from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.engine import LABEL, make_labels
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import (
     DEPENDENCIES,
@@ -63,7 +63,7 @@ def start_sshd(lab: Lab, image: str, key: str, script: str = "") -> Host:
         ["sleep", "infinity"],
         name=f"cdh-sshd-{uuid.uuid4().hex[:8]}",
         network=lab.network.name,
-        labels={LABEL: str(os.getpid()), SSHD_LABEL: str(os.getpid())},
+        labels=make_labels() | {SSHD_LABEL: str(os.getpid())},
         security_opt=list(UNCONFINED),
         init=True,
         detach=True,

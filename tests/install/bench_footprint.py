@@ -6,7 +6,6 @@ the same time. CPU time is that of a host's whole cgroup, so it includes systemd
 
 import contextlib
 import json
-import os
 import statistics
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -17,7 +16,7 @@ import pytest
 
 from consul_docker_host.core.report import say
 from consul_docker_host.testbed.consul import consul_image
-from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.engine import make_labels
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import UNCONFINED
 from consul_docker_host.testbed.lab import is_booted
@@ -158,7 +157,7 @@ def network_of(host: Host) -> Iterator[Host]:
         ["sleep", "infinity"],
         detach=True,
         network_mode=f"container:{host.container.id}",
-        labels={LABEL: str(os.getpid())},
+        labels=make_labels(),
         cap_add=["SYS_ADMIN", "NET_ADMIN"],
         security_opt=list(UNCONFINED),
     )

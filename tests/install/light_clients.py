@@ -1,14 +1,13 @@
 """Clients without systemd, of which two cores hold a hundred: each is a container with only Consul's agent."""
 
 import contextlib
-import os
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from docker.errors import APIError
 
-from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.engine import make_labels
 from consul_docker_host.testbed.host import Host
 from tests.support.packages import NAME
 
@@ -67,7 +66,7 @@ def light_clients(lab, image, count, token, command=(START, JOIN)):
                 name=f"cdh-{name}-{uuid.uuid4().hex[:8]}",
                 hostname=name,
                 network=lab.network.name,
-                labels={LABEL: str(os.getpid())},
+                labels=make_labels(),
                 cap_add=["NET_ADMIN"],
                 tmpfs={"/run": ""},
             )

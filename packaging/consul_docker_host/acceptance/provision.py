@@ -17,7 +17,7 @@ from consul_docker_host.acceptance import SCRIPTS
 from consul_docker_host.acceptance.host import CONTAINER, IMAGE, TOKEN_HEADER, WORK, InstalledHost, run_script
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.testbed import lab, speed
-from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.engine import make_labels
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import UNCONFINED, put_file
 
@@ -156,7 +156,7 @@ def link(server: Host, client: Host) -> None:
         # The kernel shows the namespaces of a process only to one that has all its capabilities.
         cap_add=client.container.attrs["HostConfig"]["CapAdd"],
         security_opt=list(UNCONFINED),
-        labels={LABEL: str(os.getpid())},
+        labels=make_labels(),
         remove=True,
     )
 

@@ -1,5 +1,6 @@
 """Join the JUnit reports of the pytest runs of one distribution, and summarise them."""
 
+import contextlib
 import re
 import xml.etree.ElementTree as ET
 from collections.abc import Iterator
@@ -16,6 +17,16 @@ MESSAGE_LINES = 60
 def report_file(folder: Path, suite: str) -> Path:
     """Return the report of a suite."""
     return folder / f"TEST-{suite}.xml"
+
+
+@contextlib.contextmanager
+def failing_until_done(folder: Path) -> Iterator[None]:
+    """Keep a failed report in the directory until the block has ended well, also if this process is killed."""
+    unfinished = Report("cdh-test")
+    unfinished.add("the run", "error", "cdh test has failed or was stopped; its output has the reason")
+    unfinished.write(report_file(folder, unfinished.name))
+    yield
+    report_file(folder, unfinished.name).unlink()
 
 
 class Report:
@@ -47,6 +58,12 @@ class Report:
     def failed(self) -> list[str]:
         """The names of the failed cases."""
         return [case.get("name", "") for case in self.cases if is_failed(case)]
+
+    @property
+    def has_tested_applications(self) -> bool:
+        """Whether the hosts have tried to run any application."""
+        own = (case for case in self.cases if case.get("name", "").startswith("test_application_serves["))
+        return any(case.find("skipped") is None for case in own)
 
     def count(self, tag: str) -> int:
         """Return the number of cases with this outcome."""

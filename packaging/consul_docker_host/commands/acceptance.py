@@ -18,7 +18,8 @@ from consul_docker_host.core.workspace import PROJECT, Workspace, only_one
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 lazy from consul_docker_host.acceptance import kind as cluster
 lazy from consul_docker_host.acceptance.consul import Consul, choose
-lazy from consul_docker_host.acceptance.report import report_file
+lazy from consul_docker_host.acceptance.published import fetch_published
+lazy from consul_docker_host.acceptance.report import failing_until_done, report_file
 lazy from consul_docker_host.acceptance.runner import OwnTests, engine, run_checks
 lazy from consul_docker_host.acceptance.secret_files import why_undeployable
 lazy from consul_docker_host.acceptance.subject import Application, Subject
@@ -51,24 +52,29 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
     A server and a client run the Consul of consul.version, and the summary names the one that they ran.
     """
     work = Workspace()
-    distributions = distributions_of(distro)
-    arguments = own_arguments(work, tests, args)
-    own = OwnTests(project=work.project, arguments=arguments) if arguments else None
-    if junit:
-        Path(junit).mkdir(parents=True, exist_ok=True)
-    reports = []
-    with tempfile.TemporaryDirectory(prefix="cdh-test-") as folder:
-        earlier = earlier_package(upgrade_from, distributions, Path(folder))
-        chosen = settings_for(work, settings, distributions)
-        agent = choose(chosen.consul.model_dump(), file=consul, is_strict=strict, folder=Path(folder))
-        with _on_path(agent.program.parent):
-            subjects = build_subjects(work, settings, distributions, earlier, chosen=chosen, consul=agent)
-        with engine() as (client, url):
-            for subject in subjects:
-                placed = subject.model_copy(update={"engine": url})
-                reports.append(run_checks(client, placed, agent, own=own, keep=keep, drills=drills))
-                if junit:
-                    reports[-1].write(report_file(Path(junit), reports[-1].name))
+    with failing_until_done(Path(junit)) if junit else contextlib.nullcontext():
+        distributions = distributions_of(distro)
+        for each in distributions if junit else ():
+            report_file(Path(junit), each.name).unlink(missing_ok=True)
+        arguments = own_arguments(work, tests, args)
+        own = OwnTests(project=work.project, arguments=arguments) if arguments else None
+        with tempfile.TemporaryDirectory(prefix="cdh-test-") as folder:
+            chosen = settings_for(work, settings, distributions)
+            earlier = (
+                fetch_published(chosen, Path(folder))
+                if upgrade_from == "published"
+                else earlier_package(upgrade_from, distributions, Path(folder))
+            )
+            agent = choose(chosen.consul.model_dump(), file=consul, is_strict=strict, folder=Path(folder))
+            with _on_path(agent.program.parent):
+                subjects = build_subjects(work, settings, distributions, earlier, chosen=chosen, consul=agent)
+            with engine() as (client, url):
+                placed = (subject.model_copy(update={"engine": url}) for subject in subjects)
+                reports = [run_checks(client, each, agent, own=own, keep=keep, drills=drills) for each in placed]
+        if strict and chosen.applications and not any(each.failed or each.has_tested_applications for each in reports):
+            reports[-1].add("the applications", "error", "none was tested, which --strict refuses")
+        for report in reports if junit else ():
+            report.write(report_file(Path(junit), report.name))
     for line in ("== summary", *(line for report in reports for line in report.lines()), f"tested with {agent}"):
         say(fitted(line))
     if failed := [report.name for report in reports if report.failed]:

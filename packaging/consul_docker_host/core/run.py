@@ -280,17 +280,25 @@ def has_terminal() -> bool:
 
 @contextlib.contextmanager
 def _passed_on(process: subprocess.Popen[bytes]) -> Iterator[None]:
-    """Pass SIGTERM and SIGHUP on as Ctrl-C, because whoever sends them knows only this process."""
+    """Pass SIGTERM and SIGHUP on as Ctrl-C, because whoever sends them knows only this process; then end as by one."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return
     numbers = (signal.SIGTERM, signal.SIGHUP)
-    former = {number: signal.signal(number, lambda *_: process.send_signal(signal.SIGINT)) for number in numbers}
+    is_stopped = threading.Event()
+
+    def stop(*_: object) -> None:
+        is_stopped.set()
+        process.send_signal(signal.SIGINT)
+
+    former = {number: signal.signal(number, stop) for number in numbers}
     try:
         yield
     finally:
         for number, handler in former.items():
             signal.signal(number, handler)
+    if is_stopped.is_set():
+        raise KeyboardInterrupt
 
 
 def _follow_into(log: Path, argv: list[str], cwd: Path, environment: dict[str, str], timeout: float) -> int:

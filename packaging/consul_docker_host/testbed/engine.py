@@ -25,6 +25,10 @@ from consul_docker_host.core.workspace import cache_folder, content_key
 from consul_docker_host.testbed.cgroups import allow_nested_containers
 
 LABEL = "consul-docker-host.test"  # on everything made here; the value is the process that made it
+# Jobs in containers may share an engine, and a process ID means something only in its own namespace.
+NAMESPACE, CREATED = f"{LABEL}.namespace", f"{LABEL}.created"
+# No run lasts so long, also with --keep.
+ABANDONED_SECONDS = 24 * 3600
 API_TIMEOUT = 300
 START_SECONDS = 60.0
 STOP_SECONDS = 45.0
@@ -238,7 +242,18 @@ def remove_orphans(client: docker.DockerClient, *, including: int | None = None)
                 network.remove()
 
 
+def make_labels() -> dict[str, str]:
+    """Return the labels of a container or a network that this process creates now."""
+    return {LABEL: str(os.getpid()), NAMESPACE: _name_namespace(), CREATED: str(int(time.time()))}
+
+
 def is_orphan(labels: Mapping[str, str], including: int | None) -> bool:
-    """Say whether the process that these labels name is gone."""
-    owner = labels.get(LABEL, "")
-    return not owner.isdecimal() or int(owner) == including or not Path("/proc", owner).exists()
+    """Say whether the process that these labels name is gone; for that of another job, only their age can tell."""
+    if labels.get(NAMESPACE) != _name_namespace():
+        return float(labels.get(CREATED, "inf")) < time.time() - ABANDONED_SECONDS
+    return labels[LABEL] == str(including) or not Path("/proc", labels[LABEL]).exists()
+
+
+def _name_namespace() -> str:
+    boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+    return f"{boot} {Path('/proc/self/ns/pid').readlink()}"

@@ -12,6 +12,7 @@ import re
 import tarfile
 import tempfile
 import time
+import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -27,7 +28,7 @@ from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import cache_folder, content_key, replacing
 from consul_docker_host.testbed import NeedsRootError
 from consul_docker_host.testbed.distributions import Distribution
-from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.engine import make_labels
 
 REPOSITORY = "consul-docker-host-test"
 MMDEBSTRAP_SECONDS = 900.0
@@ -258,7 +259,7 @@ def temporary_image(
     client: docker.DockerClient, base: str, name: str, change: Callable[[Container], None]
 ) -> Iterator[str]:
     """Give the name of an image made from ``base`` by ``change``, removed at the end."""
-    tag = f"{base}-{name}-{os.getpid()}"
+    tag = f"{base}-{name}-{uuid.uuid4().int % 10**9}"
     with temporary_container(client, base) as container:
         change(container)
         commit(container, tag)
@@ -279,7 +280,7 @@ def temporary_container(
         detach=True,
         network_mode=network_mode,
         environment=dict(environment or {}),
-        labels={LABEL: str(os.getpid())},
+        labels=make_labels(),
         security_opt=list(UNCONFINED),
     )
     try:

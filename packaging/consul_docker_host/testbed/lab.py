@@ -5,7 +5,6 @@ cgroup tree must be given to it differs between machines, so it is tried out, no
 """
 
 import contextlib
-import os
 import socket
 import time
 import uuid
@@ -22,7 +21,7 @@ from docker.types import IPAMConfig, IPAMPool, Mount
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import cache_folder, content_key
-from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.engine import make_labels
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import UNCONFINED, put_bytes
 from consul_docker_host.testbed.shell import close_shells
@@ -142,7 +141,7 @@ class Lab:
             name=f"cdh-{name}-{uuid.uuid4().hex[:8]}",
             hostname=name,
             network=self.network.name,
-            labels={LABEL: str(os.getpid())},
+            labels=make_labels(),
             cap_add=["SYS_ADMIN", "NET_ADMIN", *(["SYS_PTRACE"] if self.has_ptrace else [])],
             security_opt=list(UNCONFINED),
             tmpfs={"/run": "", "/run/lock": "", "/tmp": ""},  # noqa: S108 - of the container
@@ -238,7 +237,7 @@ def test_network(client: docker.DockerClient) -> Iterator[Network]:
                 "com.docker.network.bridge.enable_ip_masquerade": "false",
             },
             ipam=IPAMConfig(pool_configs=[pool]),
-            labels={LABEL: str(os.getpid())},
+            labels=make_labels(),
         )
     try:
         yield network

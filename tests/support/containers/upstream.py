@@ -1,7 +1,6 @@
 """The name server of the site: a real dnsmasq in a container of its own, which knows one outside name."""
 
 import contextlib
-import os
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -13,7 +12,7 @@ from docker.models.networks import Network
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.testbed.distributions import Family
-from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.engine import make_labels
 from consul_docker_host.testbed.images import derived_image, execute, prepare
 
 NAME = "outside.example"
@@ -64,7 +63,7 @@ def running_upstream(
         [*COMMAND, *more],
         detach=True,
         network=network.name,
-        labels={LABEL: str(os.getpid())},
+        labels=make_labels(),
         cap_add=["NET_ADMIN"],
         security_opt=["apparmor=unconfined"],
     )

@@ -1,7 +1,6 @@
 """What the machines of a rehearsal share: git repositories, artefacts, and a stand-in for HashiCorp's releases."""
 
 import contextlib
-import os
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,7 +9,7 @@ from consul_docker_host.consul_release.download import FINGERPRINT_VARIABLE
 from consul_docker_host.consul_release.index import MIRROR_VARIABLE
 from consul_docker_host.core.run import run
 from consul_docker_host.testbed.consul_binary import VERSIONS, architecture, consul_binary
-from consul_docker_host.testbed.engine import LABEL
+from consul_docker_host.testbed.engine import make_labels
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import UNCONFINED, base_image
 from consul_docker_host.testbed.shell import close_shells
@@ -59,7 +58,7 @@ def running_container(engine, image, folder, *, name, **options):
         # The shell reaps the processes whose parents have ended.
         ["bash", "-c", "sleep infinity & wait"],
         detach=True,
-        labels={LABEL: str(os.getpid())},
+        labels=make_labels(),
         security_opt=list(UNCONFINED),
         volumes=[f"{folder}:{SHARED}"],
         **options,
