@@ -234,6 +234,7 @@ def make_ami(
     tags: Repeated = None,
     kms_key: str = "",
     share_with: Repeated = None,
+    json: bool = False,
 ) -> None:
     """Upload a raw image through EBS's direct API and register it as an AMI."""
     mistakes = Mistakes()
@@ -248,14 +249,19 @@ def make_ami(
             session = ami.open_session(region)
     mistakes.refuse()
     wanted = replace(wanted, tags={**wanted.tags, **own_tags}, kms_key=kms_key, accounts=accounts)
-    if dry:
-        for line in ami.plan(wanted):
-            say(line)
-        return
-    made = ami.make_ami(wanted, session)
-    say("to start an instance, add your --key-name, --security-group-ids and --user-data to:")
-    say(f"  {ami.launch_command(wanted, made, session.region_name)}")
-    say(f"{made}  {wanted.name}")  # scripts read the last line
+
+    def make() -> dict[str, object]:
+        if dry:
+            for line in ami.plan(wanted):
+                say(line)
+            return {"version": 1, "id": None, "region": region or None, "name": wanted.name}
+        made = ami.make_ami(wanted, session)
+        say("to start an instance, add your --key-name, --security-group-ids and --user-data to:")
+        say(f"  {ami.launch_command(wanted, made, session.region_name)}")
+        say(f"{made}  {wanted.name}")  # scripts read the last line
+        return {"version": 1, "id": made, "region": session.region_name, "name": wanted.name}
+
+    reporting(make, as_json=json)
 
 
 def make_ignition(*, settings: Given = NOTHING_GIVEN, out: str = "") -> None:

@@ -285,3 +285,14 @@ def test_an_unknown_profile_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyP
     monkeypatch.setenv("AWS_PROFILE", "tset")
     with pytest.raises(BuildError, match=r"(?s)AWS: .*tset.*\n  correct AWS_PROFILE"):
         open_session(REGION)
+
+
+def test_a_pipeline_gets_the_id_the_region_and_the_name_as_json(image, aws, capsys):
+    commands.make_ami(image=str(image), name="shop-1", json=True)
+    (found,) = own_images(aws)
+    assert json.loads(capsys.readouterr().out) == {
+        "version": 1,
+        "id": found["ImageId"],
+        "region": REGION,
+        "name": "shop-1",
+    }
