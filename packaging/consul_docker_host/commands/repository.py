@@ -4,12 +4,22 @@ from typing import Any
 
 from consul_docker_host.build import last
 from consul_docker_host.commands.build import read_settings
-from consul_docker_host.core.errors import Mistakes
+from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import reporting, say, warn
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, project_file
 lazy from consul_docker_host.consul_release.release import build_packages
-lazy from consul_docker_host.repository.publish import check_options, make_archive_key, publish_dist, unsigned
+lazy from consul_docker_host.repository.intake import read_withdrawn
+lazy from consul_docker_host.repository.publish import (
+    Access,
+    check_options,
+    make_archive_key,
+    promote_version,
+    publish_dist,
+    unsigned,
+    withdraw_version,
+)
+lazy from consul_docker_host.settings.model import Settings
 
 
 def publish_repository(
@@ -19,32 +29,60 @@ def publish_repository(
     settings: Given = NOTHING_GIVEN,
     with_consul: bool = False,
     passphrase_file: str = "",
+    site: str = "",
     out: str = "",
     json: bool = False,
 ) -> None:
     """Add the packages in dist/ to the signed repository there."""
-    work, mistakes = Workspace().into(out), Mistakes()
+    work, access = Workspace().into(out), Access(key=key, passphrase_file=passphrase_file, site=site)
+    chosen = _read_options(work, settings, access, channel)
+
+    def publish() -> dict[str, Any]:
+        _check_packages(work)
+        return publish_dist(work, chosen, access, channel=channel, with_consul=with_consul)
+
+    reporting(publish, as_json=json)
+
+
+def promote(
+    *, key: str = "", settings: Given = NOTHING_GIVEN, passphrase_file: str = "", site: str = "", out: str = ""
+) -> None:
+    """Add a version of the channel testing to stable, without building it again."""
+    work, access = Workspace().into(out), Access(key=key, passphrase_file=passphrase_file, site=site)
+    promote_version(work, _read_options(work, _require_version(settings), access), access)
+
+
+def withdraw(
+    *, key: str = "", settings: Given = NOTHING_GIVEN, passphrase_file: str = "", site: str = "", out: str = ""
+) -> None:
+    """Remove a version from the repository for good, so that no further host installs it."""
+    work, access = Workspace().into(out), Access(key=key, passphrase_file=passphrase_file, site=site)
+    withdraw_version(work, _read_options(work, _require_version(settings), access), access)
+
+
+def _require_version(settings: Given) -> Given:
+    if not settings.version:
+        raise BuildError("--version: is missing", hint="name a published version, such as --version 1.4.0")
+    return settings
+
+
+def _read_options(work: Workspace, settings: Given, access: Access, channel: str = "") -> Settings:
+    mistakes = Mistakes()
     with mistakes.collected():
         chosen = read_settings(work, settings)
         if not chosen.repository.key_file:
             raise unsigned()
     with mistakes.collected():
-        check_options(channel=channel, key=key, passphrase_file=passphrase_file)
+        check_options(channel=channel, key=access.key, passphrase_file=access.passphrase_file)
     mistakes.refuse()
-
-    def publish() -> dict[str, Any]:
-        _check_packages(work)
-        return publish_dist(
-            work, chosen, channel=channel, key=key, with_consul=with_consul, passphrase_file=passphrase_file
-        )
-
-    reporting(publish, as_json=json)
+    return chosen
 
 
 def _check_packages(work: Workspace) -> None:
     """Refuse an outdated package, unless it is published already, so that a timer can always refresh the index."""
     patterns = ("*.deb", "*.rpm")
     published = {path.name for each in patterns for path in (work.dist / "repository").rglob(each)}
+    published.update(read_withdrawn(work.dist / "repository"))
     if new := [path for each in patterns for path in work.dist.glob(each) if path.name not in published]:
         last.refuse_outdated(work, new)
     elif reason := last.outdated(work):

@@ -27,6 +27,8 @@ SHARED: Mapping[str, Command] = {
     "render": build.render,
     "repo": repository.publish_repository,
     "repo.key": repository.make_repository_key,
+    "repo.promote": repository.promote,
+    "repo.withdraw": repository.withdraw,
     "setup.completion": build.setup_completion,
     "setup.fpm": build.setup_fpm,
     "verify": verify.verify,

@@ -8,7 +8,7 @@ import hashlib
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -31,7 +31,7 @@ from consul_docker_host.package.archive_sources import (
 from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.repository import apt, page, yum
 from consul_docker_host.repository.catalogue import Catalogue, Item, is_consul
-from consul_docker_host.repository.intake import Intake, Pool, packages_in
+from consul_docker_host.repository.intake import Intake, Pool, packages_in, read_withdrawn
 from consul_docker_host.repository.signing import Signer
 from consul_docker_host.repository.swap import link_file, link_folder, replace_folder, write_bytes
 from consul_docker_host.snippets import installer
@@ -42,10 +42,13 @@ EXTREPO = "extrepo.yaml"
 # Replaced indices are kept for clients, proxies and mirrors that still have the signed file which names them.
 KEPT = timedelta(days=7)
 
+# Changes the packages of a pool, and returns the names of the files that it has added or removed.
+type Step = Callable[[Pool], tuple[str, ...]]
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Published:
-    """The result of a run: the names of new packages, the channels' packages now, and whether anything changed."""
+    """The result of a run: the files that its step names, the channels' packages now, and whether they changed."""
 
     added: tuple[str, ...]
     items: dict[str, tuple[Item, ...]]
@@ -100,14 +103,25 @@ def publish(
     The caller keeps other builds out. A mistake raises BuildError and leaves the served repository unchanged.
     """
     check_channel(channel)
+    packages = packages_in(work.dist, with_consul=with_consul)
+    if not packages and not served_folder(work).exists():
+        raise BuildError(f"{work.dist}: contains no deb and no rpm", hint=f"{command()} build makes them")
+
+    def admit(pool: Pool) -> tuple[str, ...]:
+        return Intake(pool=pool, channel=channel, signer=signer).admit(packages)
+
+    return change(work, plan, signer, folder, admit, with_consul=with_consul)
+
+
+def change(
+    work: Workspace, plan: RepositoryPlan, signer: Signer, folder: Path, step: Step, *, with_consul: bool = True
+) -> Published:
+    """Replace the served repository by one whose packages ``step`` has changed; see `publish`."""
     run = _Run(work=work, plan=plan, signer=signer, new=folder / "repository")
     if run.old.is_symlink():
         hint = "make it a directory, and the web server's root a link to it"
         raise BuildError(f"{run.old}: is a symbolic link, and would be replaced by a directory", hint=hint)
-    packages = packages_in(work.dist, with_consul=with_consul)
-    if not packages and not run.old.exists():
-        raise BuildError(f"{work.dist}: contains no deb and no rpm", hint=f"{command()} build makes them")
-    return run.publish(packages, channel=channel, with_consul=with_consul)
+    return run.publish(step, with_consul=with_consul)
 
 
 @dataclass(kw_only=True)
@@ -127,14 +141,15 @@ class _Run:
         self.catalogues = {name: Catalogue(file=memory / f"{name}.json").load() for name in names}
         self.now = datetime.now(tz=UTC)
 
-    def publish(self, packages: tuple[Path, ...], *, channel: str, with_consul: bool) -> Published:
+    def publish(self, step: Step, *, with_consul: bool) -> Published:
         """Write the new tree and replace the old one by it."""
         self.new.mkdir(mode=0o755)
         pool = Pool(root=self.new, catalogues=self.catalogues)
         for folder in pool.folders():
             folder.mkdir(parents=True)
             link_folder(self.old / folder.relative_to(self.new), folder)
-        added = Intake(pool=pool, channel=channel, signer=self.signer).admit(packages)
+        pool.withdraw(read_withdrawn(self.old))
+        added = step(pool)
         items = {
             f"{repository_type}/{name}": pool.items(repository_type, name)
             for repository_type in ("apt", "rpm")
@@ -147,7 +162,8 @@ class _Run:
         # If a run was killed just before its end, the record does not describe this tree, and is not used.
         if self.state.signed != signed_files(self.old):
             self.state.made = {}
-        is_changed = made != self.state.made or self.plan.valid_days > 0
+        # A withdrawn file may have come back with an outdated copy of the tree.
+        is_changed = made != self.state.made or self.plan.valid_days > 0 or has_withdrawn(self.old)
         if is_changed:
             for name in CHANNELS:
                 self.write_apt(name, items[f"apt/{name}"], is_same=self.is_same(f"apt/{name}", made))
@@ -267,6 +283,12 @@ def refuse_consul(items: Mapping[str, Sequence[Item]]) -> None:
             "add --with-consul if only your own network is served; otherwise move it out of dist/ and dist/repository/"
         )
         raise BuildError(f"{', '.join(paths)}: Consul's licence (BUSL) forbids publishing it", hint=hint)
+
+
+def has_withdrawn(root: Path) -> bool:
+    """Return whether a tree has a file that was withdrawn."""
+    withdrawn = read_withdrawn(root)
+    return bool(withdrawn) and any(not withdrawn.keys().isdisjoint(names) for _, _, names in os.walk(root))
 
 
 def signed_files(root: Path) -> dict[str, str]:

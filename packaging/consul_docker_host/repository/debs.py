@@ -1,6 +1,5 @@
 """Read a deb's entry for apt's indices from the file itself (deb(5)), on any system."""
 
-import hashlib
 import re
 from pathlib import Path
 
@@ -8,6 +7,7 @@ from debian.arfile import ArError
 from debian.deb822 import Deb822
 from debian.debfile import DebFile
 
+from consul_docker_host.core.content import measure
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
 from consul_docker_host.repository.catalogue import Item, find_name_fault
@@ -19,7 +19,7 @@ CONTROL_CHARACTER = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
 def read_deb(file: Path, path: str) -> Item:
     """Return the item of a deb; raise BuildError for any other file."""
-    data = file.read_bytes()
+    size, digest = measure(file)
     control = control_text(file)
     fields = Deb822(control)
     missing = [name for name in ("Package", "Version", "Architecture") if name not in fields]
@@ -28,15 +28,14 @@ def read_deb(file: Path, path: str) -> Item:
     fault = find_fault(control, fields)
     if fault:
         raise BuildError(f"{file}: its control file {fault}", hint="do not publish it before you know who made it")
-    digest = hashlib.sha256(data).hexdigest()
     # Description is usually the last field, so the fields that apt needs to fetch the file follow it.
-    stanza = f"{control.strip()}\nFilename: {path}\nSize: {len(data)}\nSHA256: {digest}\n"
+    stanza = f"{control.strip()}\nFilename: {path}\nSize: {size}\nSHA256: {digest}\n"
     return Item(
         name=fields["Package"],
         version=fields["Version"],
         architecture=fields["Architecture"],
         path=path,
-        size=len(data),
+        size=size,
         sha256=digest,
         unsigned=digest,
         texts=(stanza,),

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.report import say
 from consul_docker_host.package.archive_sources import CHANNELS
 from consul_docker_host.repository.catalogue import Catalogue, Item, Reader
 from consul_docker_host.repository.debs import read_deb
@@ -18,6 +19,8 @@ from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import Signer
 from consul_docker_host.repository.swap import link_file, settle, write_bytes
 
+# The SHA-256 before signing and the name of each withdrawn file, so that no build and no copy brings it back.
+WITHDRAWN = "withdrawn.txt"
 READERS: Mapping[str, Reader] = {"apt": read_deb, "rpm": read_rpm}
 REPOSITORY_TYPES = {".deb": "apt", ".rpm": "rpm"}
 
@@ -27,6 +30,12 @@ def packages_in(dist: Path, *, with_consul: bool) -> tuple[Path, ...]:
     folders = (dist, dist / "consul") if with_consul else (dist,)
     packages = (path for folder in folders for suffix in REPOSITORY_TYPES for path in folder.glob(f"*{suffix}"))
     return tuple(sorted(path for path in packages if path.is_file()))
+
+
+def read_withdrawn(root: Path) -> dict[str, str]:
+    """Return the digest of each withdrawn file by its name."""
+    lines = (root / WITHDRAWN).read_text().splitlines() if (root / WITHDRAWN).exists() else []
+    return {name: digest for digest, _, name in (line.partition("  ") for line in lines) if name}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,6 +76,14 @@ class Pool:
         files = sorted(f"{parent}/{name}" for parent, _, names in walked for name in names if name.endswith(suffix))
         return tuple(catalogue.item(file, file.removeprefix(base), READERS[repository_type]) for file in files)
 
+    def withdraw(self, files: Mapping[str, str]) -> None:
+        """Add files to those that are withdrawn, and remove all of them from the channels."""
+        every = read_withdrawn(self.root) | dict(files)
+        if every:
+            write_bytes(self.root / WITHDRAWN, "".join(f"{every[name]}  {name}\n" for name in sorted(every)).encode())
+            for file in [file for folder in self.folders() for file in folder.rglob("*") if file.name in every]:
+                file.unlink()
+
 
 @dataclass(kw_only=True)
 class Intake:
@@ -79,12 +96,16 @@ class Intake:
 
     def admit(self, files: tuple[Path, ...]) -> tuple[str, ...]:
         """Add new packages and return their names; raise BuildError for a published name with another content."""
-        mistakes, added = [], []
+        mistakes, added, withdrawn = [], [], read_withdrawn(self.pool.root)
         for file in files:
             repository_type = REPOSITORY_TYPES[file.suffix]
             item = READERS[repository_type](file, file.name)
             clash = self.clash(repository_type, item, file)
-            if clash:
+            if withdrawn.get(file.name) == item.unsigned:
+                say(f"{file.name} was withdrawn, and is not published again")
+            elif file.name in withdrawn:
+                mistakes.append(f"{file}: a package of this name was published, and then withdrawn")
+            elif clash:
                 mistakes.append(f"{file}: differs from {clash}, which is published under the same name")
             elif self.add(repository_type, item, file):
                 added.append(file.name)
@@ -115,7 +136,7 @@ class Intake:
             if published.exists():
                 link_file(published, target)
                 return True
-        write_bytes(target, file.read_bytes())
+        write_bytes(target, file)
         if repository_type == "rpm":
             self._unsigned.append(target)
         shutil.copystat(file, target)

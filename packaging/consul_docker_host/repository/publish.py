@@ -1,8 +1,11 @@
-"""Serve ``inv repo`` and ``inv repo.key``: publish dist/ with the settings' keys, and create keys."""
+"""Serve the tasks of ``inv repo``: publish dist/, promote or withdraw a version, and create keys."""
 
+import contextlib
 import time
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -10,11 +13,16 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say, stage, table
 from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one
-from consul_docker_host.package.archive_sources import CHANNELS, KEY_NAME
+from consul_docker_host.package.archive_sources import CHANNELS, DEFAULT_CHANNEL, KEY_NAME, TESTING
+from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.package.plans import make_keyring_plan
-from consul_docker_host.repository.archive import EXTREPO, Published, check_channel, publish, served_folder
-from consul_docker_host.repository.signing import Key, find_secret, make_key, new_key_hint, signer
+from consul_docker_host.repository import versions
+from consul_docker_host.repository.archive import EXTREPO, Published, change, check_channel, publish, served_folder
+from consul_docker_host.repository.intake import packages_in
+from consul_docker_host.repository.signing import Key, Signer, find_secret, make_key, new_key_hint, signer
+from consul_docker_host.repository.site import changing_site
 from consul_docker_host.settings.model import Settings
+from pyinfra_deploy.versions import version_key
 
 SOON = timedelta(days=180)
 WARNING = """
@@ -45,30 +53,41 @@ def unsigned() -> BuildError:
     return BuildError(reason, hint=f"{new_key_hint()} in the settings")
 
 
-def publish_dist(
-    work: Workspace,
-    settings: Settings,
-    *,
-    channel: str,
-    key: str,
-    with_consul: bool,
-    passphrase_file: str = "",
-) -> dict[str, Any]:
-    """Add the packages of dist/ to a channel of dist/repository/, print its content and return it for programs."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Access:
+    """The options that every change of the repository has."""
+
+    key: str = ""
+    passphrase_file: str = ""
+    site: str = ""
+
+
+@contextlib.contextmanager
+def _changing(work: Workspace, settings: Settings, access: Access) -> Iterator[tuple[RepositoryPlan, Signer, Path]]:
+    """Give the repository, its signer, and an empty directory for the new tree."""
     with only_one(work):
         plan = make_keyring_plan(settings, work)
         if plan is None:
             raise unsigned()
         repository = plan.repository
-        wanted = channel or repository.channel
-        source = str(repository.key_file)
-        passphrase = str(Path(passphrase_file).absolute()) if passphrase_file else ""
+        passphrase = str(Path(access.passphrase_file).absolute()) if access.passphrase_file else ""
         with (
+            signer(repository.key, str(repository.key_file), access.key, passphrase) as signing,
+            changing_site(access.site, served_folder(work)),
             fresh_folder(work) as folder,
-            signer(repository.key, source, key, passphrase) as signing,
             stage("publishing"),
         ):
-            published = publish(work, repository, signing, Path(folder), channel=wanted, with_consul=with_consul)
+            yield repository, signing, Path(folder)
+
+
+def publish_dist(
+    work: Workspace, settings: Settings, access: Access, *, channel: str, with_consul: bool
+) -> dict[str, Any]:
+    """Add the packages of dist/ to a channel of dist/repository/, print its content and return it for programs."""
+    has_candidate = any("~" in path.name for path in packages_in(work.dist, with_consul=False))
+    wanted = channel or (TESTING if has_candidate else settings.repository.channel)
+    with _changing(work, settings, access) as (repository, signing, folder):
+        published = publish(work, repository, signing, folder, channel=wanted, with_consul=with_consul)
     for line in summary(work, published, wanted):
         say(line)
     if published.is_changed:
@@ -87,6 +106,27 @@ def publish_dist(
         "packages": {place: len(items) for place, items in published.items.items()},
         "signed_by": [signing_key.fingerprint for signing_key in signing.keys],
     }
+
+
+def promote_version(work: Workspace, settings: Settings, access: Access) -> None:
+    """Give the settings' version of testing to the hosts of stable."""
+    step = partial(versions.promote, package=settings.package.name, version=settings.package.version)
+    with _changing(work, settings, access) as opened:
+        published = change(work, *opened, step)
+    for line in summary(work, published, DEFAULT_CHANNEL):
+        say(line)
+
+
+def withdraw_version(work: Workspace, settings: Settings, access: Access) -> None:
+    """Take the settings' version out of both channels."""
+    package = settings.package
+    with _changing(work, settings, access) as opened:
+        published = change(work, *opened, partial(versions.withdraw, package=package.name, version=package.version))
+    for name in published.added:
+        say(f"withdrawn: {name}")
+    stable = (item.version for item in published.items[f"apt/{DEFAULT_CHANNEL}"] if item.name == package.name)
+    if newest := max(stable, key=version_key, default=""):
+        say(f"to go back on a host that has it: apt-get install --allow-downgrades {package.name}={newest}")
 
 
 def warnings(keys: Sequence[Key], *, now: float) -> Iterator[str]:

@@ -27,7 +27,11 @@ from consul_docker_host.package.archive_sources import KEY_NAME
 # OpenPGP's numbers of the algorithms (RFC 9580, 9.1), with their names.
 RSA, ED25519 = "1", "22"
 ALGORITHMS = {RSA: "RSA", ED25519: "Ed25519"}
-LEAST_BITS = 3072
+LEAST_BITS, LEAST_PRIMARY_BITS = 3072, 2048
+# Ed448 has the number of Ed25519, and a format that only gpg reads.
+ED25519_BITS = 256
+# With these options gpg ignores the signatures within a key that sqv and rpm reject.
+STRICT = ("--weak-digest", "SHA1", "--weak-digest", "RIPEMD160")
 KEY_TYPE = "rsa4096"
 LIFE = "5y"
 DIGEST = "SHA256"
@@ -46,7 +50,7 @@ SIGN_HINT = "give the file or directory with the secret key as --key, or import 
 class Key:
     """A public key by what signs for it, itself or a subkey: ``algorithm`` is OpenPGP's number.
 
-    ``expires`` is in seconds since 1970 (0: never).
+    ``expires`` is in seconds since 1970 (0: never), and ``signing_part`` is the ID of what signs.
     """
 
     fingerprint: str
@@ -55,6 +59,8 @@ class Key:
     bits: int
     expires: int
     is_revoked: bool
+    signing_part: str = ""
+    has_weak_primary: bool = False
 
     @property
     def has_ended(self) -> bool:
@@ -128,10 +134,10 @@ def demand_gpg() -> None:
         raise BuildError("gpg is not installed, but a repository must be signed", hint="apt-get install gpg gpg-agent")
 
 
-def read_keys(armour: str) -> tuple[Key, ...]:
+def read_keys(armour: str, *options: str) -> tuple[Key, ...]:
     """Return the keys in an ASCII armour, in its order."""
     with tempfile.TemporaryDirectory(prefix="gpg-") as home:
-        argv = [*GPG, "--homedir", home, "--with-colons", "--show-keys"]
+        argv = [*GPG, "--homedir", home, *options, "--with-colons", "--show-keys"]
         return parse_keys(run(argv, stdin=armour, check=False).stdout)
 
 
@@ -173,6 +179,8 @@ def _parse_key(records: Sequence[Sequence[str]]) -> Key | None:
         bits=int(part[2]),
         expires=min(ends, default=0),
         is_revoked=primary[1] == "r",
+        signing_part=part[4],
+        has_weak_primary=_is_weak(primary[3], int(primary[2]), least=LEAST_PRIMARY_BITS),
     )
 
 
@@ -183,7 +191,9 @@ def signer(armour: str, source: str, secret: str, passphrase_file: str = "") -> 
     ``secret`` is a home directory of gpg's, a file with secret keys, or empty for the user's own gpg.
     """
     demand_gpg()
-    public = usable(read_keys(armour), source)
+    every = read_keys(armour)
+    public = usable(every, source)
+    _refuse_weak_digests(every, read_keys(armour, *STRICT), source)
     passphrase = ("--pinentry-mode", "loopback", "--passphrase-file", passphrase_file) if passphrase_file else ()
     with gpg_home(secret) as environment:
         secret_keys = secret_fingerprints(public, environment)
@@ -195,11 +205,22 @@ def signer(armour: str, source: str, secret: str, passphrase_file: str = "") -> 
         yield Signer(keys=keys, environment=environment, passphrase=passphrase)
 
 
+def _is_weak(algorithm: str, bits: int, *, least: int) -> bool:
+    return bits < least if algorithm == RSA else algorithm != ED25519 or bits > ED25519_BITS
+
+
+def _refuse_weak_digests(keys: Sequence[Key], strong: Sequence[Key], source: str) -> None:
+    parts = {key.signing_part for key in strong}
+    if weak := ", ".join(key.fingerprint for key in keys if key.signing_part not in parts):
+        reason = "has signed itself with SHA-1, so apt and dnf would refuse the repository"
+        raise BuildError(f"repository.key_file: {source}: {weak} {reason}", hint=new_key_hint())
+
+
 def usable(keys: tuple[Key, ...], source: str) -> tuple[Key, ...]:
     """Return the keys that can sign today; raise BuildError if none can, or if one is too weak."""
     if not keys:
         raise BuildError(f"repository.key_file: {source}: gpg finds no key in it", hint=new_key_hint())
-    weak = [key for key in keys if key.algorithm not in ALGORITHMS or (key.algorithm == RSA and key.bits < LEAST_BITS)]
+    weak = [key for key in keys if key.has_weak_primary or _is_weak(key.algorithm, key.bits, least=LEAST_BITS)]
     if weak:
         fingerprints = ", ".join(key.fingerprint for key in weak)
         reason = f"is neither an Ed25519 key nor an RSA key of {LEAST_BITS} bits or more, which some systems require"

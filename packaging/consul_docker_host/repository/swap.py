@@ -8,6 +8,8 @@ import os
 import shutil
 from pathlib import Path
 
+from consul_docker_host.core.content import Content, write_content
+
 AT_FDCWD = -100
 RENAME_EXCHANGE = 2
 # The beginnings of the names of files that clients read first, and that name all others by their hashes.
@@ -87,14 +89,11 @@ def settle(path: Path) -> None:
         os.fsync(file.fileno())
 
 
-def write_bytes(path: Path, content: bytes) -> None:
+def write_bytes(path: Path, content: Content) -> None:
     """Write a new file and flush it to the disk, so that a power cut after the swap leaves no empty files."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # The path may be a hard link to a file that is being served.
     with contextlib.suppress(FileNotFoundError):
         path.unlink()
-    with path.open("xb") as file:
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    path.chmod(0o644)
+    write_content(content, path)
+    settle(path)

@@ -19,8 +19,8 @@ def test_a_publication_gets_the_settings_that_the_file_overrides(
     (tmp_path / "my.toml").write_text(text)
     calls: list[tuple[Settings, dict[str, object]]] = []
 
-    def publish(_: object, settings: Settings, **options: object) -> dict[str, object]:
-        calls.append((settings, options))
+    def publish(_: object, settings: Settings, access, **options: object) -> dict[str, object]:
+        calls.append((settings, options | {"key": access.key}))
         return {}
 
     monkeypatch.setattr(repository, "publish_dist", publish)
@@ -29,7 +29,7 @@ def test_a_publication_gets_the_settings_that_the_file_overrides(
     )
     ((settings, options),) = calls
     assert settings.repository.url == "https://a.example"
-    assert options == {"channel": "testing", "key": str(tmp_path), "with_consul": True, "passphrase_file": ""}
+    assert options == {"channel": "testing", "key": str(tmp_path), "with_consul": True}
 
 
 def test_a_mistake_in_the_settings_publishes_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

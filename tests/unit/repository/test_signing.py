@@ -283,3 +283,19 @@ def test_a_passphrase_may_come_from_a_file(tmp_path: Path) -> None:
     ):
         signer.clearsigned("hello\n")
     assert "hello" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("kind", "options", "reason"),
+    [("rsa3072", ("--cert-digest-algo", "SHA1"), "has signed itself with SHA-1"), ("dsa1024", (), "is neither")],
+)
+def test_a_key_that_apt_rejects_is_refused_also_with_a_strong_subkey(tmp_path, kind, options, reason):
+    home = tmp_path / "home"
+    other_key(home, kind, *options)
+    with signing.short_home(home) as environment:
+        (key,) = signing.parse_keys(run([*signing.GPG, "--with-colons", "--list-keys"], env=environment).stdout)
+        add = ["--pinentry-mode", "loopback", "--passphrase", "", "--quick-add-key", key.fingerprint, "ed25519", "sign"]
+        run([*signing.GPG, *add], env=environment)
+        public = run([*signing.GPG, "--armor", "--export"], env=environment).stdout
+    with pytest.raises(BuildError, match=f"{key.fingerprint} {reason}"), signing.signer(public, "old.asc", str(home)):
+        pass
