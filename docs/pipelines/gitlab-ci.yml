@@ -2,6 +2,7 @@
 # The runner's containers must be privileged, because the test starts containers of its own.
 # For a weekly run, add a schedule under Build > Pipeline schedules; this file cannot have one.
 # For container images in a private registry, set the variable DOCKER_AUTH_CONFIG to the text of Docker's config.json.
+# To publish each tag in your apt repository, set the variables REPOSITORY_SITE, REPOSITORY_KEY and REPOSITORY_SSH_KEY.
 # To deploy each tag, set the variables DEPLOY_INVENTORY, DEPLOY_SSH_KEY and DEPLOY_SECRETS.
 # A hosted runner reaches private hosts only through a jump host or a VPN: see "Test and deploy from a pipeline" in the manual.
 stages:
@@ -32,7 +33,7 @@ package:
     - if [ "$CI_PIPELINE_SOURCE" = schedule ]; then WEEKLY=yes; fi
     # If cdh.toml names archives in `images`, write them into images/, which the job `disk-image` gets too:
     # - mkdir -p images && skopeo copy docker://IMAGE docker-archive:images/NAME.tar:IMAGE
-    - cdh test --strict --version "$CI_COMMIT_TAG" --junit reports ${WEEKLY:+--drills}
+    - cdh test --strict --version "$CI_COMMIT_TAG" --upgrade-from published --junit reports ${WEEKLY:+--drills}
   cache:
     key: cdh-downloads
     # Not engine/: the cache is a zip, which does not keep the hard links and owners in Docker's layers.
@@ -81,6 +82,24 @@ publish:
         printf 'JOB-TOKEN: %s' "$CI_JOB_TOKEN" | curl -fsS --header @- --upload-file "$file" "$url" || exit
       done
 
+# A release candidate, such as v1.4.0-rc1, goes to the channel testing.
+repository:
+  stage: publish
+  timeout: 30 minutes
+  dependencies: [package]
+  rules:
+    - if: $CI_COMMIT_TAG && $REPOSITORY_SITE
+  environment: repository
+  resource_group: repository
+  variables:
+    RSYNC_RSH: ssh -o UserKnownHostsFile=known_hosts
+  before_script:
+    - apt-get update -qq && apt-get install -y -qq --no-install-recommends git gpg gpg-agent libglib2.0-0t64 openssh-client rpm rsync
+    - pip install "consul-docker-host-builder[repo] @ $CDH_SOURCE"
+  script:
+    - key=$(mktemp) && export key && trap 'rm "$key"' EXIT && printenv REPOSITORY_KEY >"$key"
+    - ssh-agent sh -c 'printenv REPOSITORY_SSH_KEY | ssh-add -q - && cdh repo --version "$CI_COMMIT_TAG" --key "$key" --site "$REPOSITORY_SITE"'
+
 deploy:
   stage: publish
   timeout: 60 minutes
@@ -94,5 +113,6 @@ deploy:
     - apt-get update -qq && apt-get install -y -qq --no-install-recommends git openssh-client
     - pip install "consul-docker-host-builder[deploy] @ $CDH_SOURCE"
   script:
+    - case $(ls dist) in *~*) echo "a release candidate is not deployed" && exit ;; esac
     - if [ -n "$DEPLOY_SECRETS" ]; then printenv DEPLOY_SECRETS | base64 -d | tar -xz --no-same-owner; fi
     - ssh-agent sh -c 'printenv DEPLOY_SSH_KEY | ssh-add -q - && cdh deploy --inventory "$DEPLOY_INVENTORY"'

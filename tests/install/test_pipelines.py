@@ -1,6 +1,7 @@
-"""Rehearse every job of the pipelines that `cdh init` writes, for a tag of the manual's shop.
+"""Rehearse the jobs of the pipelines that `cdh init` writes, for a tag of the manual's shop.
 
-The jobs fetch packages from Debian and Python's index.
+The jobs fetch packages from Debian and Python's index. tests/unit/test_pipelines.py runs the script of the job
+`repository`, which is off here.
 """
 
 import re
@@ -65,20 +66,20 @@ def on_github(services, registry, fleet, path, origin, tag):
         "secrets.DEPLOY_SSH_KEY": fleet.key,
     }
     workflow = Workflow(services, path, origin, tag=tag, context=login)
-    workflow.run_all()
+    workflow.run_all(without=["repository"])
     return workflow.stored / "reports", workflow.stored / "release"
 
 
 def on_gitlab(services, registry, fleet, path, origin, tag):
     variables = {"DOCKER_AUTH_CONFIG": registry.docker_config(), "DEPLOY_INVENTORY": "fleet.py"}
     variables |= {"DEPLOY_SECRETS": fleet.secrets, "DEPLOY_SSH_KEY": fleet.key}
-    Pipeline(services, path, origin, tag=tag, variables=variables).run_all()
+    Pipeline(services, path, origin, tag=tag, variables=variables).run_all(without=["repository"])
     return services.folder / "artefacts/package/reports", services.folder / "public/uploads"
 
 
 def on_jenkins(services, registry, fleet, path, origin, tag):
     """Run all stages on one agent; tests/unit/test_pipelines.py refuses steps of other kinds."""
-    text = path.read_text()
+    text = re.sub(r"(?s)stage\('repository'\).*?(?=stage\()", "", path.read_text())
     variables = dict(re.findall(r"(?m)^ +(\w+) = '(.+)'$", text)) | {"TAG_NAME": tag, "WORKSPACE_TMP": "/tmp/job@tmp"}
     variables |= {"DEPLOY_INVENTORY": "fleet.py", "DEPLOY_SECRETS": fleet.secrets, "DEPLOY_SSH_KEY": "/tmp/key"}
     kept = f"{SHARED}/artefacts/jenkins"

@@ -20,6 +20,7 @@ from consul_docker_host.testbed.engine import own_engine
 from consul_docker_host.testbed.images import use_file
 from tests.support.documented import pipeline_commands
 from tests.support.needs import need
+from tests.unit.kit import fake_program, path_with
 
 FOLDER = ROOT / "docs" / "pipelines"
 EXAMPLES = [server.example for server in SERVERS.values()]
@@ -39,6 +40,9 @@ JENKINS_STEPS = {
     "junit",
     "label",
     "lock",
+    "REPOSITORY_KEY",
+    "REPOSITORY_SSH_KEY",
+    "RSYNC_RSH",
     "sh",
     "timeout",
 }
@@ -81,6 +85,7 @@ def test_the_version_that_is_built_is_the_one_that_is_tested(name, tag):
     versions = [(task.name.partition(".")[0], task.args["version"].value) for (task,) in parsed]
     assert versions == [("build", tag), ("test", tag), ("image", tag)]
     assert parsed[1][0].args["strict"].value
+    assert parsed[1][0].args["upgrade-from"].value == "published"
     assert parsed[2][0].args["fresh"].value
     assert parsed[1][0].args["junit"].value == "reports"
     assert "reports/TEST-*.xml" in text_of(name)
@@ -88,8 +93,8 @@ def test_the_version_that_is_built_is_the_one_that_is_tested(name, tag):
 
 def test_github_publishes_only_tags_and_only_that_job_may_write():
     workflow = yaml.safe_load(text_of("github.yml"))
-    package, image, publish, deploy = workflow["jobs"].values()
-    assert "permissions" not in image | deploy
+    package, image, publish, repository, deploy = workflow["jobs"].values()
+    assert "permissions" not in image | repository | deploy
     assert (publish["if"], publish["needs"]) == ("github.ref_type == 'tag'", "package")
     assert (workflow["permissions"], package.get("permissions")) == ({"contents": "read"}, None)
     assert package["steps"][-1]["with"] == publish["steps"][0]["with"] == {"name": "dist", "path": "dist"}
@@ -98,7 +103,7 @@ def test_github_publishes_only_tags_and_only_that_job_may_write():
 def test_every_checkout_fetches_submodules_and_the_content_of_git_lfs():
     steps = [step for job in yaml.safe_load(text_of("github.yml"))["jobs"].values() for step in job["steps"]]
     inputs = [step["with"] for step in steps if step.get("uses", "").startswith("actions/checkout@")]
-    assert [(each.get("lfs"), each.get("submodules")) for each in inputs] == [(True, "recursive")] * 3
+    assert [(each.get("lfs"), each.get("submodules")) for each in inputs] == [(True, "recursive")] * 4
     variables = yaml.safe_load(text_of("gitlab-ci.yml"))["variables"]
     assert variables["GIT_SUBMODULE_STRATEGY"] == "recursive"
     assert "GIT_LFS_SKIP_SMUDGE" not in variables
@@ -137,9 +142,55 @@ def verified(folder):
 
 def test_the_checksums_verify_the_files_of_a_release_on_github(tmp_path, dist):
     step = yaml.safe_load(text_of("github.yml"))["jobs"]["publish"]["steps"][-1]
-    gh = """gh() { shift 4; for file; do cp "$file" "stored/$(basename "$file" | tr '~' .)"; done; }"""
-    run(["bash", "-ec", f"{gh}\n{step['run']}"], cwd=dist.parent, env={"GITHUB_REF_NAME": "v1.4.0-rc1"})
-    assert verified(tmp_path / "stored") == ["a_1.4.0.rc1_all.deb", "package.yaml"]
+    (dist / "install.sh").write_text("PACKAGE_URL=https://a.example/~ann/\nDEB='a_1.4.0~rc1_all.deb'\n")
+    gh = """gh() { echo "$5"; shift 5; for file; do cp "$file" "../stored/$(basename "$file" | tr '~' .)"; done; }"""
+    done = run(["bash", "-ec", f"{gh}\n{step['run']}"], cwd=dist.parent, env={"GITHUB_REF_NAME": "v1.4.0-rc1"})
+    assert verified(tmp_path / "stored") == ["a_1.4.0.rc1_all.deb", "install.sh", "package.yaml"]
+    installer = (tmp_path / "stored/install.sh").read_text()
+    assert installer == "PACKAGE_URL=https://a.example/~ann/\nDEB='a_1.4.0.rc1_all.deb'\n"
+    assert done.stdout == "--prerelease=true\n"
+
+
+def script_of(name, job):
+    """Return the lines of a job that come after its installation of cdh."""
+    if name == "github.yml":
+        return yaml.safe_load(text_of(name))["jobs"][job]["steps"][-1]["run"]
+    if name == "gitlab-ci.yml":
+        return "\n".join(yaml.safe_load(text_of(name))[job]["script"])
+    stage = text_of(name).partition(f"stage('{job}')")[2]
+    return re.search(r"sh '(.*\.venv/bin/cdh .*)'", stage)[1].replace(".venv/bin/", "")
+
+
+def run_job(folder, name, job, cdh, variables):
+    """Run a job's script with a real ssh-agent, and return what the stand-in for cdh prints."""
+    need("openssh-client")
+    run(["ssh-keygen", "-qt", "ed25519", "-N", "", "-f", "ssh-key"], cwd=folder)
+    fake_program(folder / "bin", "cdh", f"ssh-add -l >/dev/null && {{ {cdh}; }} >called")
+    key = "ssh-key" if name == "Jenkinsfile" else (folder / "ssh-key").read_text()
+    variables |= dict.fromkeys(("DEPLOY_SSH_KEY", "REPOSITORY_SSH_KEY"), key) | {"PATH": path_with(folder / "bin")}
+    variables |= dict.fromkeys(("GITHUB_REF_NAME", "CI_COMMIT_TAG", "TAG_NAME"), "v1.4.0")
+    run(["bash", "-ec", script_of(name, job)], cwd=folder, env=variables)
+    return (folder / "called").read_text() if (folder / "called").exists() else ""
+
+
+@pytest.mark.parametrize(("version", "called"), [("1.4.0", "deploy\n"), ("1.4.0~rc1", "")])
+@pytest.mark.parametrize("name", EXAMPLES)
+def test_a_release_candidate_is_not_deployed(tmp_path, name, version, called):
+    (tmp_path / "dist").mkdir()
+    (tmp_path / f"dist/a_{version}_all.deb").touch()
+    assert run_job(tmp_path, name, "deploy", 'echo "$1"', {}) == called
+
+
+@pytest.mark.parametrize("name", EXAMPLES)
+def test_a_tag_is_published_with_the_key_in_a_file_that_does_not_stay(tmp_path, name):
+    (tmp_path / "credential").write_text("armour\n")
+    (tmp_path / "tmp").mkdir()
+    variables = {"REPOSITORY_KEY": "credential" if name == "Jenkinsfile" else "armour", "TMPDIR": str(tmp_path / "tmp")}
+    called = run_job(tmp_path, name, "repository", 'cat "$5"; echo "$*"', variables | {"REPOSITORY_SITE": "a:/b"})
+    key, arguments = called.splitlines()
+    (task,) = parse(f"cdh {arguments}", {})
+    assert (key, task.args["version"].value, task.args["site"].value) == ("armour", "v1.4.0", "a:/b")
+    assert not [path for path in (tmp_path / "tmp").iterdir() if path.is_file()]
 
 
 def test_the_checksums_verify_the_artefacts_of_jenkins_which_keep_their_directories(tmp_path, dist):

@@ -81,9 +81,9 @@ class Workflow:
             return axes["include"]
         return [dict(zip(axes, values, strict=True)) for values in itertools.product(*axes.values())]
 
-    def run_all(self):
-        """Run every job in the order of the file."""
-        for name in self.jobs:
+    def run_all(self, without=()):
+        """Run the jobs in the order of the file."""
+        for name in (each for each in self.jobs if each not in without):
             for entry in self.matrix(name):
                 self.run_job(name, entry)
 

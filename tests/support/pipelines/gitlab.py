@@ -41,9 +41,9 @@ class Pipeline:
         self.stages = text.pop("stages")
         self.jobs = {name: default | job for name, job in text.items()}
 
-    def run_all(self):
-        """Run every job, stage by stage."""
-        for name in sorted(self.jobs, key=self._stage_of):
+    def run_all(self, without=()):
+        """Run the jobs, stage by stage."""
+        for name in sorted((each for each in self.jobs if each not in without), key=self._stage_of):
             self.run_job(name)
 
     def run_job(self, name):
