@@ -23,6 +23,7 @@ RECIPES = {
     for engine, packages in {
         "docker": ("docker.io", "docker-cli", "docker-compose", "haproxy"),
         "docker-ssh": ("docker.io", "docker-cli", "docker-compose", "haproxy", *SSHD),
+        "docker-upgrades": ("docker.io", "docker-cli", "docker-compose", "unattended-upgrades"),
         "docker-firewalls": ("docker.io", "docker-cli", "firewalld", "procps", "ufw"),
         "podman": ("podman", "runc", "nftables"),
     }.items()
