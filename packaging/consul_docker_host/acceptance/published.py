@@ -10,23 +10,20 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import file_digest
 from consul_docker_host.package.archive_sources import DEFAULT_CHANNEL
-from consul_docker_host.settings.model import Settings
 from pyinfra_deploy.versions import version_key
 
 INDEX = f"dists/{DEFAULT_CHANNEL}/main/binary-all/Packages"
 
 
-def fetch_published(settings: Settings, folder: Path) -> Path | None:
-    """Return the newest deb in stable that is older than the settings' version; None before the first release."""
-    if not settings.repository.key_file:
-        return None
-    url, package = f"{settings.repository.url.rstrip('/')}/apt", settings.package
+def fetch_published(repository: str, package: str, version: str, folder: Path) -> Path | None:
+    """Return the newest deb in stable that is older than the version; None before the first release."""
+    url = f"{repository.rstrip('/')}/apt"
     try:
         stanzas = (dict(re.findall(r"(?m)^([\w-]+): (.*)", each)) for each in _fetch_index(url, folder).split("\n\n"))
-        own = {version_key(each["Version"]): each for each in stanzas if each.get("Package") == package.name}
-        earlier = [key for key in own if key < version_key(package.version)]
+        own = {version_key(each["Version"]): each for each in stanzas if each.get("Package") == package}
+        earlier = [key for key in own if key < version_key(version)]
         if not earlier:
-            say(f"{url} has no version before {package.version}, so no upgrade is tested")
+            say(f"{url} has no version before {version}, so no upgrade is tested")
             return None
         stanza = own[max(earlier)]
         deb = fetch(f"{url}/{stanza['Filename']}", folder / "published.deb")

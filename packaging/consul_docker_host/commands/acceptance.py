@@ -60,11 +60,14 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
         own = OwnTests(project=work.project, arguments=arguments) if arguments else None
         with tempfile.TemporaryDirectory(prefix="cdh-test-") as folder:
             chosen = settings_for(work, settings, distributions)
-            earlier = (
-                fetch_published(chosen, Path(folder))
-                if upgrade_from == "published"
-                else earlier_package(upgrade_from, distributions, Path(folder))
-            )
+            if upgrade_from != "published":
+                earlier = earlier_package(upgrade_from, distributions, Path(folder))
+            elif chosen.repository.key_file:
+                earlier = fetch_published(
+                    chosen.repository.url, chosen.package.name, chosen.package.version, Path(folder)
+                )
+            else:
+                earlier = None
             agent = choose(chosen.consul.model_dump(), file=consul, is_strict=strict, folder=Path(folder))
             with _on_path(agent.program.parent):
                 subjects = build_subjects(work, settings, distributions, earlier, chosen=chosen, consul=agent)

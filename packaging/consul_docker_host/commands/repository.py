@@ -4,7 +4,7 @@ from typing import Any
 
 from consul_docker_host.build import last
 from consul_docker_host.commands.build import read_settings
-from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import reporting, say, warn
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given, project_file
@@ -12,14 +12,12 @@ lazy from consul_docker_host.consul_release.release import build_packages
 lazy from consul_docker_host.repository.intake import read_withdrawn
 lazy from consul_docker_host.repository.publish import (
     Access,
-    check_options,
     make_archive_key,
     promote_version,
     publish_dist,
-    unsigned,
+    read_options,
     withdraw_version,
 )
-lazy from consul_docker_host.settings.model import Settings
 
 
 def publish_repository(
@@ -35,7 +33,7 @@ def publish_repository(
 ) -> None:
     """Add the packages in dist/ to the signed repository there."""
     work, access = Workspace().into(out), Access(key=key, passphrase_file=passphrase_file, site=site)
-    chosen = _read_options(work, settings, access, channel)
+    chosen = read_options(lambda: read_settings(work, settings), access, channel)
 
     def publish() -> dict[str, Any]:
         _check_packages(work)
@@ -49,7 +47,7 @@ def promote(
 ) -> None:
     """Add a version of the channel testing to stable, without building it again."""
     work, access = Workspace().into(out), Access(key=key, passphrase_file=passphrase_file, site=site)
-    promote_version(work, _read_options(work, _require_version(settings), access), access)
+    promote_version(work, read_options(lambda: read_settings(work, _require_version(settings)), access), access)
 
 
 def withdraw(
@@ -57,25 +55,13 @@ def withdraw(
 ) -> None:
     """Remove a version from the repository for good, so that no further host installs it."""
     work, access = Workspace().into(out), Access(key=key, passphrase_file=passphrase_file, site=site)
-    withdraw_version(work, _read_options(work, _require_version(settings), access), access)
+    withdraw_version(work, read_options(lambda: read_settings(work, _require_version(settings)), access), access)
 
 
 def _require_version(settings: Given) -> Given:
     if not settings.version:
         raise BuildError("--version: is missing", hint="name a published version, such as --version 1.4.0")
     return settings
-
-
-def _read_options(work: Workspace, settings: Given, access: Access, channel: str = "") -> Settings:
-    mistakes = Mistakes()
-    with mistakes.collected():
-        chosen = read_settings(work, settings)
-        if not chosen.repository.key_file:
-            raise unsigned()
-    with mistakes.collected():
-        check_options(channel=channel, key=access.key, passphrase_file=access.passphrase_file)
-    mistakes.refuse()
-    return chosen
 
 
 def _check_packages(work: Workspace) -> None:

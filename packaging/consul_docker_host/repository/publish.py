@@ -2,7 +2,7 @@
 
 import contextlib
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
@@ -60,6 +60,19 @@ class Access:
     key: str = ""
     passphrase_file: str = ""
     site: str = ""
+
+
+def read_options(read: Callable[[], Settings], access: Access, channel: str = "") -> Settings:
+    """Return the settings that ``read`` gives; one BuildError has their mistakes and those of the options."""
+    mistakes = Mistakes()
+    with mistakes.collected():
+        settings = read()
+        if not settings.repository.key_file:
+            raise unsigned()
+    with mistakes.collected():
+        check_options(channel=channel, key=access.key, passphrase_file=access.passphrase_file)
+    mistakes.refuse()
+    return settings
 
 
 @contextlib.contextmanager

@@ -9,10 +9,8 @@ import pytest
 
 from consul_docker_host.acceptance.published import fetch_published
 from consul_docker_host.commands import repository
-from consul_docker_host.commands.build import read_settings
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
-from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.maintainers.bench.bench_repository import write_deb
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.settings.sources import Given
@@ -24,7 +22,7 @@ class Team:
     """A site, and the checkouts that publish there."""
 
     def __init__(self, folder, key, url):
-        self.folder, self.key, self.site = folder, key, folder / "site"
+        self.folder, self.key, self.site, self.url = folder, key, folder / "site", url
         self.pairs = ("package.name=shop", f"repository.key_file={key / KEY_NAME}", f"repository.url={url}")
 
     def run(self, task, version="", checkout="ann", **options):
@@ -48,8 +46,7 @@ class Team:
 
     def fetch_earlier(self, version):
         """Return the deb from which the upgrade to a version is tested."""
-        settings = read_settings(Workspace(), Given(pairs=self.pairs, version=version))
-        return fetch_published(settings, self.folder)
+        return fetch_published(self.url, "shop", version, self.folder)
 
 
 @pytest.fixture
