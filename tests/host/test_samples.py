@@ -18,7 +18,7 @@ from consul_docker_host.fleet.planning.rollback_goal import goals_of
 from consul_docker_host.fleet.reports.running import deploys_as_json
 from consul_docker_host.image.manifest import read_manifest
 from consul_docker_host.maintainers.bench.bench_repository import write_deb
-from consul_docker_host.repository.publish import publish_dist
+from consul_docker_host.repository.publish import Access, publish_dist
 from consul_docker_host.settings.load import load_settings
 from host_program import restarts, state
 from host_program.applications import compose, env_file, left_data, memory
@@ -124,7 +124,7 @@ def test_a_repository_takes_a_new_package_and_keeps_its_own(sample, tmp_path):
     (tmp_path / "cdh.toml").write_text(f'[repository]\nkey_file = "{key}"\n')
     write_deb(work.dist, "1.0")
     settings = load_settings(DEFAULTS, tmp_path / "cdh.toml")
-    publish_dist(work, settings, channel="", key=str(sample / "throwaway-key.asc"), with_consul=False)
+    publish_dist(work, settings, Access(key=str(sample / "throwaway-key.asc")), channel="", with_consul=False)
     assert set(listed()) == {(NAME, "0.1.0"), (f"{NAME}-archive-keyring", "0.1.0"), ("bench", "1.0")}
     for package, (path, digest) in before.items():
         assert listed()[package] == (path, digest)
