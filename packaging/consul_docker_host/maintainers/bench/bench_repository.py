@@ -46,7 +46,7 @@ from consul_docker_host.settings.load import project_settings
 begin = time.perf_counter()
 work = workspace.Workspace(root=Path.cwd())
 settings = project_settings(work, Path("bench.toml"))
-publish.publish_dist(work, settings, channel="stable", key=sys.argv[1], with_consul=False)
+publish.publish_dist(work, settings, publish.Access(key=sys.argv[1]), channel="stable", with_consul=False)
 print(time.perf_counter() - begin)
 """
 FTPARCHIVE = """
