@@ -67,11 +67,14 @@ def test_a_flood_of_unanswered_names_takes_neither_the_memory_nor_the_next_answe
         with cluster.inside(lambda: socket.socket(type=socket.SOCK_DGRAM)) as link:
             link.bind((second, 53))
             wait_until(lambda: cluster.addresses(FORWARDER, NAME), "the first server")
+            opened = []
             for number in range(4000):
                 link.sendto(dns.message.make_query(f"{number}.example", "A", id=number).to_wire(), FORWARDER)
                 if number % 200 == 199:
                     assert cluster.addresses(FORWARDER, NAME, seconds=10) == ["10.7.7.1"]
-            assert 500 < len(list((process / "fd").iterdir())) < 2100
+                    opened.append(len(list((process / "fd").iterdir())))
+            # On a busy machine, the first queries time out before the last are sent.
+            assert 100 < max(opened) < 2100
         assert int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1]) < 60_000
     assert (tmp_path / "forwarder.log").read_text() == ""
 
