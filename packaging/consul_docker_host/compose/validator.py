@@ -9,6 +9,7 @@ import re
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 from consul_docker_host.compose.document import Value
@@ -54,15 +55,23 @@ def validate(project: Project, values: Mapping[str, str]) -> Verdict:
     if not project.is_complete:
         return Verdict(obstacle="it includes or extends a file that only hosts have")
     try:
-        for program in compose_programs():
-            answer = run([str(program), "version", "--short"], check=False, timeout=SECONDS)
-            # Some distributions build it without its version.
-            if version := re.match(r"v?(dev|(?![01]\.)\d+\.\S+)", answer.stdout):
-                with tempfile.TemporaryDirectory(prefix="compose-") as copy:
-                    return _validate(program, version[1], Path(copy), project, values)
+        if found := _find_compose(tuple(compose_programs())):
+            with tempfile.TemporaryDirectory(prefix="compose-") as copy:
+                return _validate(*found, Path(copy), project, values)
     except BuildError as error:
         return Verdict(obstacle=error.message)
     return Verdict(obstacle="version 2 or later is not installed")
+
+
+@cache
+def _find_compose(programs: tuple[Path, ...]) -> tuple[Path, str] | None:
+    """Return the first program of version 2 or later, with its version."""
+    for program in programs:
+        answer = run([str(program), "version", "--short"], check=False, timeout=SECONDS)
+        # Some distributions build it without its version.
+        if version := re.match(r"v?(dev|(?![01]\.)\d+\.\S+)", answer.stdout):
+            return program, version[1]
+    return None
 
 
 def without_new_keys(errors: list[BuildError], project: Project, values: Mapping[str, str]) -> list[BuildError]:
