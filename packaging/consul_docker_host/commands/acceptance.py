@@ -60,14 +60,7 @@ def run_acceptance(  # noqa: PLR0913 - one for each option
         own = OwnTests(project=work.project, arguments=arguments) if arguments else None
         with tempfile.TemporaryDirectory(prefix="cdh-test-") as folder:
             chosen = settings_for(work, settings, distributions)
-            if upgrade_from != "published":
-                earlier = earlier_package(upgrade_from, distributions, Path(folder))
-            elif chosen.repository.key_file:
-                earlier = fetch_published(
-                    chosen.repository.url, chosen.package.name, chosen.package.version, Path(folder)
-                )
-            else:
-                earlier = None
+            earlier = earlier_package(upgrade_from, chosen, distributions, Path(folder))
             agent = choose(chosen.consul.model_dump(), file=consul, is_strict=strict, folder=Path(folder))
             with _on_path(agent.program.parent):
                 subjects = build_subjects(work, settings, distributions, earlier, chosen=chosen, consul=agent)
@@ -128,10 +121,12 @@ def own_arguments(work: Workspace, tests: str, args: str) -> list[str]:
         raise BuildError(f"--args {args}: {error}") from error
 
 
-def earlier_package(name: str, distributions: Sequence[Distribution], folder: Path) -> Path | None:
+def earlier_package(name: str, chosen: Settings, distributions: Sequence[Distribution], folder: Path) -> Path | None:
     """Return a copy in ``folder`` of the package that --upgrade-from names: the build would remove it from dist/."""
-    if not name:
+    if not name or (name == "published" and not chosen.repository.key_file):
         return None
+    if name == "published":
+        return fetch_published(chosen.repository.url, chosen.package.name, chosen.package.version, folder)
     path = Path(name)
     data = path.read_bytes()
     if path.suffix not in MAGIC or not data.startswith(MAGIC[path.suffix]):

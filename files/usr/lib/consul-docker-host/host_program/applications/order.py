@@ -47,4 +47,4 @@ def _sees_it_finish(other: Application) -> bool:
 
 def _is_at_work(name: str, *, is_removal: bool) -> bool:
     unit = systemd.show(name).get(name)
-    return bool(unit and unit.is_running and (is_removal or not unit.restarts)) or systemd.has_job(name)
+    return bool(unit and (unit.has_job or (unit.is_running and (is_removal or not unit.restarts))))

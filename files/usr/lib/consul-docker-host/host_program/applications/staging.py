@@ -21,7 +21,7 @@ from host_program.applications.copy_plan import CopyPlan, find_link, free_name, 
 from host_program.applications.project import Application, Difference, read_list
 from host_program.applications.stored_data import digest_of
 from host_program.system import disks
-from host_program.system.files import SUFFIX
+from host_program.system.files import SUFFIX, sync
 from host_program.system.output import PROGRAM
 
 BLOCK = 4096
@@ -45,7 +45,7 @@ def stage(application: Application, plan: CopyPlan) -> None:
     for name, text in (("list", listed), ("planned", json.dumps(journal))):
         with open(f"{staged}/{name}", "x", encoding="utf-8") as file:
             file.write(text)
-        _flush(file.name)
+        sync(file.name)
 
 
 def commit(application: Application) -> list[Difference]:
@@ -53,7 +53,7 @@ def commit(application: Application) -> list[Difference]:
     staged = _locate(application)
     if os.path.exists(staged):
         os.replace(f"{staged}/planned", f"{staged}/journal")
-        _flush(staged)
+        sync(staged)
     return _complete(application)
 
 
@@ -96,10 +96,10 @@ def _complete(application: Application) -> list[Difference]:
             if os.path.exists(f"{staged}/{number}"):
                 saved += _install(f"{staged}/{number}", refuse_link(top, name), digests)
         for parent in {os.path.dirname(f"{top}/{name}") for name, _ in written}:
-            _flush(parent)
+            sync(parent)
         with contextlib.suppress(FileNotFoundError):
             os.replace(f"{staged}/list", application.host.path(application.copied))
-        _flush(os.path.dirname(staged))
+        sync(os.path.dirname(staged))
     shutil.rmtree(staged, ignore_errors=True)
     return saved
 
@@ -156,11 +156,3 @@ def _copy(source: str, path: str, mode: int) -> None:
         os.fchmod(copy.fileno(), mode)
         copy.flush()
         os.fsync(copy.fileno())
-
-
-def _flush(path: str) -> None:
-    handle = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
-    try:
-        os.fsync(handle)
-    finally:
-        os.close(handle)

@@ -16,7 +16,7 @@ from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.rendering.member import cluster_id
 from host_program.settings import Host, membership
-from host_program.system.files import read_bytes
+from host_program.system.files import read_bytes, sync
 from host_program.system.http import with_port
 from host_program.system.output import PROGRAM, Failure, say, warn
 from host_program.system.process import pass_through
@@ -51,7 +51,7 @@ def main(host: Host, arguments: list[str]) -> int:
                 os.unlink(f"{directory}/{name}")
         save(current, path, is_stale=False)
         # The new file's name is on the disk before an old file is removed.
-        store.sync(directory)
+        sync(directory)
         for name in outdated(os.listdir(directory), os.path.basename(path), int(host.values["BACKUP_KEEP"])):
             os.unlink(f"{directory}/{name}")
     say(f"saved and verified {path}")

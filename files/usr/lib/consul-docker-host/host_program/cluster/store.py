@@ -13,7 +13,7 @@ from host_program import state
 from host_program.settings import Host, load_host, membership
 from host_program.settings.membership import DIRECTORY
 from host_program.system.chroot import is_chroot
-from host_program.system.files import read_bytes, write_private
+from host_program.system.files import read_bytes, sync, write_private
 from host_program.system.output import Failure, warn
 
 STAGED = f"{DIRECTORY}.new"
@@ -94,12 +94,3 @@ def end_forming(host: Host) -> Host:
 def _write(path: str, text: str) -> bool:
     mode = 0o644 if os.path.basename(path) in membership.PUBLIC else 0o600
     return write_private(path, text.encode(), group=-1, mode=mode, is_synced=True)
-
-
-def sync(directory: str) -> None:
-    """Write a directory's entries to the disk."""
-    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(handle)
-    finally:
-        os.close(handle)

@@ -232,3 +232,12 @@ def _overwrite(handle: int, content: bytes) -> None:
         written += os.pwrite(handle, content[written:], written)
     os.ftruncate(handle, len(content))
     os.fsync(handle)
+
+
+def sync(directory: str) -> None:
+    """Write a directory's entries to the disk."""
+    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(handle)
+    finally:
+        os.close(handle)
