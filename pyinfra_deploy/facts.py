@@ -132,6 +132,14 @@ class OtherLogins(_Lines):
         return script.command("if-python.sh", script.text_of("logins.py"), "compare")
 
 
+class ListedSources(_Lines):
+    """apt's sources as ``ADDRESS SUITE FILE``."""
+
+    def command(self) -> str:
+        """Let apt read its files."""
+        return script.command("listed.sh")
+
+
 class UnsetVariables(_Lines):
     """Those of some variables that an env file does not set."""
 

@@ -51,6 +51,7 @@ from pyinfra_deploy.facts import (
     InstalledPackage,
     IsApplied,
     LacksCompose,
+    ListedSources,
     PlacedFiles,
     RunsServer,
 )
@@ -59,7 +60,15 @@ from pyinfra_deploy.instructions import Instructions, instructions_in, with_inst
 from pyinfra_deploy.old_package import HasOldPackage, refuse_old_package
 from pyinfra_deploy.program_facts import FoundPrograms, installs_missing, needs_of, spares_compose
 from pyinfra_deploy.project import ProjectError, read_project
-from pyinfra_deploy.repository import CHANNELS, KEY_FILES, channels, source_file, source_files, source_text
+from pyinfra_deploy.repository import (
+    CHANNELS,
+    KEY_FILES,
+    channels,
+    find_other_channels,
+    source_file,
+    source_files,
+    source_text,
+)
 from pyinfra_deploy.steps import APPLY, INSTALL, SET, WAIT
 
 
@@ -248,7 +257,8 @@ def install(data: dict[str, Any]) -> OperationMeta:
         )
     key = Path(data["cdh_repository_key"]).read_text()
     operations.text_file(path=KEY_FILES[family], text=key, name="Trust the archive's key")
-    wanted = channels(data["cdh_channel"])
+    listed = find_other_channels(known(ListedSources), data["cdh_repository_url"]) if family == "deb" else ()
+    wanted = [channel for channel in channels(data["cdh_channel"]) if channel not in listed]
     paths = {channel: source_file(family, channel, is_zypper=have.is_zypper) for channel in CHANNELS}
     for channel in wanted:
         text = source_text(family, data["cdh_repository_url"], channel, name)

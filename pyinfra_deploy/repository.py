@@ -4,6 +4,9 @@ Paths and bytes are those of the archive's keyring package, so that dpkg and rpm
 later. The builder writes the same texts. This package may run without the builder, so a test compares the two.
 """
 
+from collections.abc import Iterable
+from urllib.parse import urlsplit
+
 NAME = "consul-docker-host"
 CHANNELS = ("stable", "testing")
 KEY_FILES = {
@@ -34,6 +37,18 @@ def source_files() -> tuple[str, ...]:
     """Return the paths of the sources of all channels, for all package managers."""
     of_zypper = (source_file("rpm", channel, is_zypper=True) for channel in CHANNELS)
     return (*(source_file(family, channel) for family in KEY_FILES for channel in CHANNELS), *of_zypper)
+
+
+def find_other_channels(listed: Iterable[str], url: str) -> set[str]:
+    """Return the channels that files of the host list; apt would refuse all its sources after we added another key."""
+    wanted, ours = _locate(f"{url.rstrip('/')}/apt"), source_files()
+    entries = (line.split(" ", 2) for line in listed)
+    return {suite for address, suite, file in entries if _locate(address) == wanted and file not in ours}
+
+
+def _locate(url: str) -> tuple[str | None, str]:
+    parts = urlsplit(url)
+    return parts.hostname, parts.path.rstrip("/")
 
 
 def source_text(family: str, url: str, channel: str, package: str = NAME) -> str:

@@ -26,6 +26,8 @@ OVERRIDES = f"""\
 {PACKAGE}: package-installs-apt-sources *
 # The preference is about this archive alone: no other package of a host can come from it.
 {PACKAGE}: package-installs-apt-preferences *
+# The package diverts a file of its own, and dpkg does that only for a local diversion.
+{PACKAGE}: package-uses-local-diversion *
 """
 # What the field Include of the source says to apt 3.1 and later (apt_preferences(5)).
 PIN = f"""\

@@ -128,11 +128,14 @@ def repository_snippet(plan: Plan, scripts: Path = programs.SCRIPTS) -> str:
     repository, channel = plan.repository, plan.repository.channel
     files = {
         archive_sources.APT_KEY: repository.key,
-        archive_sources.apt_source_path(channel): archive_sources.apt_source(repository.url, channel, plan.name),
         archive_sources.RPM_KEY: repository.key,
         archive_sources.yum_source_path(channel): archive_sources.yum_source(repository.url, channel),
     }
-    config = {"merge_how": APPEND, "write_files": [root_file(f"/{path}", text) for path, text in files.items()]}
+    config = {
+        "merge_how": APPEND,
+        "bootcmd": [["cloud-init-per", "instance", "consul-docker-host-source", *_add_apt_source(plan, scripts)]],
+        "write_files": [root_file(f"/{path}", text) for path, text in files.items()],
+    }
     # An upgrade of the keyring package brings the host the repository's next key.
     packages = [plan.name, archive_sources.PACKAGE]
     if plan.install_programs:
@@ -147,6 +150,19 @@ def repository_snippet(plan: Plan, scripts: Path = programs.SCRIPTS) -> str:
         steps = {"package_update": True, "packages": packages}
     note = "" if plan.install_programs else NO_PROGRAMS_NOTE
     return dump(config | steps, "repository.yaml", plan, title="installed from its repository", note=note)
+
+
+def _add_apt_source(plan: Plan, scripts: Path) -> list[str]:
+    url, channel = plan.repository.url, plan.repository.channel
+    values = {
+        "PATTERN": archive_sources.source_pattern(url),
+        "CHANNEL": channel,
+        "KEY": f"/{archive_sources.APT_KEY}",
+        "SOURCE": f"/{archive_sources.apt_source_path(channel)}",
+        "TEXT": archive_sources.apt_source(url, channel, plan.name),
+    }
+    script = programs.parts(scripts, "add-source")
+    return ["env", *(block(f"{key}={value}") for key, value in values.items()), "sh", "-c", block(script)]
 
 
 def commands(script: str, values: Mapping[str, str]) -> list[Any]:

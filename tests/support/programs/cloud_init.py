@@ -112,3 +112,9 @@ def unpacked() -> CloudInit:
     folder = cache_folder("cloud-init") / "library"
     unpack(folder, *PACKAGES)
     return CloudInit(folder=folder)
+
+
+def read_apt_source(config):
+    """Return the path and the text of the source that the first boot command of repository.yaml writes."""
+    values = dict(word.split("=", 1) for word in config["bootcmd"][0][4:-3])
+    return {"path": values["SOURCE"], "content": values["TEXT"]}

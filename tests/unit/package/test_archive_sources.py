@@ -12,7 +12,7 @@ from consul_docker_host.package import archive_sources
 from consul_docker_host.package.plans import make_keyring_plan, make_plan
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.snippets import cloudinit
-from tests.support.programs.cloud_init import read_yaml
+from tests.support.programs.cloud_init import read_apt_source, read_yaml
 from tests.unit.kit import ARCHIVE_KEY
 
 URL = "https://packages.site.example/x"
@@ -60,7 +60,8 @@ def test_what_the_snippet_writes_is_no_question_when_the_package_comes(work: Wor
     plan = make_keyring_plan(project_settings(work, settings), work)
     assert plan
     snippet = read_yaml(cloudinit.repository_snippet(make_plan(project_settings(work, settings), work)))
-    written = {file["path"].lstrip("/"): file["content"] for file in snippet["write_files"]}
+    files = (*snippet["write_files"], read_apt_source(snippet))
+    written = {file["path"].lstrip("/"): file["content"] for file in files}
     shipped = {entry.path: (plan.tree / entry.path).read_text() for entry in plan.entries if entry.path in written}
     assert shipped == written
     assert len(written) == 4, "a key and a source, for apt and for dnf"

@@ -42,7 +42,7 @@ from consul_docker_host.settings.sources import merge
 from consul_docker_host.snippets import cloudinit
 from consul_docker_host.verify import validate_tree
 from consul_docker_host.verify.parsers import Verdict
-from tests.support.programs.cloud_init import read_yaml
+from tests.support.programs.cloud_init import read_apt_source, read_yaml
 from tests.unit.kit import ARCHIVE_KEY, DEFAULTS, RICH
 from tests.unit.rendered_values import host_answers, values_of
 
@@ -239,9 +239,9 @@ def assert_snippets_say(plan: Plan) -> None:
     assert {file["path"]: file["content"] for file in inline["write_files"]} == expected
     own = read_yaml(cloudinit.repository_snippet(plan))
     steps = {"runcmd"} if plan.install_programs else {"package_update", "packages"}
-    assert set(own) == {"merge_how", "write_files", *steps}
+    assert set(own) == {"merge_how", "bootcmd", "write_files", *steps}
     assert own["write_files"][0]["content"] == plan.repository.key
-    source = Deb822(own["write_files"][1]["content"])
+    source = Deb822(read_apt_source(own)["content"])
     assert list(source) == ["Types", "URIs", "Suites", "Components", "Include", "Signed-By"]
     assert source["URIs"] == plan.repository.url.rstrip("/") + "/apt"
 

@@ -13,7 +13,7 @@ from consul_docker_host.package.plan import Plan
 from consul_docker_host.snippets import cloudinit
 from consul_docker_host.snippets.cloudinit import Download
 from consul_docker_host.snippets.writer import dump
-from tests.support.programs.cloud_init import read_yaml
+from tests.support.programs.cloud_init import read_apt_source, read_yaml
 from tests.unit.kit import ARCHIVE_KEY, RICH, plan_of
 
 SCRIPTS = ROOT / "packaging" / "cloud-init"
@@ -144,7 +144,8 @@ def test_without_a_key_there_is_no_repository_snippet(plan: Plan) -> None:
 def test_the_repository_snippet_has_key_source_and_package(every_snippet: dict[str, str]) -> None:
     text = every_snippet["repository.yaml"]
     assert loaded(text)["packages"] == ["consul-docker-host", "consul-docker-host-archive-keyring"]
-    key, source, rpm_key, repo = files(text).values()
+    key, rpm_key, repo = files(text).values()
+    source = read_apt_source(loaded(text))
     assert key["content"] == ARCHIVE_KEY
     assert source["path"] == "/etc/apt/sources.list.d/consul-docker-host-testing.sources", "beside stable's"
     assert dict(Deb822(source["content"])) == {
@@ -159,8 +160,8 @@ def test_the_repository_snippet_has_key_source_and_package(every_snippet: dict[s
     assert repo["path"] == "/etc/yum.repos.d/consul-docker-host-testing.repo"
     assert "baseurl=https://packages.site.example/consul/rpm/testing\n" in repo["content"]
     assert f"gpgkey=file://{rpm_key['path']}\n" in repo["content"]
-    assert {file["owner"] for file in (key, source)} == {"root:root"}
-    assert {file["permissions"] for file in (key, source)} == {"0644"}
+    assert {file["owner"] for file in (key, repo)} == {"root:root"}
+    assert {file["permissions"] for file in (key, repo)} == {"0644"}
 
 
 def test_only_a_setting_adds_docker_and_consul_and_the_snippets_still_suit_ec2(work, every_snippet) -> None:
