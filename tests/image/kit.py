@@ -139,6 +139,19 @@ def inv_image(
     return run(argv, cwd=work.root, timeout=seconds, check=False)
 
 
+# A daemon, its socket, a pipe, odd names and links, a hidden temporary file, and output that is not UTF-8.
+LEFTOVERS = r"""
+setsid sleep 3000 &
+mkdir /opt/left && cd /opt/left
+python3 -c "import socket; socket.socket(socket.AF_UNIX).bind('socket')"
+mkfifo pipe /root/pipe /var/log/pipe
+touch "$(printf 'caf\351')" "$(printf 'two\nlines')" /tmp/.hidden
+ln -s /missing dangling && ln -s loop loop && ln -s "$(printf '\351')" odd
+mkdir -p "$(seq -s / 1 300)" /root/.viminfo
+printf 'caf\351\n'
+"""
+
+
 def own_options(work: Workspace) -> list[str]:
     """Write files and scripts of a user, and return their options; `assert_provisioned` knows what they do."""
     files = {
@@ -147,7 +160,8 @@ def own_options(work: Workspace) -> list[str]:
         "first.sh": "#!/bin/bash\ncat /tmp/input '/etc/site/a b.conf' <(command -v consul) >/etc/site/ran\n",
         # 4096 is CAP_NET_ADMIN.
         "second.sh": "capabilities=$(sed -n 's/^CapEff:./0x/p' /proc/self/status)\n"
-        "test $((capabilities & 4096)) = 0\ngrep -q ' /proc/sys proc ro' /proc/mounts\necho second >>/etc/site/ran\n",
+        "test $((capabilities & 4096)) = 0\ngrep -q ' /proc/sys proc ro' /proc/mounts\necho second >>/etc/site/ran\n"
+        + LEFTOVERS,
     }
     for name, text in files.items():
         (work.root / name).parent.mkdir(parents=True, exist_ok=True)
