@@ -27,6 +27,8 @@ PROGRAM = b"#!/bin/sh\ntrap exit TERM\nhttpd -p 80 -h /www\nsleep 3600 &\nwait\n
 SETTINGS = f"""[repository]
 url = "{URL}"
 key_file = "archive.asc"
+[overlay]
+directory = "files"
 [[applications]]
 name = "shop"
 directory = "shop"
@@ -66,6 +68,8 @@ def cdh(hosts, tmp_path_factory):
     def call(task, version, check="/", page=""):
         if page:
             write_files(project, {"shop/compose.yaml": COMPOSE % check, "shop/www/index.html": page})
+            overlay = ("edited", "deleted", *(("own",) if version != "1.0.0" else ()))
+            write_files(project, {f"files/etc/acme/{name}": page for name in overlay})
             run([*program, "build.deb", "--backend=nfpm", "--version", version], **options)
         run([*program, task, "--version", version, "--key", str(keys.archive), "--site", str(site)], **options)
         for host in hosts:
@@ -103,9 +107,14 @@ def test_the_first_release_installs_and_names_the_next_step(hosts, cdh):
 
 def test_unattended_upgrades_bring_a_good_release(hosts, cdh):
     cdh("repo", "1.1.0", page="second")
+    hosts[0].run("cd /etc/acme && echo mine | tee edited own && rm deleted")
     for host in hosts:
         upgrade_unattended(host)
         assert_serves(host, "1.1.0", "second")
+    assert [host.output("cd /etc/acme && grep . * | grep -v dpkg-dist").split() for host in hosts] == [
+        ["edited:mine", "own:mine"],
+        ["deleted:second", "edited:second", "own:second"],
+    ]
 
 
 def test_a_bad_release_is_reported_withdrawn_and_left(hosts, cdh):

@@ -102,7 +102,7 @@ def test_the_deb_is_what_the_plan_says(rich_builds: Builds, rich_plan: Plan, bac
     folders = [member for member in deb.data.values() if member.kind == "5"]
     assert {(member.mode, member.owner, member.mtime) for member in folders} == {(0o755, (0, 0), rich_plan.epoch)}
     assert len(files) + len(folders) == len(deb.data), "files and folders alone"
-    conffiles = [f"/{entry.path}" for entry in rich_plan.entries if entry.is_conffile]
+    conffiles = [f"/{entry.path}" for entry in rich_plan.entries if entry.is_conffile and not entry.is_service]
     assert sorted(deb.texts["conffiles"].split()) == sorted(conffiles)
     for name, path in rich_plan.scripts["deb"].items():
         if name != "triggers":

@@ -36,7 +36,7 @@ def test_the_debs_are_equal(own, tmp_path):
     assert (fpm.data, fpm.fields) == (nfpm.data, nfpm.fields)
     assert hashlib.sha256(BINARY).hexdigest() in {member.sha256 for member in fpm.data.values()}
     for deb in (fpm, nfpm):
-        assert "/etc/acme/a b [1] ü.json" in deb.texts["conffiles"].splitlines()
+        assert "etc/acme/a b [1] ü.json" in deb.texts["md5sums"]
     assert sorted(fpm.texts["md5sums"].splitlines()) == sorted(nfpm.texts["md5sums"].splitlines())
 
 

@@ -20,10 +20,15 @@ INSTALL = {
 REMOVE = {"deb": ("dpkg", "--purge"), "rpm": ("rpm", "--erase")}
 
 
-def build_package(project, family, files, version):
-    """Return the package of a new project that has these files as its overlay."""
+def write_project(project, files, version, settings=""):
+    """Write these files as a project's overlay, and its settings as own.toml."""
     write_overlay(project, files)
-    (project / "own.toml").write_text(f'package.version = "{version}"\noverlay.directory = "overlay"\n')
+    (project / "own.toml").write_text(f'package.version = "{version}"\noverlay.directory = "overlay"\n{settings}')
+
+
+def build_package(project, family, files, version, settings=""):
+    """Return the package of a new project that has these files as its overlay."""
+    write_project(project, files, version, settings)
     work = Workspace(own=project)
     package = project / f"{version}.{family}"
     choose_backend("nfpm").backend.build(make_plan(project_settings(work, project / "own.toml"), work), family, package)
@@ -50,14 +55,14 @@ class PrivateRoot:
         self.write({"usr/bin/python3": PurePath("/bin/false")})
 
     def write(self, files):
-        """Replace files; a PurePath is a symlink's text."""
+        """Replace files; a PurePath is a symlink's text, and None deletes a file."""
         for name, content in files.items():
             path = self.path / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.unlink(missing_ok=True)
             if isinstance(content, PurePath):
                 path.symlink_to(content)
-            else:
+            elif content is not None:
                 path.write_text(content)
 
     def read(self, word):

@@ -11,7 +11,6 @@ from consul_docker_host.backends.nfpm import BUILD_HOST, script_texts
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.programs import Fpm
 from consul_docker_host.core.run import find_program, run
-from consul_docker_host.core.workspace import copy_entry
 from consul_docker_host.package import changelog, control
 from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import Plan
@@ -90,13 +89,15 @@ def write_root(plan: Plan, package_format: Format, root: Path) -> None:
     """Copy one format's files below ``root``; fpm writes the deb's changelog itself, from the same text."""
     own_changelog = f"usr/share/doc/{plan.name}/changelog.gz" if package_format == "deb" else ""
     for entry in plan.entries_for(package_format):
+        if entry.path == own_changelog:
+            continue
+        path = root / entry.path_in(package_format)
+        path.parent.mkdir(parents=True, exist_ok=True)
         if entry.link:
-            link = root / entry.path
-            link.parent.mkdir(parents=True, exist_ok=True)
-            link.symlink_to(entry.link)
-            os.utime(link, (plan.epoch, plan.epoch), follow_symlinks=False)
-        elif entry.path != own_changelog:
-            copy_entry(plan.tree, root, entry.path, entry.mode, plan.epoch)
+            path.symlink_to(entry.link)
+        else:
+            (plan.tree / entry.path).copy(path).chmod(entry.mode)
+        os.utime(path, (plan.epoch, plan.epoch), follow_symlinks=False)
     modes = {root / path: mode for path, mode in plan.folders_for(package_format)}
     for path in modes:
         path.mkdir(parents=True, exist_ok=True)
@@ -127,7 +128,7 @@ def fpm_arguments(plan: Plan, package_format: Format, folder: Path, out: Path) -
     arguments += ["--url", plan.homepage.replace("%", percent)]
     arguments += ["--license", plan.license, "--vendor", "", "--category", plan.section]
     arguments += ["--description", control.rpm_description(plan)]
-    arguments += [part for entry in plan.entries_for(package_format) if entry.is_conffile
+    arguments += [part for entry in plan.entries_for(package_format) if entry.is_conffile_in(package_format)
                   for part in ("--config-files", f"/{entry.path}")]  # fmt: skip
     for name in script_texts(plan, package_format):
         arguments += [SCRIPTS[package_format][name], str(folder / name)]

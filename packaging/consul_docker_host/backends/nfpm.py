@@ -133,7 +133,7 @@ def contents(plan: Plan, package_format: Format, stamp: str) -> list[dict[str, A
     files = [
         {
             "src": entry.link or entry.path,
-            "dst": f"/{entry.path}",
+            "dst": f"/{entry.path_in(package_format)}",
             "file_info": {"mode": entry.installed_mode, **owner},
             **file_type(entry, package_format),
         }
@@ -150,9 +150,9 @@ def file_type(entry: Entry, package_format: Format) -> dict[str, str]:
     """Return the type of a file in the package's database: symlink, configuration, documentation or none."""
     if entry.link:
         return {"type": "symlink"}
-    if entry.is_conffile:
+    if entry.is_conffile_in(package_format):
         return {"type": "config|noreplace"}
-    return {"type": "doc"} if package_format == "rpm" and entry.path.startswith(DOCUMENTATION) else {}
+    return {"type": "doc"} if package_format == "rpm" and entry.path_in("rpm").startswith(DOCUMENTATION) else {}
 
 
 def deb_options(plan: Plan) -> dict[str, Any]:

@@ -159,12 +159,3 @@ def write_text(path: Path, text: str, *, mode: int = 0o644) -> None:
     """Write a text file so that a reader sees the old content or the new, never a part."""
     with replacing(path, mode=mode) as beside:
         beside.write_text(text)
-
-
-def copy_entry(source: Path, target: Path, path: str, mode: int, epoch: int) -> None:
-    """Copy one file to the same path below another root, with the mode and the time stamp given."""
-    copied = target / path
-    copied.parent.mkdir(parents=True, exist_ok=True)
-    (source / path).copy(copied)
-    copied.chmod(mode)
-    os.utime(copied, (epoch, epoch))

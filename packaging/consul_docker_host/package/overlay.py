@@ -169,16 +169,16 @@ def _is_partial(file: Found) -> bool:
     return PurePosixPath(file.name).match(PARTIAL)
 
 
-def with_list(files: list[Rendered]) -> list[Rendered]:
-    """Return the overlay's files with the lists of them and of their symlinks, if there are any."""
+def render_lists(files: list[Rendered]) -> list[Rendered]:
+    """Return the lists of the overlay's files and of their symlinks, if there are any."""
     # dpkg has no digest of a symlink, so the deploy sees another target only by the second list.
     texts = {LIST: overlay_list(file.as_entry() for file in files), _SYMLINKS: symlinks.link_list(files)}
-    return [*files, *(Rendered(path=path, content=text.encode()) for path, text in texts.items() if text)]
+    return [Rendered(path=path, content=text.encode()) for path, text in texts.items() if text]
 
 
 def overlay_list(entries: Iterable[Entry]) -> str:
     """Return a line for each file of the overlay: whether a host keeps its own, the SHA-256 and the path."""
-    own = sorted((each for each in entries if each.origin and not each.is_of_application), key=lambda each: each.path)
+    own = sorted((each for each in entries if each.is_of_overlay), key=lambda each: each.path)
     return "".join(f"{'keep' if each.is_conffile else 'replace'} {each.sha256} /{each.path}\n" for each in own)
 
 

@@ -22,6 +22,8 @@ FOLDERS_OF_OTHERS = frozenset(
 )
 # The administrator's directories, whose files override those of a package.
 MOVED = {"usr/lib/systemd/": "etc/systemd/", "usr/lib/NetworkManager/": "etc/NetworkManager/"}
+# rpm lets no two packages have one path, so its scripts copy the files of overlay.replace from here.
+REPLACING = f"usr/share/{PROJECT}/replacing/"
 APPLICATIONS = f"usr/share/{PROJECT}/applications/"
 
 
@@ -41,6 +43,21 @@ class Entry:
     sha256: str
     origin: str = ""
     link: str = ""
+    replaces: bool = False
+    is_service: bool = False
+
+    def path_in(self, package_format: Format) -> str:
+        """Return the path at which a format's archive has it."""
+        return REPLACING + self.path if self.replaces and package_format == "rpm" else self.path
+
+    def is_conffile_in(self, package_format: Format) -> bool:
+        """Return whether the package manager keeps a host's edits; for the user's files of a deb, our scripts do."""
+        return self.is_conffile and not (package_format == "deb" and self.is_of_overlay)
+
+    @property
+    def is_of_overlay(self) -> bool:
+        """Whether the overlay's list has it: a file of the overlay, or that of one of the settings' services."""
+        return self.is_service or bool(self.origin and not self.is_of_application)
 
     @property
     def installed_mode(self) -> int:
@@ -69,6 +86,7 @@ class Rendered:
     replaces: bool = False
     link: str = ""
     note: str = ""
+    is_service: bool = False
 
     @property
     def yields_to_host(self) -> bool:
@@ -87,6 +105,8 @@ class Rendered:
             sha256=sha256,
             origin=self.origin,
             link=self.link,
+            replaces=self.replaces,
+            is_service=self.is_service,
         )
 
 
@@ -117,7 +137,7 @@ class Plan:
 
     ``tree`` holds the files; ``scripts`` maps a format to its maintainer scripts by name, each a path; ``epoch`` is
     the time stamp of every file, in seconds since 1970; ``left_out`` are the paths that the settings switched off;
-    ``compression`` is xz, or gzip where xz takes minutes; ``package_url`` is the address of the packages for hosts
+    ``compression`` is xz, or gzip for a large tree; ``package_url`` is the address of the packages for hosts
     without a repository, empty if the settings have none; ``further`` are the user's own among the dependencies.
     ``install_programs``, ``consul_mirror`` and ``consul_key_fingerprint`` are the settings of [cloud_init], and
     ``consul_version`` is consul.version. ``notes`` name the user's symlinks that have become copies.
@@ -171,7 +191,8 @@ class Plan:
         """
         if package_format == "deb":
             return self.folders
-        parents = [(entry, parent) for entry in self.entries_for("rpm") for parent in PurePath(entry.path).parents]
+        entries = self.entries_for("rpm")
+        parents = [(entry, parent) for entry in entries for parent in PurePath(entry.path_in("rpm")).parents]
         ours = {str(parent) for entry, parent in parents if not entry.origin} - FOLDERS_OF_OTHERS - {"."}
         inside = tuple(f"{path}/" for path in ours)
         ours |= {str(parent) for _, parent in parents if self.name in parent.parts or str(parent).startswith(inside)}

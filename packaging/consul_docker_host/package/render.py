@@ -28,17 +28,17 @@ from consul_docker_host.package.description import (
     name_below,
 )
 from consul_docker_host.package.harmless import collecting
-from consul_docker_host.package.overlay import overlay_list, render_overlay, with_list
+from consul_docker_host.package.overlay import overlay_list, render_lists, render_overlay
 from consul_docker_host.package.own_name import further_dependencies, renamed
-from consul_docker_host.package.plan import Plan, Rendered, RepositoryPlan
+from consul_docker_host.package.plan import APPLICATIONS, Plan, Rendered, RepositoryPlan
 from consul_docker_host.package.scripts import with_shared
 from consul_docker_host.package.templates import render_template, template_environment, template_variables
 from consul_docker_host.settings.files import archive_key
 from consul_docker_host.settings.model import Settings
 
 MAN_FOLDER = "usr/share/man/"
-# xz takes minutes for a larger tree.
-LARGEST_FOR_XZ = 16 << 20
+# xz takes about a second for each MiB, and saves little of it.
+LARGEST_FOR_XZ = 4 << 20
 COPYRIGHT = "usr/share/doc/consul-docker-host/copyright.j2"
 
 
@@ -82,6 +82,7 @@ def render_files(settings: Settings, payload: tuple[Source, ...], files: Path, e
                 content=compress(content, epoch) if is_page else content,
                 mode=int(source.rule.mode, 8),
                 formats=source.rule.formats,
+                is_service=bool(source.rule.for_each),
             )
 
 
@@ -147,6 +148,7 @@ def render_tree(
         switched_off = (f"{path}.gz" if path.startswith(MAN_FOLDER) else path for path in left_out)
         ours = [*(file.path for file in listed), *switched_off]
         listed += _render_users_files(settings, work, ours=ours, day=_day(epoch))
+        listed += render_lists([file for file in listed if not file.path.startswith(APPLICATIONS)])
     rendered = sorted(listed, key=lambda file: file.path)
     repeated = {file.path for before, file in itertools.pairwise(rendered) if before.path == file.path}
     if repeated:
@@ -169,7 +171,7 @@ def _render_users_files(settings: Settings, work: Workspace, *, ours: list[str],
     with collecting(settings, work) as suspects:
         with mistakes.collected():
             mounted = mounted_paths(settings, work)
-            files += with_list(render_overlay(settings, work, ours=ours, day=day, mounted=mounted, suspects=suspects))
+            files += render_overlay(settings, work, ours=ours, day=day, mounted=mounted, suspects=suspects)
         with mistakes.collected():
             files += render_applications(settings, work, suspects)
         mistakes.refuse()
@@ -209,6 +211,7 @@ def _plan(
         "SOURCE_PATTERN": archive_sources.source_pattern(settings.repository.url),
         "OVERLAY": overlay_list(entries).rstrip("\n"),
         "SYMLINKS": symlinks.link_list(rendered).rstrip("\n"),
+        "REPLACING": "\n".join(f"/{entry.path}" for entry in entries if entry.replaces),
         "ENABLING": " ".join(symlinks.enabling_links(entries)),
         "ETC_FILES": "\n".join(f"/{entry.path}" for entry in entries if entry.path.startswith("etc/")),
     }

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2154 # each script sets it
 
 # is_coming FILE: the builder sets the list of this version's files in /etc
-is_coming() { printf '%s\n' "$ETC_FILES" | grep -qxF "$1"; }
+is_coming() { has_line "$ETC_FILES" "$1"; }
 
 # dropped_files: print "DIGEST PATH" for each. The first release's settings have their own rules.
 dropped_files() {

@@ -14,7 +14,8 @@ restore_own_files() {
             /etc/dnsmasq.d/consul.conf | /etc/consul-docker-host/container.env) continue ;;
             /etc/profile.d/consul-docker-host.sh) continue ;;
         esac
-        ! overlay_has 'keep|replace' "$file" || continue
+        # dpkg may have unpacked another package's conffile here, and not configured it yet.
+        ! overlay_has 'keep|replace' "${file%.dpkg-new}" || continue
         mkdir -p "$root${file%/*}"
         mv -fT "$copy" "$root$file" || exit
         ! cmp -s "$root$file" "$root$file.rpmsave" || rm -f "$root$file.rpmsave"

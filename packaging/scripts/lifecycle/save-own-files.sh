@@ -38,12 +38,14 @@ save_own_file() {
     fi
 }
 
+has_line() { printf '%s\n' "$1" | grep -qxF "$2"; }
+
 has_copy() { [ -e "$copy" ] || [ -L "$copy" ]; }
 
 # is_own_file: $file is not what the package has written, and $copy is to have it
 is_own_file() {
     sha=$(digest_by sha256sum) md5=$(digest_by md5sum)
-    ! printf '%s\n' "$digests" | grep -qxF -e "$sha $file" -e "$md5 $file" || return 1
+    ! has_line "$digests" "$sha $file" && ! has_line "$digests" "$md5 $file" || return 1
     if has_copy; then
         # An interrupted installation has already written the package's.
         [ ! -L "$root$file" ] || [ -n "$installed" ] || [ "${coming% *}" != replace ] || return 1

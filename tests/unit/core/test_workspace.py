@@ -10,7 +10,6 @@ from consul_docker_host.core.workspace import (
     Workspace,
     cache_folder,
     content_key,
-    copy_entry,
     replacing,
     write_text,
 )
@@ -55,15 +54,6 @@ def test_a_file_stays_as_it_was_when_its_replacement_fails(tmp_path: Path) -> No
     with pytest.raises(KeyboardInterrupt):
         give_up(tmp_path / "x")
     assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"x": "whole"}
-
-
-def test_a_copied_file_has_the_mode_and_time_that_it_is_given(tmp_path: Path) -> None:
-    (tmp_path / "from" / "a").mkdir(parents=True)
-    (tmp_path / "from" / "a" / "b").write_bytes(b"\x00\xff")
-    (tmp_path / "from" / "a" / "b").chmod(0o600)
-    copy_entry(tmp_path / "from", tmp_path / "to", "a/b", 0o755, 17)
-    copied = tmp_path / "to" / "a" / "b"
-    assert (copied.read_bytes(), copied.stat().st_mode & 0o7777, copied.stat().st_mtime) == (b"\x00\xff", 0o755, 17)
 
 
 def test_no_two_lists_of_values_share_a_key() -> None:

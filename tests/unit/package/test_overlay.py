@@ -41,7 +41,8 @@ def test_the_files_land_at_their_paths(own):
 
 def test_the_rpm_owns_no_directory_of_the_system(own, plan):
     added = {path for path, _ in set(own.folders_for("rpm")) - set(plan.folders_for("rpm"))}
-    assert added == {"opt/acme-host", "opt/acme-host/my [data]", "usr/share/doc/acme-host"}
+    replacing = {f"usr/share/consul-docker-host/replacing{below}" for below in ("", "/etc", "/etc/acme")}
+    assert added == {"opt/acme-host", "opt/acme-host/my [data]", "usr/share/doc/acme-host", *replacing}
 
 
 def test_user_data_and_ignition_have_every_file(own):

@@ -124,7 +124,7 @@ def test_each_service_becomes_one_file_and_none_makes_none(work: Workspace) -> N
     assert not [path for path in none if "{name}" in path or path.endswith("service.json")]
     two = plan_of(work, '[[services]]\nname = "a"\n[[services]]\nname = "b"\n')
     made = {"etc/consul.d/a.json", "etc/consul.d/b.json"}
-    assert paths(two) - none == made
+    assert paths(two) - none == made | {"usr/share/consul-docker-host/overlay"}
     assert all(entry.is_conffile for entry in two.entries if entry.path in made)
 
 

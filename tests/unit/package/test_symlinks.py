@@ -11,7 +11,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image.bake import _stage_own_files
-from consul_docker_host.package.overlay import render_overlay, with_list
+from consul_docker_host.package.overlay import render_lists, render_overlay
 from consul_docker_host.package.overlay_files import overlay_key
 from consul_docker_host.package.plan import APPLICATIONS
 from consul_docker_host.package.plans import make_plan
@@ -39,7 +39,7 @@ def project(directory, links, files=FILES, more=""):
 
 def rendered(directory, links, more=""):
     files = render_overlay(*project(directory, links, more=more), ours=(), day="")
-    return {file.path: file for file in with_list(files)}
+    return {file.path: file for file in (*files, *render_lists(files))}
 
 
 @pytest.mark.parametrize(
