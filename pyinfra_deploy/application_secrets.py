@@ -13,7 +13,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import host_code, operations
+from pyinfra_deploy import operations
 from pyinfra_deploy.applications import STATES
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import (
@@ -31,6 +31,8 @@ from pyinfra_deploy.index import applications_index, unnamed_data
 from pyinfra_deploy.plan_facts import StoredApplications
 from pyinfra_deploy.secret_owners import ENV_FILE
 from pyinfra_deploy.steps import LOG_IN, WRITE
+lazy from host_program.applications import env_file
+lazy from host_program.settings import parser
 
 # Docker looks for the login of Docker Hub under this name.
 REGISTRY_KEYS = dict.fromkeys(("docker.io", "index.docker.io"), "https://index.docker.io/v1/")
@@ -47,7 +49,7 @@ def own_settings() -> str:
 
 def selection(data: Mapping[str, Any], settings: str) -> Any:
     """Return the value of cdh_applications, or else that in the host's own ``settings``; None if neither has one."""
-    lines = map(host_code.parser.parse_line, settings.splitlines())
+    lines = map(parser.parse_line, settings.splitlines())
     # On a host, a line without a value chooses no application.
     return data[APPLICATIONS] or {line.key: line.value or "none" for line in lines}.get(SETTINGS[APPLICATIONS])
 
@@ -86,7 +88,7 @@ def not_supplied(data: Mapping[str, Any], settings: str = "") -> Iterator[tuple[
     """Yield each application that needs more variables than the inventory has, with its local file and their names."""
     for each in applications_index(data) or ():
         source = files_of(data).get(ENV_FILE.format(each.name), "")
-        entries = host_code.env_file.entries(secret_text(Path(source)) if source else "")
+        entries = env_file.entries(secret_text(Path(source)) if source else "")
         if (names := sorted(set(each.variables) - {entry.name for entry in entries})) and runs(
             each.name, data, settings
         ):

@@ -9,11 +9,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from pyinfra_deploy import host_code
 from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.project import FILE, Project, read_project
 from pyinfra_deploy.repository import CHANNELS, NAME
 from pyinfra_deploy.sources import ROOT, command
+lazy from host_program.health import items
+lazy from host_program.settings import parser as host_parser
+lazy from host_program.settings import secrets, values
 
 # The hosts of an inventory, each with its data.
 Hosts = Mapping[str, dict[str, Any]]
@@ -116,7 +118,7 @@ CHOICES = {
 }
 # In an inventory it is a switch.
 del CHOICES[OPEN_GOSSIP]
-LINKS: tuple[str, ...] = host_code.items.NAMES
+LINKS: tuple[str, ...] = items.NAMES
 SWITCHES = (SECURE, PROTECT, INSTALL_MISSING, OPEN_GOSSIP, "cdh_purge")
 LISTS = ("cdh_extra_packages", "cdh_may_break")
 
@@ -152,7 +154,7 @@ def has_membership(data: Mapping[str, Any]) -> bool:
 
 def line_of(key: str, text: str) -> str:
     """Return the line that sets a key; a shell command may contain quotes and variables."""
-    return host_code.parser.format_line(key, text) if is_command(key) else f'{key}="{text}"'
+    return host_parser.format_line(key, text) if is_command(key) else f'{key}="{text}"'
 
 
 def is_command(key: str) -> bool:
@@ -190,7 +192,7 @@ def secret_target(name: str) -> str:
 
 def secret_text(path: Path) -> str:
     """Return a secret as it is written to the host: in UTF-8, with exactly one line end at its end."""
-    parser = host_code.parser
+    parser = host_parser
     lines = parser.split_lines(parser.decode(path.read_bytes()).removeprefix(parser.BYTE_ORDER_MARK))
     return "\n".join(line.rstrip("\r\n") for line in lines).rstrip("\n") + "\n"
 
@@ -205,7 +207,7 @@ def is_text(path: Path) -> bool:
 
 def key_of(line: str) -> str:
     """Return the key that a line of the host's file sets; empty for a comment."""
-    return host_code.parser.parse_line(line).key
+    return host_parser.parse_line(line).key
 
 
 def with_defaults(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -321,9 +323,9 @@ def setting_fault(rule: str, text: str) -> str:
     """Return why a host would refuse the value of a setting; empty if it accepts it, and for a choice."""
     if any(sign in text for sign in '"\n\\'):
         return "contains a quote, a backslash or a line break"
-    if fault := host_code.parser.parse_line(f'KEY="{text}"').fault:
+    if fault := host_parser.parse_line(f'KEY="{text}"').fault:
         return str(fault).replace(", or use single quotes", "")
-    rules = host_code.values
+    rules = values
     try:
         rules.normalise(rules.Key("text" if rule == "choice" else rule), text)
     except ValueError as error:
@@ -333,7 +335,7 @@ def setting_fault(rule: str, text: str) -> str:
 
 def command_fault(key: str, text: str) -> str:
     """Return why a host would read another shell command than this one; empty if it reads the same."""
-    line = host_code.parser.parse_line(line_of(key, text))
+    line = host_parser.parse_line(line_of(key, text))
     if text.isprintable() and line.value == text and not line.fault:
         return ""
     return "cannot be written as one line of the settings file; put it into a script on the host"
@@ -398,7 +400,7 @@ def file_mistakes(name: str, value: object, *, public: bool) -> list[tuple[str, 
 
 def content_fault(kind: str, path: Path) -> str:
     """Return why a host would refuse the content of a token, a key or a certificate; empty if it accepts it."""
-    rules = host_code.secrets
+    rules = secrets
     try:
         with path.open("rb") as file:
             rules.normalise(kind, file.read(rules.size_limit(kind) + 1))

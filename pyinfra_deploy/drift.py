@@ -4,9 +4,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pyinfra_deploy import host_code
 from pyinfra_deploy.check_report import FINE, lines_of
 from pyinfra_deploy.script import printable
+lazy from host_program.health import codes as host_codes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,17 +27,17 @@ class Drift:
     @property
     def starts_at_apply(self) -> bool:
         """Whether the host's `apply` starts the application, even if nothing of it changes."""
-        return self.code == host_code.codes.APPLICATION_STOPPED_UNTIL_APPLY
+        return self.code == host_codes.APPLICATION_STOPPED_UNTIL_APPLY
 
 
 def stopped_codes() -> tuple[str, ...]:
     """Return the codes of an application that somebody has stopped."""
-    return host_code.codes.APPLICATION_STOPPED, host_code.codes.APPLICATION_STOPPED_UNTIL_APPLY
+    return host_codes.APPLICATION_STOPPED, host_codes.APPLICATION_STOPPED_UNTIL_APPLY
 
 
 def drift_of(check: Mapping[str, Any] | None, may_break: Collection[str] = ()) -> tuple[Drift, ...]:
     """Return the stopped applications and the edited files of a host."""
-    codes = (*stopped_codes(), host_code.codes.APPLICATION_EDITED, host_code.codes.APPLICATION_FILES_LOST)
+    codes = (*stopped_codes(), host_codes.APPLICATION_EDITED, host_codes.APPLICATION_FILES_LOST)
     return tuple(
         Drift(
             application=printable(line["application"]),
@@ -53,4 +53,4 @@ def drift_of(check: Mapping[str, Any] | None, may_break: Collection[str] = ()) -
 
 def has_lost_files(check: Mapping[str, Any] | None) -> bool:
     """Return whether the host lacks files that only another installation of its package restores."""
-    return any(each.code == host_code.codes.APPLICATION_FILES_LOST for each in drift_of(check))
+    return any(each.code == host_codes.APPLICATION_FILES_LOST for each in drift_of(check))

@@ -17,7 +17,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import drift, host_code, script
+from pyinfra_deploy import drift, script
 from pyinfra_deploy.additions import SUBJECTS, Kind
 from pyinfra_deploy.check_report import FINE, lines_of
 from pyinfra_deploy.comparison import known
@@ -53,6 +53,8 @@ from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.repository import KEY_FILES, NAME, source_files
 from pyinfra_deploy.sources import command
 from pyinfra_deploy.versions import is_within, newest_within
+lazy from host_program.consul.config import redact
+lazy from host_program.health import codes
 
 CACHE = f"/var/cache/{NAME}"
 SPARE_KIB = 64
@@ -120,12 +122,12 @@ def outdated_applications(check: Mapping[str, Any] | None) -> list[str]:
     """Return the applications that run with former files or secrets."""
     # Other warnings, such as that of a kept file, outlast `apply`, and would make every deploy change the host.
     lines = lines_of(check, "application")
-    return [line["application"] for line in lines if line["code"] == host_code.codes.APPLICATION_OUTDATED]
+    return [line["application"] for line in lines if line["code"] == codes.APPLICATION_OUTDATED]
 
 
 def is_consul_current(check: Mapping[str, Any] | None) -> bool:
     """Return whether the check has no line about Consul that may call for a restart."""
-    return all(line["code"] == host_code.codes.CONSUL_CURRENT for line in lines_of(check, "consul"))
+    return all(line["code"] == codes.CONSUL_CURRENT for line in lines_of(check, "consul"))
 
 
 def note_difference(subject: str, *lines: str) -> None:
@@ -389,7 +391,7 @@ def with_block(text: str, lines: Iterable[str]) -> str:
 
 def without_passwords(text: str) -> str:
     """Return lines of the settings without the passwords and keys with which a host asks its cloud for servers."""
-    return str(host_code.redact.without_secrets("retry_join", text))
+    return str(redact.without_secrets("retry_join", text))
 
 
 def changed_lines(former: str, text: str) -> list[str]:

@@ -6,11 +6,12 @@ from typing import Any
 from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 
-from pyinfra_deploy import host_code, operations, steps
+from pyinfra_deploy import operations, steps
 from pyinfra_deploy.additions import COMPOSE, CONSUL, DOCKER, SET_UP, SUBJECTS, Needs
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.facts import APPLIED, Check
 from pyinfra_deploy.program_facts import FoundPrograms, consul_source, installs_missing
+lazy from host_program.health import postponed
 
 _DNS = "Set the DNS of the new Docker"
 _RESUME = "Finish what a firewall had postponed"
@@ -36,7 +37,7 @@ def install(data: Mapping[str, Any], family: str, needs: Needs) -> list[Operatio
 def finish_docker(data: Mapping[str, Any], needs: Needs) -> None:
     """Add the steps for a Docker that we have installed, and for what the host has postponed; they need our package."""
     lines = (known(Check) or {}).get("links", ())
-    due = {line["name"] for line in lines if line.get("code") == host_code.postponed.DUE}
+    due = {line["name"] for line in lines if line.get("code") == postponed.DUE}
     if due:
         _run(script="apply.sh", arguments=(APPLIED,), name=_RESUME)
     is_new = installs_missing(data) and (DOCKER in needs.programs or "new-docker" in known(FoundPrograms))

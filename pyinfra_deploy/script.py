@@ -7,7 +7,6 @@ from pathlib import Path
 
 from pyinfra_deploy.sources import ROOT
 
-HOST_PROGRAM = ROOT / "files/usr/lib/consul-docker-host/host_program"
 FOLDER = Path(__file__).resolve().parent / "scripts"
 LAUNCHER = "python.sh"
 UNUSABLE = "unusable "

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from pyinfra_deploy import host_code, secret_owners
+from pyinfra_deploy import secret_owners
 from pyinfra_deploy.data import (
     APPLICATION_SECRETS,
     LOGINS,
@@ -17,6 +17,7 @@ from pyinfra_deploy.data import (
     secret_text,
 )
 from pyinfra_deploy.index import applications_index
+lazy from host_program.applications import env_file
 
 # For each key, the pattern of its names and an example.
 SHAPES = {
@@ -62,5 +63,5 @@ def _application_faults(name: str, path: Path, data: Mapping[str, Any]) -> Itera
     names = dict.fromkeys((*defaults, *((project and project.applications) or ())))
     if name not in names and (project or index is not None):
         yield f"the package has no application {name!r}; it has {', '.join(names) or 'none'}"
-    for entry in host_code.env_file.open_references(secret_text(path), defaults.get(name, ())):
+    for entry in env_file.open_references(secret_text(path), defaults.get(name, ())):
         yield f"{path}:{entry.line}: Compose would take a $ for a variable; put the value in single quotes"

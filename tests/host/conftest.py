@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from consul_docker_host.core.run import Result, failure_text
-from consul_docker_host.package.description import collect_payload, load_package
+from consul_docker_host.package.description import collect_payload, collect_program, load_package
 from consul_docker_host.package.render import render_files
 from consul_docker_host.settings.load import load_settings
 from consul_docker_host.testbed.machine import COMMAND_SECONDS, File, Machine
@@ -44,9 +44,8 @@ def render(target: Path, own: str = "") -> Path:
     override.write_text(own)
     settings = load_settings(REPOSITORY / "packaging/settings.toml", override)
     package = load_package(REPOSITORY / "packaging/packages/consul-docker-host.toml")
-    for rendered in render_files(
-        settings, collect_payload(package, REPOSITORY / "files"), REPOSITORY / "files", epoch=0
-    ):
+    payload = collect_payload(package, REPOSITORY / "files") + collect_program(REPOSITORY / "host_program")
+    for rendered in render_files(settings, payload, REPOSITORY / "files", epoch=0):
         path = target / rendered.path
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(rendered.content)

@@ -12,8 +12,8 @@ from host_program.cli.commands import COMMANDS, INTERNAL
 from host_program.health.checks import CHECKS
 from tests.host.conftest import REPOSITORY
 
-PROGRAM = REPOSITORY / "files/usr/lib/consul-docker-host"
-MODULES = sorted([PROGRAM / "__main__.py", *(PROGRAM / "host_program").rglob("*.py")])
+PROGRAM = REPOSITORY / "host_program"
+MODULES = sorted(PROGRAM.rglob("*.py"))
 # The deploy and the images bring these to a host.
 SCRIPTS = sorted([*REPOSITORY.glob("pyinfra_deploy/scripts/*.py"), *REPOSITORY.glob("packaging/images/**/*.py")])
 # The oldest Python among the systems that the package supports.
@@ -58,7 +58,7 @@ def test_a_script_has_the_oldest_syntax_and_needs_no_module_that_the_newest_pyth
 def test_every_command_that_a_script_calls_is_accepted() -> None:
     known = COMMANDS | INTERNAL
     call = re.compile(rf"(?:\bprogram|\battempt|consul-docker-host\"?) ({'|'.join(known)})((?: -*[a-z]+(?:-[a-z]+)*)*)")
-    folders = (PROGRAM, REPOSITORY / "files/usr/lib/systemd", REPOSITORY / "packaging/scripts")
+    folders = (REPOSITORY / "files/usr/lib", REPOSITORY / "packaging/scripts")
     scripts = [path for folder in folders for path in folder.rglob("*") if path.is_file() and path.suffix != ".py"]
     calls = {match.groups() for path in scripts for match in call.finditer(path.read_text())}
     assert ("guard", "") in calls
@@ -73,18 +73,13 @@ def test_every_command_that_a_script_calls_is_accepted() -> None:
 @pytest.mark.parametrize("name", ["host_program.cli.check", "host_program.cli.status", "host_program.cli"])
 def test_a_command_imports_nothing_that_takes_long(name: str) -> None:
     """Each run of a command pays for what it imports, so http.client is loaded only with the first request."""
-    argv = [sys.executable, "-ISB", "-c", IMPORTED.format(name=name), str(PROGRAM)]
+    argv = [sys.executable, "-ISB", "-c", IMPORTED.format(name=name), str(REPOSITORY)]
     done = subprocess.run(argv, capture_output=True, text=True, check=True)
     loaded = set(done.stdout.split())
     assert {module.partition(".")[0] for module in loaded} & SLOW == set()
     assert loaded & OTHERS == set()
 
 
-def test_no_bytecode_is_left_beside_the_program() -> None:
-    assert sys.dont_write_bytecode or sys.pycache_prefix
-    assert not list(PROGRAM.rglob("__pycache__"))
-
-
 def test_every_module_of_a_check_is_an_item() -> None:
-    modules = {path.stem for path in (PROGRAM / "host_program/health/checks").glob("*.py")}
+    modules = {path.stem for path in (PROGRAM / "health/checks").glob("*.py")}
     assert {name.lstrip("_") for name in modules - {"__init__", "reasons"}} == set(CHECKS)

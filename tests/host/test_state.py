@@ -3,9 +3,9 @@
 import re
 
 from host_program import state
-from tests.host.conftest import REPOSITORY, SCRIPTS
+from tests.host.conftest import REPOSITORY
 
-PROGRAM = REPOSITORY / "files" / SCRIPTS / "host_program"
+PROGRAM = REPOSITORY / "host_program"
 NAMED = re.compile(r"(\$RUN|\$STATE|\$state|run/consul-docker-host|var/lib/consul-docker-host)/([a-z][a-z.-]*[a-z])\b")
 
 

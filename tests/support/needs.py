@@ -12,10 +12,10 @@ import pytest
 from consul_docker_host.maintainers.runner.results import NEEDS_CONSUL, NOT_CALLED, needs_in, needs_reason
 from consul_docker_host.testbed import NeedsRootError, tools
 from consul_docker_host.testbed.consul_binary import VERSION
-from pyinfra_deploy import host_code
+from host_program.consul import releases as host_releases
 from tests.support.tested_consul import pin_program
 
-releases = host_code.releases
+releases = host_releases
 is_present = functools.cache(tools.is_present)
 
 

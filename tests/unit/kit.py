@@ -24,7 +24,7 @@ DEFAULTS = ROOT / "packaging" / "settings.toml"
 GOLDEN = ROOT / "tests" / "golden"
 RICH = GOLDEN / "rich.toml"
 # All that a build reads, and the tasks that start one.
-CHECKOUT_FOLDERS = ("files", "packaging", "pyinfra_deploy", "locks")
+CHECKOUT_FOLDERS = ("files", "host_program", "packaging", "pyinfra_deploy", "tools", "locks")
 CHECKOUT_FILES = ("CHANGELOG.md", "pyproject.toml", "tasks.py", "LICENSE")
 TASK_TIMEOUT = 120.0
 # For a pytest within a test, which names the plugins that it needs: to find them all takes longer than such a run.

@@ -4,7 +4,6 @@ import ast
 import fnmatch
 import importlib
 import re
-import sys
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,9 +13,7 @@ import pytest
 from packaging.requirements import Requirement
 
 from consul_docker_host.core.environment import Environment, declared
-from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from pyinfra_deploy import host_code
 from tests.unit.kit import walk
 
 BUILDER = ROOT / "packaging" / "consul_docker_host"
@@ -120,29 +117,6 @@ def test_no_shell_lives_in_the_strings_of_python(path: Path) -> None:
     assert bool(found) is (name_of(path) in SHELL_IN_PYTHON), (
         f"lines {found}: a script is a file, which shellcheck sees"
     )
-
-
-def test_host_code_loads_the_modules_that_mypy_sees() -> None:
-    declared = [
-        f"{node.module}.{alias.name}"
-        for node in nodes_of(Path(host_code.__file__))
-        if isinstance(node, ast.ImportFrom) and node.module.startswith("host_program")
-        for alias in node.names
-    ]
-    assert sorted(declared) == [f"host_program.{name}" for name in host_code.MODULES]
-    assert [getattr(host_code, name.rpartition(".")[2]).__name__ for name in declared] == declared
-    assert not hasattr(host_code, "agent_config")
-
-
-def test_the_hosts_modules_keep_their_bytecode_in_the_given_directory_and_never_in_the_payload(tmp_path) -> None:
-    program = (
-        "import sys; from pyinfra_deploy import host_code, sources; sources.BYTECODE.append(sys.argv[1]);"
-        "print(host_code.releases.__name__, sys.pycache_prefix)"
-    )
-    name, prefix = run([sys.executable, "-c", program, str(tmp_path)], cwd=ROOT).stdout.split()
-    assert list(tmp_path.rglob(f"{name.replace('.', '/')}.*.pyc"))
-    assert prefix == "None"
-    assert not list((ROOT / "files").rglob("__pycache__"))
 
 
 def test_the_name_packaging_stays_pypi_s() -> None:

@@ -24,7 +24,7 @@ def names_in(text):
 @pytest.fixture(scope="module")
 def today():
     """Give this checkout's names, from a process of its own because pyinfra patches the one that imports it."""
-    paths = {"PYTHONPATH": ".:packaging:files/usr/lib/consul-docker-host"}
+    paths = {"PYTHONPATH": ".:packaging"}
     return names_in(run([sys.executable, "-B", "-m", "tests.support.surface"], cwd=ROOT, env=paths).stdout)
 
 

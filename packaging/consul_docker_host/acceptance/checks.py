@@ -27,7 +27,7 @@ from consul_docker_host.acceptance.plugin import read_subject
 from consul_docker_host.acceptance.provision import eventually, host_address
 from consul_docker_host.acceptance.subject import package_names
 from consul_docker_host.core.workspace import PROJECT
-from pyinfra_deploy import host_code
+lazy from host_program.health import codes
 
 # pytest's record_property; the summary prints what is recorded as "note".
 Record = Callable[[str, object], None]
@@ -79,7 +79,7 @@ def assert_green(host: InstalledHost) -> None:
     def is_green() -> bool:
         items = [each for each in findings(host) if each["name"] not in OWN_TESTS]
         # An overlay that exempts only our address, as earlier releases advised, must not stop a pipeline.
-        items = [each for each in items if each.get("code") != host_code.codes.PROXY_GETS_NAMES]
+        items = [each for each in items if each.get("code") != codes.PROXY_GETS_NAMES]
         faults = [each for each in items if each["state"] != "ok" and (each["name"], each["state"]) not in excused]
         if faults:
             raise AssertionError("\n".join(map(_shown, faults)))

@@ -12,7 +12,8 @@ from consul_docker_host.acceptance.checks import Record
 from consul_docker_host.acceptance.host import CURL, TOKEN_HEADER, WORK, InstalledHost, members, on_each
 from consul_docker_host.acceptance.provision import APPLY_SECONDS, eventually
 from consul_docker_host.core.workspace import PROJECT
-from pyinfra_deploy import host_code
+lazy from host_program import state
+lazy from host_program.settings import membership as host_membership
 
 UPKEEP = f"{PROJECT}-upkeep.service"
 # The container and the unit of consul.run = "container".
@@ -151,7 +152,7 @@ def test_drill_outage(server: InstalledHost, request: pytest.FixtureRequest) -> 
             provision.power_on(server, client)
             outside = f"{provision.OUTSIDE_NAME} resolves without a server"
             eventually(client, lambda: client.resolve(provision.OUTSIDE_NAME) == [provision.OUTSIDE_ADDRESS], outside)
-            for sign in (f"test -e {host_code.state.CONSUL_OUTAGE}", f"systemctl --quiet is-active {UPKEEP}"):
+            for sign in (f"test -e {state.CONSUL_OUTAGE}", f"systemctl --quiet is-active {UPKEEP}"):
                 client.wait_until(sign, provision.READY_SECONDS, what="the package notices the outage")
             first, since = _invocation(client, _unit(client)), client.output(["date", "+%s"])
             # After a long outage, Consul waits up to 12 minutes before it tries again. A suspended agent does not try
@@ -170,7 +171,7 @@ def test_drill_outage(server: InstalledHost, request: pytest.FixtureRequest) -> 
 def test_drill_rotation(server: InstalledHost, request: pytest.FixtureRequest) -> None:
     """A rotation gives each host a new gossip key, and the former management token is refused."""
     _require_init(server)
-    membership = host_code.membership
+    membership = host_membership
 
     def gossip_keys() -> set[str]:
         return set(on_each(server, lambda host: host.file(membership.path(membership.GOSSIP_KEY)).text))

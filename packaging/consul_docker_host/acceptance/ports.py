@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 from consul_docker_host.acceptance import applications, provision
 from consul_docker_host.acceptance.host import DIG, InstalledHost, members, records
 from consul_docker_host.core.workspace import PROJECT
-from pyinfra_deploy import host_code
+lazy from host_program.containers.registrar import contract
+lazy from host_program.containers.registrar import keys as host_keys
 
 CONNECT = """
 import socket, sys
@@ -28,7 +29,7 @@ class Verdict(NamedTuple):
 
 def verdicts(host: InstalledHost, name: str) -> Iterator[Verdict]:
     """Yield a verdict for each TCP port that an application publishes on this host."""
-    keys, is_enabled = host_code.keys, host.settings["registrator"]["enabled"]
+    keys, is_enabled = host_keys, host.settings["registrator"]["enabled"]
     listed = json.loads(host.output([PROJECT, "services", "--json"])) if is_enabled else {}
     for container in applications.containers(host, name):
         own = container["Name"][1:]
@@ -68,7 +69,7 @@ def _reach(host: InstalledHost, container: dict[str, Any], row: dict[str, Any], 
     name, address = f"{row['service']}.service.{host.subject.consul['domain']}", provision.address_of(host)
     port = _port_of(row)
     other = next((each for each in members(host) if each.role != host.role), host)
-    if not host_code.contract.DNS_LABEL.fullmatch(row["service"]):
+    if not contract.DNS_LABEL.fullmatch(row["service"]):
         return Verdict("failed", f"port {inner or port} of {row['container']} gets no name: {reasons}")
     if not _is_at(host, row):
         return Verdict("untested", f"{name} is at {row['address']}, to which the other test host has no route")

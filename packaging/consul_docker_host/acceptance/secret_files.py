@@ -8,9 +8,10 @@ from typing import Any
 
 from consul_docker_host.acceptance.host import WORK, InstalledHost
 from consul_docker_host.acceptance.subject import Subject
-from pyinfra_deploy import host_code, script
+from pyinfra_deploy import script
 from pyinfra_deploy.data import is_text, secret_text
 from pyinfra_deploy.secret_owners import ENV_FILE, PATH
+lazy from host_program.applications import env_file
 
 INPUT = f"{WORK}/secret"
 
@@ -31,7 +32,7 @@ def write_given(host: InstalledHost) -> None:
     """Write the variables of the applications, and test.files. The deploy does that before the installation."""
     for each in host.subject.applications:
         if each.variables:
-            write(host, ENV_FILE.format(each.name), host_code.env_file.as_text(each.variables).encode())
+            write(host, ENV_FILE.format(each.name), env_file.as_text(each.variables).encode())
     for path, source in host.subject.given_files.items():
         write(host, path, source.read_bytes() if why_undeployable(path, source) else secret_text(source).encode())
 

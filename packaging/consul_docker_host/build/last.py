@@ -20,7 +20,6 @@ from consul_docker_host.core.workspace import Workspace, content_key, file_diges
 from consul_docker_host.package.overlay_files import overlay_key
 from consul_docker_host.settings.sources import PROJECT_FILE, Source
 
-INPUT_FOLDERS = ("files", "packaging")
 INPUT_FILES = ("CHANGELOG.md", "locks/build.txt")
 # A parser that was installed since the last build causes a new build, which runs it.
 PARSER_PROGRAMS = ("systemd-analyze", "dnsmasq", "consul", "nft")
@@ -59,9 +58,9 @@ class Built:
 
 def input_files(work: Workspace) -> Iterator[Path]:
     """Yield every file that an artefact may depend on, sorted."""
-    for folder in INPUT_FOLDERS:
-        for parent, folders, names in os.walk(work.root / folder):
-            folders[:] = sorted(name for name in folders if name not in {"__pycache__", "maintainers"})
+    for folder in (work.files, work.packaging, work.program):
+        for parent, folders, names in os.walk(folder):
+            folders[:] = sorted(name for name in folders if name != "__pycache__")
             yield from (Path(parent, name) for name in sorted(names))
     yield from (work.root / name for name in INPUT_FILES if (work.root / name).exists())
 

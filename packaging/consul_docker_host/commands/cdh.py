@@ -18,9 +18,8 @@ from consul_docker_host.commands.wiring import Wiring
 from consul_docker_host.core.extras import require
 from consul_docker_host.core.invocation import Invocation, started_as
 from consul_docker_host.core.report import warn
-from consul_docker_host.core.workspace import Workspace, cache_path
+from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, PROJECT_FILE, Given
-from pyinfra_deploy import sources
 
 COMMON = ("init", "build", "test", "repo", "deploy", "deploy.status", "deploy.rollback", "image")
 OBJECTS_BETWEEN_COLLECTIONS = 100_000
@@ -72,7 +71,6 @@ def main() -> None:
     atexit.register(gc.freeze)
     # So would the collections during the imports, which leave next to no garbage.
     gc.set_threshold(OBJECTS_BETWEEN_COLLECTIONS)
-    sources.BYTECODE.append(str(cache_path("bytecode")))
     try:
         way = Invocation(command="cdh", project=Path.cwd() if "init" in sys.argv[1:] else _project_of(Path.cwd()))
     except FileNotFoundError:

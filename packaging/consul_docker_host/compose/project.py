@@ -11,7 +11,8 @@ from consul_docker_host.compose.document import LARGEST_MIB, Reader, Value
 from consul_docker_host.compose.shapes import nearest, without_resets
 from consul_docker_host.core.content import Content, read_content
 from consul_docker_host.core.errors import BuildError
-from pyinfra_deploy import host_code
+lazy from host_program.applications import compose_files as host_compose_files
+lazy from host_program.applications import data_files
 
 # A later file replaces these lists, and adds to all others.
 REPLACED = frozenset({"command", "entrypoint", "test"})
@@ -50,7 +51,7 @@ class Project:
 
     def load(self) -> Project:
         """Read the files that Compose finds by itself, and return the project."""
-        compose_files = host_code.compose_files
+        compose_files = host_compose_files
         if names := compose_files.choose(self.files):
             self.top = self._combined(names, "", ())
         else:
@@ -60,7 +61,7 @@ class Project:
 
     def is_excluded(self, path: str) -> bool:
         """Return whether `exclude` leaves out this path of the directory."""
-        return bool(self.exclude and host_code.data_files.is_excluded(path, self.exclude))
+        return bool(self.exclude and data_files.is_excluded(path, self.exclude))
 
     def path_of(self, value: Value, *, is_needed: bool = True) -> str:
         """Return the path in the directory that a value names; empty if it is a host's path, or a mistake."""

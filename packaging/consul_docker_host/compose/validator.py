@@ -21,7 +21,7 @@ from consul_docker_host.core.content import Content, read_content, write_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.programs import compose_programs
 from consul_docker_host.core.run import run
-from pyinfra_deploy import host_code
+lazy from host_program.applications import compose_files, env_file
 
 SECONDS = 60
 # Below these keys of a service any text is valid, so a placeholder cannot be why Compose refuses.
@@ -94,12 +94,12 @@ def _validate(program: Path, version: str, copy: Path, project: Project, values:
     unset = {name for each in project.strings for name in substitute(each.text, values)[1]}
     mounted = _names(service.get("volumes") for service in services)
     placeholders = {name: "/placeholder" if name in mounted else "1" for name in unset}
-    variables = host_code.env_file.as_text({**placeholders, **values})
+    variables = env_file.as_text({**placeholders, **values})
     for name, content in {**_without_host_files(project), ENV: variables.encode()}.items():
         (copy / name).parent.mkdir(parents=True, exist_ok=True)
         write_content(content, copy / name)
     argv = [str(program), "--ansi=never", f"--project-name={values[VARIABLE]}", f"--project-directory={copy}"]
-    argv += [f"--file={copy / name}" for name in host_code.compose_files.choose(project.files)]
+    argv += [f"--file={copy / name}" for name in compose_files.choose(project.files)]
     result = run([*argv, "config", "--quiet"], cwd=copy, check=False, timeout=SECONDS)
     if not result.returncode:
         return Verdict(version=version)

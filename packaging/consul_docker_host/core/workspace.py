@@ -42,6 +42,11 @@ class Workspace:
         return self.root / "files"
 
     @property
+    def program(self) -> Path:
+        """The host's program, which an installation has beside the builder."""
+        return (PACKAGE.parent if self.root == DATA else self.root) / "host_program"
+
+    @property
     def packaging(self) -> Path:
         """The source root of the builder, with the packages' descriptions and scripts."""
         return self.root / "packaging"

@@ -7,8 +7,10 @@ from enum import StrEnum
 from typing import Any
 
 from consul_docker_host.core.report import table
-from pyinfra_deploy import drift, host_code
+from pyinfra_deploy import drift
 from pyinfra_deploy.script import printable
+lazy from host_program.health import codes as host_codes
+lazy from host_program.health import postponed
 
 
 class State(StrEnum):
@@ -117,7 +119,7 @@ class HostWarning:
 
 def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
     """Return the warnings of a host's check about applications, data, services, disks, settings and postponed steps."""
-    codes = (host_code.postponed.POSTPONED, host_code.postponed.DUE, host_code.codes.UNFIT_SETTING)
+    codes = (postponed.POSTPONED, postponed.DUE, host_codes.UNFIT_SETTING)
     return tuple(
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())

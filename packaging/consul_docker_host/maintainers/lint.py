@@ -17,10 +17,10 @@ from consul_docker_host.testbed.golang import actionlint_program
 from consul_docker_host.verify.shell import check_scripts, is_shell
 
 # All directories that contain Python; mypy's own list is in pyproject.toml.
-LINTED = ("docs", "files", "packaging", "pyinfra_deploy", "tasks.py", "tests")
+LINTED = ("docs", "host_program", "packaging", "pyinfra_deploy", "tasks.py", "tests", "tools")
 # Tests misspell many words on purpose.
 SPELLED = (
-    *(".github", "docs", "files", "packaging", "pyinfra_deploy"),
+    *(".github", "docs", "files", "host_program", "packaging", "pyinfra_deploy", "tools"),
     *("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "inv", "tasks.py"),
 )
 LINT_SECONDS = 900.0
@@ -127,7 +127,7 @@ def memory_name(work: Workspace) -> str:
 
 def ask(argv: list[str], work: Workspace) -> Result:
     """Run one linter; those that import the code find the builder and the host's program through PYTHONPATH."""
-    path = f"{work.packaging}:{work.root / 'files/usr/lib/consul-docker-host'}"
+    path = f"{work.packaging}:{work.root}"
     return run(argv, cwd=work.root, env={"PYTHONPATH": path}, timeout=LINT_SECONDS, check=False)
 
 

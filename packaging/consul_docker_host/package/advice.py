@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from consul_docker_host.package.standalone import newer_tokens
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy import host_code
+lazy from host_program.consul import releases
 
 NO_VERSION = (
     "consul.version is not set: installers take the newest Consul, images and tests take 2.1;"
@@ -33,7 +33,7 @@ def advice(settings: Settings, *, has_standalone: bool, is_for_user_data: bool =
 
 def lost_tokens(settings: Settings) -> Iterator[str]:
     """Yield a line for each token of a standalone host that the Consul of the settings cannot use."""
-    series = host_code.releases.series_of(settings.consul.version)
+    series = releases.series_of(settings.consul.version)
     for since, loss in newer_tokens(settings).values():
         if series and series < since:
             yield f"consul.version is {settings.consul.version}, and {loss}"

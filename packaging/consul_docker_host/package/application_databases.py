@@ -10,7 +10,7 @@ from consul_docker_host.compose.project import Project
 from consul_docker_host.compose.variables import UNKNOWN
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.package.harmless import Suspects
-from pyinfra_deploy import host_code
+lazy from host_program.applications import data_files
 
 EFFECT = "everybody who gets the package can read it, and a host that has no such database yet starts with this copy"
 
@@ -62,7 +62,7 @@ def _read_only(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
 
 def _databases(project: Project) -> dict[str, str]:
     """Return what each database is, by its path; one within another is a part of that."""
-    rules = host_code.data_files
+    rules = data_files
     entries: dict[PurePosixPath, set[str]] = {}
     kinds: dict[PurePosixPath, str] = {}
     for name in project.files:
@@ -85,5 +85,5 @@ def _patterns(path: str, kind: str, files: Mapping[str, object]) -> list[str]:
     # SQLite's journals come and go, so the next build may find one.
     if kind.startswith("SQLite"):
         return [pattern, f"{pattern}-*"]
-    endings = host_code.data_files.COMPANIONS
+    endings = data_files.COMPANIONS
     return [pattern, *(pattern + ending for ending in endings if path + ending in files)]

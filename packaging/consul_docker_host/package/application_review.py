@@ -20,7 +20,7 @@ from consul_docker_host.package.application_variables import as_started, host_va
 from consul_docker_host.package.applications import Notes, project_of
 from consul_docker_host.package.ttl_checks import ttl_warnings
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy import host_code
+lazy from host_program.applications import env_file
 
 # Of the names that a build ignores, these may be meant as content.
 LEFT_OUT = ("*.bak", "*.orig", "README.md")
@@ -127,7 +127,7 @@ def _mounts(project: Project, values: Mapping[str, str], directory: Path) -> Ite
 def _dollars(project: Project, values: Mapping[str, str]) -> Iterator[str]:
     for path in {path_in(each): each for each in env_files(project)}:
         text = project.read(path).decode(errors="replace")
-        for entry in host_code.env_file.open_references(text, values):
+        for entry in env_file.open_references(text, values):
             # A value with braces, or with nothing but a variable, is meant for the host's variables.
             if not re.fullmatch(r"\$\w+|(?:[^$]|\$\{)*", entry.value):
                 yield (

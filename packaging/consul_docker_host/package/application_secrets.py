@@ -21,7 +21,7 @@ from consul_docker_host.package.plan import APPLICATIONS, Rendered
 from consul_docker_host.package.secret_variables import decoded, is_env_file, is_secret, secrets_of_env_file
 from consul_docker_host.settings.model import Application
 from consul_docker_host.settings.sources import Source
-from pyinfra_deploy import host_code
+lazy from host_program.applications import env_file
 
 # A message shows a value only if it is PLAIN, has no RANDOM part, and its name is not DOUBTFUL.
 PLAIN = re.compile(r"[\w .,:/-]{0,80}", re.ASCII)
@@ -136,7 +136,7 @@ def _paths(entry: Value, choices: Sequence[Mapping[str, str]]) -> set[str]:
 
 
 def _variables(text: str) -> Iterator[_Variable]:
-    for entry in host_code.env_file.entries(text):
+    for entry in env_file.entries(text):
         name, value = entry.name, entry.value
         if is_secret(name, value.replace("$" if entry.is_literal else "$$", "_")):
             yield _Variable(entry.line, name, value, "secret")

@@ -14,7 +14,8 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.package.application_variables import as_started
 from consul_docker_host.package.secret_variables import decoded
 from consul_docker_host.settings.model import Application, Settings
-from pyinfra_deploy import host_code
+lazy from host_program.applications import env_file
+lazy from host_program.containers.registrar import contract
 
 # These stand for what only a host knows.
 ADDRESS, SOME_PORT = "192.0.2.1", 65535
@@ -48,7 +49,7 @@ def _check_dns(names: Sequence[_Name]) -> Iterator[BuildError]:
 
 def _check_shared(names: Sequence[_Name]) -> Iterator[BuildError]:
     """Yield an error for each Compose service whose default name another application has, on whichever host."""
-    fold = host_code.contract.fold
+    fold = contract.fold
     for own in (each for each in names if each.is_default):
         others = (each for each in names if each.application != own.application and fold(each.name) == fold(own.name))
         if other := next(others, None):
@@ -67,7 +68,7 @@ def _names(application: Application, project: Project, settings: Settings) -> It
     publisher = _publisher(settings)
     for key, service in as_started(project, values).services.items():
         container = _container(key, service, project, values)
-        for each in host_code.contract.describe(container, publisher).services:
+        for each in contract.describe(container, publisher).services:
             if "$" not in each.name:
                 has_dns_name = each.has_dns_name or each.is_carrier
                 yield _Name(each.name, not each.is_named, has_dns_name, application.name, key, service.get("image"))
@@ -83,7 +84,7 @@ def _publisher(settings: Settings) -> Any:
     def is_on(name: str) -> bool:
         return bool(re.search(rf"(?:^| )--?{name}(=(1|[tT]\w*))?( |$)", options))
 
-    return host_code.contract.Publisher(  # type: ignore[attr-defined]
+    return contract.Publisher(  # type: ignore[attr-defined]
         name="host",
         address=ADDRESS,
         is_internal=registrator.internal or is_on("internal"),
@@ -97,7 +98,7 @@ def _container(key: str, service: Value, project: Project, values: Mapping[str, 
     """Return what Docker would report of a service's container, as far as the Compose file tells."""
     variables: dict[str, str] = {}
     for path in (path_in(each.short("path")) for each in service.get("env_file").listed()):
-        entries = host_code.env_file.entries(decoded(project.read(path)))
+        entries = env_file.entries(decoded(project.read(path)))
         variables |= values if path == ENV else {each.name: each.value for each in entries}
     variables |= _pairs(service.get("environment"), values)
     labels = _pairs(service.get("labels"), values)

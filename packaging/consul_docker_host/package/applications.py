@@ -28,7 +28,7 @@ from consul_docker_host.package.secret_files import secret_files
 from consul_docker_host.package.symlinks import copy_note
 from consul_docker_host.settings.model import Application, Settings
 from consul_docker_host.settings.sources import PROJECT_FILE, Source, parse_toml
-from pyinfra_deploy import host_code
+lazy from host_program.applications import env_file
 
 SHARED_PORT = "use another port; if no host runs both applications, name only one in docker.applications"
 _NO_SYMLINKS = "applications get plain files: a container cannot follow a symlink out of its mount"
@@ -180,7 +180,7 @@ def _beside(application: Application, project: Project, settings: Settings) -> l
     texts = {
         # By this list a host keeps the files that an earlier package has shipped.
         "exclude": "".join(f"{pattern}\n" for pattern in application.exclude),
-        "variables": host_code.env_file.as_text(application.variables),
+        "variables": env_file.as_text(application.variables),
         "env-files": "".join(f"{path}\n" for path in env_files_outside(project)),
         "release": f"{settings.package.version}\n" if may_pull else "",
     }

@@ -18,8 +18,7 @@ TEMPLATE_SUFFIX = ".j2"
 NOT_SHIPPED = frozenset({"README.md"})
 # Templates include these parts; none is shipped as a file of its own.
 PARTIAL = "_*.j2"
-# Python writes bytecode beside modules that somebody runs in the checkout; it is never shipped.
-BYTECODE = "__pycache__"
+LIBRARY = "usr/lib/consul-docker-host"
 CONFFILE_FOLDER = "etc/"
 Format = Literal["deb", "rpm"]
 FORMATS: tuple[Format, ...] = ("deb", "rpm")
@@ -182,6 +181,13 @@ def collect_payload(package: PackageDescription, files: Path) -> tuple[Source, .
     return tuple(sorted(payload, key=lambda source: source.path))
 
 
+def collect_program(program: Path) -> tuple[Source, ...]:
+    """Return the modules of the host's program. A host runs their directory, so the entry point is one level up."""
+    paths = {f"{LIBRARY}/{name_below(file, program.parent)}": file for file in sorted(program.rglob("*.py"))}
+    paths[f"{LIBRARY}/__main__.py"] = paths.pop(f"{LIBRARY}/{program.name}/__main__.py")
+    return tuple(Source(path=path, source=file, rule=FileRule(path=path)) for path, file in paths.items())
+
+
 def name_below(path: Path, files: Path) -> str:
     """Return the path of a file below ``files``. Path.relative_to is too slow for every file of a build."""
     return "/".join(path.parts[len(files.parts) :])
@@ -190,7 +196,6 @@ def name_below(path: Path, files: Path) -> str:
 def _walk(files: Path) -> Iterator[Path]:
     """Yield every shipped file, and every symlink and special file, which the caller refuses."""
     for path in sorted(files.rglob("*")):
-        is_bytecode = BYTECODE in name_below(path, files).split("/")
-        is_shipped = path.name not in NOT_SHIPPED and not path.match(PARTIAL) and not is_bytecode
+        is_shipped = path.name not in NOT_SHIPPED and not path.match(PARTIAL)
         if path.is_symlink() or (is_shipped and not path.is_dir()):
             yield path

@@ -17,7 +17,7 @@ from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.incomplete import content_fault, find_gaps
 from consul_docker_host.core.workspace import content_key, file_digest
-from pyinfra_deploy import host_code
+lazy from host_program.applications import data_files
 
 # What git, editors and Python leave beside the user's files.
 IGNORED = (
@@ -118,7 +118,7 @@ def _is_left_out(name: str, exclude: Sequence[str]) -> bool:
 
 
 def _is_excluded(name: str, exclude: Sequence[str]) -> bool:
-    return bool(exclude and host_code.data_files.is_excluded(name, exclude))
+    return bool(exclude and data_files.is_excluded(name, exclude))
 
 
 def _walk(

@@ -6,7 +6,7 @@ from consul_docker_host.core.errors import Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package import archive_sources
 from consul_docker_host.package.changelog import Release
-from consul_docker_host.package.description import collect_payload, load_package
+from consul_docker_host.package.description import collect_payload, collect_program, load_package
 from consul_docker_host.package.own_name import own_description
 from consul_docker_host.package.plan import Plan, Rendered
 from consul_docker_host.package.render import render_keyring, render_tree
@@ -25,7 +25,7 @@ def check_descriptions(work: Workspace) -> None:
 def make_plan(settings: Settings, work: Workspace) -> Plan:
     """Render the tree and return the plan of the package."""
     package = load_package(work.packaging / "packages" / f"{PROJECT}.toml")
-    payload = collect_payload(package, work.files)
+    payload = collect_payload(package, work.files) + collect_program(work.program)
     return render_tree(settings, own_description(package, settings.package), payload, work, is_main=True)
 
 

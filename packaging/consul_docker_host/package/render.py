@@ -72,10 +72,11 @@ def render_files(settings: Settings, payload: tuple[Source, ...], files: Path, e
     for source in payload:
         if not is_wanted(source.rule.when, settings):
             continue
-        template = name_below(source.source, files)
         for path, extra in _targets(source, settings):
-            text = render_template(environment, template, variables | extra).encode() if source.is_template else None
-            content = source.source.read_bytes() if text is None else text
+            if source.is_template:
+                content = render_template(environment, name_below(source.source, files), variables | extra).encode()
+            else:
+                content = source.source.read_bytes()
             is_page = path.startswith(MAN_FOLDER)
             yield Rendered(
                 path=f"{path}.gz" if is_page else path,

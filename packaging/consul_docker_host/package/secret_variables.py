@@ -4,7 +4,7 @@ import codecs
 import re
 from pathlib import PurePosixPath
 
-from pyinfra_deploy import host_code
+lazy from host_program.applications import env_file
 
 EXAMPLES = frozenset({"example", "sample", "template", "dist"})
 SECRET_NAME = re.compile(
@@ -43,7 +43,7 @@ def secrets_of_env_file(content: bytes) -> dict[str, int]:
     text = decoded(content)
     found = [
         (entry.line, entry.name)
-        for entry in host_code.env_file.entries(text)
+        for entry in env_file.entries(text)
         if is_secret(entry.name, entry.value.replace("$" if entry.is_literal else "$$", "_"))
         and not (entry.value.startswith("# ") and not entry.is_literal)
     ]

@@ -18,7 +18,10 @@ from consul_docker_host.package.plan import Plan, Rendered
 from consul_docker_host.package.standalone_settings import host_lines, obstacles, with_host_keys
 from consul_docker_host.package.templates import render_template, template_environment, template_variables
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy import host_code
+lazy from host_program.consul import access as host_access
+lazy from host_program.consul import releases as host_releases
+lazy from host_program.dns import options
+lazy from host_program.firewall import rules
 
 NAME = "consul-standalone"
 LIBRARY = f"usr/lib/{PROJECT}"
@@ -138,7 +141,7 @@ def _token_files(settings: Settings) -> dict[str, str]:
 
 def newer_tokens(settings: Settings) -> dict[str, tuple[tuple[int, int], str]]:
     """Return the tokens whose key an older Consul refuses: the first series that has it, and what is lost before."""
-    releases = host_code.releases
+    releases = host_releases
     found = {}
     for purpose in _token_files(settings):
         key = f"acl.tokens.{purpose}"
@@ -158,9 +161,9 @@ def _variables(settings: Settings) -> dict[str, Any]:
         "auto_join": auto_join,
         "prepares": bool(tokens or auto_join or consul.gossip_key_file or consul.ca_file),
         "host_settings": dict(_host_settings(settings)),
-        "dnsmasq_options": " ".join(f"--{key}={value}" for key, value in host_code.options.OPTIONS.items()),
+        "dnsmasq_options": " ".join(f"--{key}={value}" for key, value in options.OPTIONS.items()),
         "bridges": BRIDGES,
-        "metadata": {"SERVICES": list(host_code.rules.SERVICES), "SERVICES6": list(host_code.rules.SERVICES6)},
+        "metadata": {"SERVICES": list(rules.SERVICES), "SERVICES6": list(rules.SERVICES6)},
         "registrator_arguments": [*registrator.flags, *" ".join(registrator.options).split()],
     }
 
@@ -188,7 +191,7 @@ def _host_settings(settings: Settings) -> Iterator[tuple[str, object]]:
         return
     # The gRPC ports give private keys to whoever asks.
     yield "addresses", {"grpc": "127.0.0.1", "grpc_tls": "127.0.0.1"}
-    access = host_code.access
+    access = host_access
     http = {"block_endpoints": list(access.BLOCKED_UNDER_ACLS if consul.acl == "deny" else access.BLOCKED)}
     # The level "keys" needs the ACLs of a cluster of `init`.
     if consul.access in {"keys", "read"}:

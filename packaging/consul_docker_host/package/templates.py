@@ -19,7 +19,8 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import cache_folder
 from consul_docker_host.settings.host_keys import read_host_keys, read_kinds
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy import host_code
+lazy from host_program.cli import commands
+lazy from host_program.health import items
 
 USE_KEYS = "templates may use the keys of the settings, such as {{ consul.datacenter }}"
 
@@ -71,8 +72,8 @@ def template_environment(files: Path) -> jinja2.Environment:
 def template_variables(settings: Settings) -> dict[str, Any]:
     """Return the names that templates may use: the settings' tables, and values that are derived from them."""
     tables = {name: getattr(settings, name) for name in type(settings).model_fields}
-    table = host_code.commands
-    host = {"commands": table.COMMANDS, "options": table.OPTIONS, "checks": host_code.items.NAMES}
+    table = commands
+    host = {"commands": table.COMMANDS, "options": table.OPTIONS, "checks": items.NAMES}
     derived = {"reverse_domains": settings.dns.reverse_domains, "settings": settings}
     return tables | derived | {"host_keys": read_host_keys(), "kinds": read_kinds(), "host": host}
 

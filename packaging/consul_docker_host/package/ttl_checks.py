@@ -4,14 +4,14 @@ import re
 from collections.abc import Iterator
 
 from consul_docker_host.compose.project import Project
-from pyinfra_deploy import host_code
+lazy from host_program.consul import access as host_access
 
 TTL = re.compile(r"SERVICE_(\d+_)?CHECK_TTL")
 
 
 def ttl_warnings(project: Project, access: str) -> Iterator[str]:
     """Yield a warning for each label or variable that sets a TTL check; ``access`` is consul.access."""
-    if access in host_code.access.REGISTERING:
+    if access in host_access.REGISTERING:
         return
     level = f'with consul.access = "{access}"' if access else "in a cluster of init"
     for service in project.services.values():

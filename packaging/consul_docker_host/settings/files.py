@@ -6,7 +6,7 @@ from pathlib import Path
 
 from consul_docker_host.core.incomplete import path_fault
 from consul_docker_host.settings.model import Fault, Settings
-from pyinfra_deploy import host_code
+lazy from host_program.applications import compose_files, data_files
 
 ARMOUR = "-----BEGIN PGP PUBLIC KEY BLOCK-----"
 
@@ -39,9 +39,9 @@ def missing_files(settings: Settings, root: Path) -> Iterator[Fault]:
 
 def _excluded_compose_file(key: str, patterns: tuple[str, ...], directory: Path) -> Iterator[Fault]:
     for index, pattern in enumerate(patterns):
-        names = host_code.compose_files.MAIN
+        names = compose_files.MAIN
         main = next((name for name in names if os.access(directory / name, os.F_OK)), "")
-        if main and host_code.data_files.is_excluded(main, [pattern]):
+        if main and data_files.is_excluded(main, [pattern]):
             reason = f"{pattern!r} names the Compose file {main}, which hosts need; write a narrower pattern"
             yield Fault(f"{key}.{index}", reason)
 

@@ -13,7 +13,7 @@ from pydantic import BaseModel, ConfigDict, TypeAdapter
 
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy import host_code
+lazy from host_program.settings import parser
 
 TABLE = ROOT / "packaging" / "host-keys.toml"
 Kind = Literal[
@@ -66,7 +66,7 @@ class HostKey(BaseModel):
     def line(self, value: str) -> str:
         """Return the key's line of the host's file; a value that may contain spaces is quoted."""
         if value and self.name.endswith("_COMMAND"):
-            return host_code.parser.format_line(self.name, value)
+            return parser.format_line(self.name, value)
         return f'{self.name}="{value}"' if self.separator else f"{self.name}={value}"
 
     def rule(self) -> str:

@@ -24,7 +24,7 @@ from consul_docker_host.core.workspace import content_key
 from consul_docker_host.package.plan import Entry, Plan
 from consul_docker_host.verify.memory import remember, was_accepted
 from consul_docker_host.verify.rules import UNIT_FOLDERS, Finding, is_own_unit
-from pyinfra_deploy import host_code
+lazy from host_program.consul import releases
 
 SYSTEM_UNITS = "usr/lib/systemd/system/"
 CONSUL_FOLDER = "etc/consul.d/"
@@ -248,7 +248,7 @@ def _drop_unknown_tokens(program: Path, files: list[Path]) -> None:
     """Remove the rendered tokens for which the validator has no key: the hosts may have a newer Consul."""
     version = run([str(program), "version"], timeout=PARSER_TIMEOUT, check=False).stdout if files else ""
     for file in files:
-        if not host_code.releases.has(version, f"acl.tokens.{file.stem.removeprefix('token-')}"):
+        if not releases.has(version, f"acl.tokens.{file.stem.removeprefix('token-')}"):
             file.unlink()
 
 

@@ -48,10 +48,9 @@ MODULES = {
     "setting_fault": "pyinfra_deploy.data",
     "content_digest": "pyinfra_deploy.content",
     "local_packages": "pyinfra_deploy.index",
-    "host_module": "pyinfra_deploy.sources",
 }
 # The results of these are cached for speed; those of the readers of local files only during one command.
-PURE = ("one_line", "printable", "key_of", "setting_fault", "host_module")
+PURE = ("one_line", "printable", "key_of", "setting_fault")
 READERS = ("content_digest", "local_packages", "secret_text")
 # Nothing changes while the deploy waits, so a few polls show as much as ninety.
 SLEEP_FACTOR = 46

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pyinfra_deploy import host_code
+from host_program.applications import data_files as host_data_files
 
-data_files = host_code.data_files
+data_files = host_data_files
 
 
 @pytest.mark.parametrize(

@@ -56,18 +56,6 @@ def test_a_relation_speaks_each_format_s_words_and_none_where_it_has_none() -> N
     assert relations.named("suggests", "deb") == ()
 
 
-def test_bytecode_is_never_part_of_the_payload(tmp_path: Path) -> None:
-    """Whoever runs the host's program without -B leaves it there."""
-    files = tmp_path / "files"
-    shutil.copytree(DEFAULTS.parents[1] / "files", files)
-    program = files / "usr/lib/consul-docker-host/host_program"
-    (program / "__pycache__").mkdir(exist_ok=True)
-    (program / "__pycache__/check.cpython-311.pyc").write_bytes(b"x")
-    package = load_package(FILE)
-    listed = [source.path for source in collect_payload(package, files)]
-    assert listed == [source.path for source in collect_payload(package, DEFAULTS.parents[1] / "files")]
-
-
 def test_the_payload_is_sorted_and_every_template_loses_its_suffix() -> None:
     payload = collect_payload(load_package(FILE), DEFAULTS.parents[1] / "files")
     listed = [source.path for source in payload]

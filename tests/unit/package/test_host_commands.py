@@ -41,7 +41,7 @@ def test_the_manual_explains_every_key_of_the_settings_file(plan: Plan) -> None:
 def test_the_manual_explains_every_label_of_the_documentation_and_the_code(plan: Plan) -> None:
     page = shown(plan, "consul-docker-host-labels.7")
     documented = set(KEY.findall((ROOT / "docs/operate/containers.md").read_text().partition("## What")[0]))
-    checks = ROOT / "files/usr/lib/consul-docker-host/host_program/containers/registrar/checks.py"
+    checks = ROOT / "host_program/containers/registrar/checks.py"
     read = {f"SERVICE_{key.upper()}" for key in re.findall(r'"(check_[a-z_]+)"', checks.read_text())}
     refused = {"SERVICE_CHECK_CMD", "SERVICE_CHECK_SCRIPT"}
     assert len(read - refused) > 5

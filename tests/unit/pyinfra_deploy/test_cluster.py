@@ -3,7 +3,8 @@
 import pytest
 
 from consul_docker_host.core.run import run
-from pyinfra_deploy import host_code, script
+from host_program.settings import membership as host_membership
+from pyinfra_deploy import script
 from pyinfra_deploy.cluster import DIRECTORY, Entry, HostMember, Member, fault
 from pyinfra_deploy.data import DECIDED, DEFAULTS
 from pyinfra_deploy.operations import with_block
@@ -14,7 +15,7 @@ OURS = Entry(servers=("a",), cluster="ours")
 
 
 def test_the_deploy_knows_the_host_s_membership(tmp_path):
-    membership, directory = host_code.membership, tmp_path / "cluster"
+    membership, directory = host_membership, tmp_path / "cluster"
     server = membership.Member("server", "eu")
     assert (membership.DIRECTORY, {*membership.values(server)}) == (
         DIRECTORY,

@@ -25,10 +25,11 @@ TASK = "from consul_docker_host.commands.deploy import deploy; deploy(inventory=
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
-    """Give a directory with the two packages, laid out as in the wheel."""
+    """Give a directory with the three packages, laid out as in the wheel."""
     directory = tmp_path_factory.mktemp("site packages")
     ignore = shutil.ignore_patterns("__pycache__", "consul_docker_host")
-    shutil.copytree(ROOT / "pyinfra_deploy", directory / "pyinfra_deploy", ignore=ignore)
+    for name in ("host_program", "pyinfra_deploy"):
+        shutil.copytree(ROOT / name, directory / name, ignore=ignore)
     shutil.copytree(ROOT / "packaging/consul_docker_host", directory / "consul_docker_host", ignore=ignore)
     for name in ("files", "packaging"):
         shutil.copytree(ROOT / name, directory / "consul_docker_host/data" / name, ignore=ignore)
@@ -80,13 +81,6 @@ def test_misspelt_keys_are_refused_wherever_they_are_given(site, project):
         assert f"@fake/a: {wrong}: unknown key; did you mean {right}?" in done.stderr
     assert "Traceback" not in done.output
     assert "Starting operation" not in done.output
-
-
-def test_the_host_s_rules_leave_no_bytecode_in_the_payload(site, project):
-    script = "from pyinfra_deploy.data import mistakes; print(*mistakes('a', {'cdh_host_ip': '300.1.1.1'}))"
-    done = run([sys.executable, "-c", script], cwd=project, env={"PYTHONPATH": str(site)})
-    assert done.stdout.startswith('a: cdh_host_ip: "300.1.1.1" is not an IP address')
-    assert not list((site / "consul_docker_host/data").rglob("*.pyc"))
 
 
 def test_the_task_follows_the_project_whatever_else_it_contains(site, project):

@@ -49,7 +49,7 @@ def test_a_suite_runs_the_named_consul_or_none(tmp_path: Path, cached: str, said
     if cached:
         fake_consul(consul_folder(OTHER), cached)
     (tmp_path / "test_sample.py").write_text(SAMPLE)
-    environment = {VARIABLE: OTHER, "PYTHONPATH": f"{ROOT}/packaging:{ROOT}:{ROOT}/files/usr/lib/consul-docker-host"}
+    environment = {VARIABLE: OTHER, "PYTHONPATH": f"{ROOT}/packaging:{ROOT}"}
     environment |= {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONDONTWRITEBYTECODE": "1"}
     argv = [sys.executable, "-m", "pytest", "-q", "-p", "tests.support.needs", "test_sample.py"]
     assert said in run(argv, cwd=tmp_path, env=environment, check=False).output

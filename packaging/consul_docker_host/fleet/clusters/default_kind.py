@@ -8,11 +8,11 @@ from pyinfra.api.host import Host
 from consul_docker_host.fleet.clusters.new_key import sign_of
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.session import Session, ask, names_of, silent
-from pyinfra_deploy import host_code
 from pyinfra_deploy.cluster import HostMember
 from pyinfra_deploy.data import DECIDED, JOIN_TOKENS, OPEN_GOSSIP, SECURE, Hosts
 from pyinfra_deploy.facts import HostSettings
 from pyinfra_deploy.instructions import instructions_in
+lazy from host_program.settings import parser
 
 _DESCRIBING_KEYS = ("cdh_join", OPEN_GOSSIP, *DECIDED, *JOIN_TOKENS)
 _DESCRIBING_SETTINGS = ("RETRY_JOIN", *DECIDED.values())
@@ -53,7 +53,7 @@ def _is_secure(opened: Session, host: Host) -> bool | None:
     member = opened.fact(host, HostMember)
     if member and member.cluster:
         return True
-    lines = map(host_code.parser.parse_line, opened.fact(host, HostSettings).splitlines())
+    lines = map(parser.parse_line, opened.fact(host, HostSettings).splitlines())
     settings = {line.key: line.value for line in lines}
     is_configured = (
         settings.get("ROLE") == "server"

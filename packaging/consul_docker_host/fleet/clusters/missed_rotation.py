@@ -8,10 +8,10 @@ from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.session import names_of
-from pyinfra_deploy import host_code
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.data import Hosts, role_of
 from pyinfra_deploy.script import one_line
+lazy from host_program.health import codes
 
 STEP = "compare"
 
@@ -23,7 +23,7 @@ def mark_hosts(outcomes: Sequence[Outcome], checks: Mapping[str, Any], everyone:
 
 
 def _mark(outcome: Outcome, check: Mapping[str, Any] | None, data: Mapping[str, Any]) -> Outcome:
-    texts = [line["text"] for line in lines_of(check, "consul") if line["code"] == host_code.codes.MISSED_ROTATION]
+    texts = [line["text"] for line in lines_of(check, "consul") if line["code"] == codes.MISSED_ROTATION]
     if not texts or not outcome.is_good or "consul" in (data.get("cdh_may_break") or ()):
         return outcome
     return replace(outcome, state=State.UNHEALTHY, step=STEP, reason=one_line(texts[0]), changed=(), differences=())
@@ -43,7 +43,7 @@ def add_commands(outcomes: Sequence[Outcome], everyone: Hosts) -> list[Outcome]:
 
 
 def _name_host(outcome: Outcome) -> str:
-    phrase = host_code.codes.MISSED_ROTATION_TEXT
+    phrase = codes.MISSED_ROTATION_TEXT
     return outcome.reason.replace(phrase, phrase.replace("this host", outcome.host))
 
 
@@ -57,7 +57,7 @@ def status_lines(rows: Sequence[Mapping[str, Any]], everyone: Hosts) -> Iterator
 
 def is_named_in(reason: str) -> bool:
     """Return whether a host's reason is a missed rotation."""
-    return host_code.codes.MISSED_ROTATION_TEXT.removeprefix("this host") in reason
+    return codes.MISSED_ROTATION_TEXT.removeprefix("this host") in reason
 
 
 def is_only_fault(outcomes: Sequence[Outcome]) -> bool:

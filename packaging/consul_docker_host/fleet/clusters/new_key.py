@@ -15,12 +15,12 @@ from pyinfra.api.host import Host
 
 from consul_docker_host.fleet.planning.waves import by_datacenter
 from consul_docker_host.fleet.ssh.session import Session, Tell, ask, names_of
-from pyinfra_deploy import host_code
 from pyinfra_deploy.data import OPEN_GOSSIP, Hosts, has_membership
 from pyinfra_deploy.facts import HostSettings
 from pyinfra_deploy.gossip import ConsulSigns, Membership
 from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.script import UnusableHostError
+lazy from host_program.settings import parser
 
 FOLDER = "gossip-keys"
 # As many bytes as `consul keygen` takes: https://developer.hashicorp.com/consul/commands/keygen
@@ -104,7 +104,7 @@ def new_without_key(hosts: Hosts, tell: Tell) -> list[str]:
 
 def _is_new(opened: Session, host: Host) -> bool:
     """Return whether a host has no cluster, and no settings by which it has one or may get one."""
-    lines = map(host_code.parser.parse_line, opened.fact(host, HostSettings).splitlines())
+    lines = map(parser.parse_line, opened.fact(host, HostSettings).splitlines())
     settings = {line.key: line.value for line in lines}
     is_decided = settings.get("GOSSIP_KEY_FILE") or settings.get("OPEN_GOSSIP") == "yes"
     return not (is_decided or settings.get("RETRY_JOIN") or sign_of(opened, host))

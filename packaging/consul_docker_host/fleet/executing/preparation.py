@@ -21,7 +21,7 @@ from consul_docker_host.fleet.ssh.session import (
     connector_arguments,
     session,
 )
-from pyinfra_deploy import application_secrets, host_code, operations
+from pyinfra_deploy import application_secrets, operations
 from pyinfra_deploy.comparison import known
 from pyinfra_deploy.data import Hosts, package_name, secret_text
 from pyinfra_deploy.host import host_data
@@ -29,6 +29,7 @@ from pyinfra_deploy.instructions import instructions_in
 from pyinfra_deploy.plan_facts import MissingImages
 from pyinfra_deploy.secret_owners import ENV_FILE
 from pyinfra_deploy.steps import LOG_IN
+lazy from host_program.applications import compose_files
 
 UPLOAD = "Upload the package"
 PULL = "Pull the images"
@@ -115,7 +116,7 @@ def project_of(package: NewPackage, name: str) -> dict[str, Any]:
     secrets = given.get(ENV_FILE.format(name))
     return {
         "files": {path: base64.b64encode(content).decode() for path, content in files.items()},
-        "compose_files": host_code.compose_files.choose(files),
+        "compose_files": compose_files.choose(files),
         "variables": package.variables_of(name),
         "secrets": secret_text(Path(secrets)) if secrets else None,
     }

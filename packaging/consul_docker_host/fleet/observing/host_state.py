@@ -13,7 +13,7 @@ from consul_docker_host.fleet.observing.host_secrets import found_secrets, with_
 from consul_docker_host.fleet.observing.new_package import APPLICATIONS, NewPackage, application_at, new_package
 from consul_docker_host.fleet.outcome import Outcome, State
 from consul_docker_host.fleet.planning.hosts import ClosedPort, Names, Observed, PackageChange
-from pyinfra_deploy import application_secrets, consul_key, host_code, operations
+from pyinfra_deploy import application_secrets, consul_key, operations
 from pyinfra_deploy.additions import SUBJECTS, Addition, Kind, Needs
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.comparison import known
@@ -39,6 +39,7 @@ from pyinfra_deploy.repository import NAME
 from pyinfra_deploy.script import one_line
 from pyinfra_deploy.secret_owners import ENV_FILE
 from pyinfra_deploy.versions import version_key
+lazy from host_program.applications import env_file
 
 # By application, the value of each variable.
 Values = dict[str, dict[str, str]]
@@ -293,7 +294,7 @@ def new_secrets(data: Mapping[str, Any]) -> Values:
 
 def values_in(text: str) -> dict[str, str]:
     """Return the variables of an env file."""
-    return {each.name: each.value for each in host_code.env_file.entries(text)}
+    return {each.name: each.value for each in env_file.entries(text)}
 
 
 def digests_of(secrets: Values) -> str:

@@ -7,8 +7,8 @@ from typing import Any
 from consul_docker_host.fleet.planning.plan import Action, ApplicationChange, HostChange, Plan
 from consul_docker_host.fleet.planning.risks import Risk, Verdict, grouped
 from consul_docker_host.fleet.planning.schedule import count_of
-from pyinfra_deploy import host_code
 from pyinfra_deploy.script import printable
+lazy from host_program.firewall import private_ports
 
 
 def plan_lines(plan: Plan) -> Iterator[str]:
@@ -30,7 +30,7 @@ def change_lines(change: HostChange) -> Iterator[str]:
         yield f"removed packages: {', '.join(each.name for each in change.removes)}"
     yield from map(application_line, change.applications)
     for each in change.closes:
-        port = host_code.private_ports.Port(each.service, each.protocol, each.published, each.target)
+        port = private_ports.Port(each.service, each.protocol, each.published, each.target)
         yield f"{each.application} closes {port.describe()}"
     if not change.differences and not change.applications:
         yield ", ".join(change.steps)

@@ -27,7 +27,7 @@ from consul_docker_host.fleet.planning.risks import grouped, listed
 from consul_docker_host.fleet.reports import inventory_keys, running
 from consul_docker_host.fleet.ssh.advice import as_root_on
 from consul_docker_host.fleet.ssh.session import Session, ask, run_steps, silent
-from pyinfra_deploy import drift, host_code, operations
+from pyinfra_deploy import drift, operations
 from pyinfra_deploy.check_report import lines_of
 from pyinfra_deploy.data import APPLICATIONS, NOT_SET, Hosts
 from pyinfra_deploy.facts import Check, Itself
@@ -37,6 +37,7 @@ from pyinfra_deploy.plan_facts import RunningImages
 from pyinfra_deploy.releases import read_history
 from pyinfra_deploy.script import one_line, printable
 from pyinfra_deploy.steps import WAIT
+lazy from host_program.health import codes
 
 HEADERS = ("host", "version", "role", "datacenter", "consul", "joined", "health", "differs from the inventory")
 NOT_COMPARED = "not compared"
@@ -139,7 +140,7 @@ def look(opened: Session, host: Host) -> dict[str, Any]:
     reason = f"{item['name']}: {item['text']} -> {item['remedy']}" if item else ""
     states = operations.application_states(check)
     history = read_history(host_data())
-    writable = host_code.codes.APPLICATION_WRITABLE
+    writable = codes.APPLICATION_WRITABLE
     found = {
         "health": one_line(state),
         "reason": one_line(reason),

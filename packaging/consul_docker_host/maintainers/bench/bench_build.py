@@ -18,7 +18,17 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.maintainers.docs.figures import Bar, Figure, Measured
 
-COPIED = ("files", "packaging", "pyinfra_deploy", "locks", "pyproject.toml", "tasks.py", "CHANGELOG.md")
+COPIED = (
+    "files",
+    "host_program",
+    "packaging",
+    "pyinfra_deploy",
+    "tools",
+    "locks",
+    "pyproject.toml",
+    "tasks.py",
+    "CHANGELOG.md",
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -24,7 +24,9 @@ lazy from consul_docker_host.maintainers.docs.settings_page import host_keys_pag
 lazy from consul_docker_host.maintainers.docs.site import build_site
 lazy from consul_docker_host.settings.load import project_settings
 lazy from consul_docker_host.testbed.distributions import platform_rows, read_distributions
-lazy from pyinfra_deploy import host_code
+lazy from host_program.cli import commands
+lazy from host_program.health import checks as host_checks
+lazy from host_program.health import items as host_items
 lazy from pyinfra_deploy.data import KEYS, name_in_inventory
 
 # The long form of an option, which may be --[no-]NAME.
@@ -54,7 +56,7 @@ def generated_pages(work: Workspace) -> Mapping[Path, str]:
     schemas = sorted((work.root / "tests" / "host").glob("*.schema.json"))
     schema = work.root / "tests" / "host" / "check.schema.json"
     limits, performance = folder / "limits.md", work.root / "docs" / "concepts" / "performance.md"
-    items, checks = host_code.items.NAMES, host_code.checks.CHECKS.items()
+    items, checks = host_items.NAMES, host_checks.CHECKS.items()
     return {
         **draw_pictures(work, settings),
         schema: with_items(schema.read_text(), items),
@@ -63,7 +65,7 @@ def generated_pages(work: Workspace) -> Mapping[Path, str]:
         folder / "settings.md": settings_page(work),
         folder / "host-keys.md": host_keys_page(settings, names),
         folder / "check.md": check_page({name: sys.modules[check.__module__].__doc__ or "" for name, check in checks}),
-        folder / "commands.md": host_commands_page(host_code.commands.COMMANDS, schemas),
+        folder / "commands.md": host_commands_page(commands.COMMANDS, schemas),
         folder / "tasks.md": tasks_page(tasks_of_cdh()),
     }
 

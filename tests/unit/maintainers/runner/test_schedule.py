@@ -29,6 +29,6 @@ def test_no_test_runs_beside_a_file_that_needs_the_machine(tmp_path, file):
     for name in (file, "tests/install/test_other.py"):
         write_text(tmp_path / name, TEST)
     argv = [sys.executable, "-m", "pytest", "-p", "xdist", "-p", "tests.conftest", "-p", "tests.support.schedule"]
-    environment = {**OWN_PLUGINS, "PYTHONPATH": f"{ROOT}:{ROOT}/packaging:{ROOT}/files/usr/lib/consul-docker-host"}
+    environment = {**OWN_PLUGINS, "PYTHONPATH": f"{ROOT}:{ROOT}/packaging"}
     done = run([*argv, "-n", "2", "-o", "timeout=60", "-p", "timeout"], cwd=tmp_path, env=environment)
     assert "2 passed" in done.stdout
