@@ -14,7 +14,7 @@ from consul_docker_host.commands.program import Inv
 from consul_docker_host.commands.wiring import Wiring
 from consul_docker_host.core.environment import Environment, ensure, hold
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.maintainers.commands import docs, test
+from tools.commands import docs, test
 
 ENVIRONMENT = Environment(root=ROOT)
 hold(ENVIRONMENT)

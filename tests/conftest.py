@@ -12,9 +12,9 @@ import pytest
 
 from consul_docker_host.core.run import program_path
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.maintainers.runner.shards import group_of, read_part
 from consul_docker_host.testbed import speed
 from consul_docker_host.testbed.machine import Machine
+from tools.runner.shards import group_of, read_part
 
 # The host's program is imported from where it is shipped: no bytecode may be left there.
 if not (sys.pycache_prefix or sys.dont_write_bytecode):

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.maintainers.release.version import current_version
 from tests.deploy.kit import NO_ANSWER, Fleet, keyring, of, pids, pyinfra, trouble
 from tests.support.containers.namespace import CONTAINER, GONE, IN_IT
 from tests.support.packages import DIG, NAME
 from tests.support.tested import DIST
 from tests.support.variants import earlier_version
+from tools.release.version import current_version
 
 VERSION = current_version(Workspace())
 

@@ -17,7 +17,6 @@ from consul_docker_host.fleet.planning import former_release
 from consul_docker_host.fleet.planning.rollback_goal import goals_of
 from consul_docker_host.fleet.reports.running import deploys_as_json
 from consul_docker_host.image.manifest import read_manifest
-from consul_docker_host.maintainers.bench.bench_repository import write_deb
 from consul_docker_host.repository.publish import Access, publish_dist
 from consul_docker_host.settings.load import load_settings
 from host_program import restarts, state
@@ -35,6 +34,7 @@ from pyinfra_deploy.revision import record_in
 from tests.host.conftest import SCRIPTS
 from tests.host.consul.test_internals import agent, wait_for
 from tests.unit.kit import DEFAULTS
+from tools.bench.bench_repository import write_deb
 
 SAMPLES = ROOT / "tests/released/samples"
 NAME = "consul-docker-host"

@@ -9,10 +9,10 @@ import pytest
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace, file_digest
-from consul_docker_host.maintainers.release.sbom import sum_of
 from tests.package.conftest import artefact
 from tests.package.readers import read_deb, read_rpm
 from tests.unit.kit import copy_checkout, inv
+from tools.release.sbom import sum_of
 
 pytestmark = pytest.mark.slow
 

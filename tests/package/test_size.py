@@ -3,9 +3,9 @@
 import pytest
 
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.maintainers.release.version import current_version, write_version
 from tests.package.conftest import BACKENDS, artefact, built
 from tests.unit.kit import copy_checkout
+from tools.release.version import current_version, write_version
 
 # In KiB, the unit of the build's table. An rpm has its scripts and the list of its files uncompressed, and nfpm packs
 # it less tightly than rpm does.

@@ -11,21 +11,22 @@ import pytest
 from consul_docker_host.core.checkout import project_files
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.maintainers.release.version import current_version
+from tools.release.version import current_version
 
 pytestmark = pytest.mark.slow
 
 BUILDER = "packaging/consul_docker_host/"
+PACKAGES = (BUILDER, "host_program/", "pyinfra_deploy/")
 NEW = ("files/usr/share/new/build/file", "packaging/new/file")
 LEFT_BEHIND = (
     *("dist/a.deb", "build/a", "secret.key", ".env", "packaging/images/mkosi/packages/a.deb"),
-    *(f"{folder}__pycache__/a.pyc" for folder in ("files/usr/", BUILDER, "pyinfra_deploy/")),
+    *(f"{folder}__pycache__/a.pyc" for folder in PACKAGES),
 )
 IMPORT_ALL = """
 import importlib, os, pkgutil, sys, consul_docker_host as top
 assert top.__file__.startswith(os.getcwd())
 for each in pkgutil.iter_modules(top.__path__, "consul_docker_host."):
-    if each.ispkg and not each.name.endswith(".maintainers"):
+    if each.ispkg:
         for inner in pkgutil.iter_modules(importlib.import_module(each.name).__path__, each.name + "."):
             importlib.import_module(inner.name)
 print(*sys.modules)
@@ -54,12 +55,12 @@ def wheel(source):
 
 
 def shipped():
-    tops = ("docs/pipelines/", "files/", "packaging/", "pyinfra_deploy/", "CHANGELOG.md", "locks/fpm.sha256")
+    tops = ("docs/pipelines/", "files/", "packaging/", *PACKAGES, "CHANGELOG.md", "locks/fpm.sha256")
     return {name for name in (*project_files(ROOT), *NEW) if name.startswith(tops)}
 
 
 def place_of(name):
-    if name.startswith((BUILDER, "pyinfra_deploy/")):
+    if name.startswith(PACKAGES):
         return name.removeprefix("packaging/")
     return f"consul_docker_host/data/{name}"
 
@@ -71,7 +72,7 @@ def test_the_wheel_has_the_builder_the_deploy_and_the_payload(source, wheel):
         content = {name: archive.read(name) for name in archive.namelist() if ".dist-info/" not in name}
     assert content.keys() == expected.keys()
     assert content == expected
-    assert {name.partition("/")[0] for name in content} == {"consul_docker_host", "pyinfra_deploy"}
+    assert {name.partition("/")[0] for name in content} == {"consul_docker_host", "host_program", "pyinfra_deploy"}
     assert {"consul_docker_host/py.typed", "pyinfra_deploy/py.typed"} < content.keys()
 
 
@@ -85,12 +86,10 @@ def test_the_wheel_has_the_packages_version_ranges_and_extras(wheel):
     assert [line for line in requirements if ">=" not in line] == []
 
 
-def test_no_module_of_cdh_loads_the_maintainers_tools(wheel, tmp_path):
+def test_every_module_of_the_builder_loads_from_the_wheel_alone(wheel, tmp_path):
     with zipfile.ZipFile(wheel) as archive:
         archive.extractall(tmp_path)  # noqa: S202 - our own wheel
-    loaded = run([sys.executable, "-Bc", IMPORT_ALL], cwd=tmp_path).stdout.split()
-    assert "consul_docker_host.commands.cdh" in loaded
-    assert [name for name in loaded if ".maintainers" in name] == []
+    assert "consul_docker_host.commands.cdh" in run([sys.executable, "-Bc", IMPORT_ALL], cwd=tmp_path).stdout.split()
 
 
 def test_the_sdist_has_only_sources_and_builds_the_same_wheel(source, wheel, tmp_path):

@@ -12,7 +12,6 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, cache_folder
-from consul_docker_host.maintainers.release.version import current_version
 from consul_docker_host.repository import yum
 from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import GPG, make_key, short_home, signer
@@ -21,6 +20,7 @@ from tests.support.kept import kept_directory
 from tests.support.tested import DIST
 from tests.support.variants import earlier_version
 from tests.unit.kit import CHECKOUT_FILES, CHECKOUT_FOLDERS, copy_checkout, inv, walk
+from tools.release.version import current_version
 
 URL = "http://127.0.0.1:8080"
 OLD_VERSION, NEW_VERSION = "0.0.9", current_version(Workspace())

@@ -13,10 +13,6 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.maintainers.release.status import KEY_FILE
-from consul_docker_host.maintainers.runner.results import step_result
-from consul_docker_host.maintainers.runner.suites import EVERYTHING
-from consul_docker_host.maintainers.runner.times import save_run
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository.signing import make_key
 from tests.repository.client import Client
@@ -26,6 +22,10 @@ from tests.support.pipelines.github import Workflow
 from tests.support.pipelines.runner import Runner
 from tests.support.pipelines.services import SHARED, Services, running_services
 from tests.unit.kit import copy_checkout, inv, walk
+from tools.release.status import KEY_FILE
+from tools.runner.results import step_result
+from tools.runner.suites import EVERYTHING
+from tools.runner.times import save_run
 
 pytestmark = [
     pytest.mark.long,

@@ -1,6 +1,6 @@
 """What the test labs would use of the cache today, as JSON for `./inv cache`; with --prune, former images are removed.
 
-`maintainers/runner/cache.py` starts it as a program, because the builder does not import the tests.
+`tools/runner/cache.py` starts it as a program, because the builder does not import the tests.
 """
 
 import contextlib

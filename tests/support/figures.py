@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from consul_docker_host.core.report import say
-from consul_docker_host.maintainers.bench.figures import report
-from consul_docker_host.maintainers.docs.figures import Bar, Curve, Figure, Table
-from consul_docker_host.maintainers.runner.results import FIGURES_VARIABLE
+from tools.bench.figures import report
+from tools.docs.figures import Bar, Curve, Figure, Table
+from tools.runner.results import FIGURES_VARIABLE
 
 OWN = "this package"
 

@@ -7,12 +7,12 @@ import docker
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.maintainers.runner.results import needs_reason
 from consul_docker_host.testbed.engine import running_engine
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab, allow_many_hosts, test_network
 from tests.support.keep import kept_if_failed
 from tests.support.tested_consul import assert_version
+from tools.runner.results import needs_reason
 
 
 @pytest.fixture(scope="session")

@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 from consul_docker_host.core.run import run
-from consul_docker_host.maintainers.runner.suites import FLAVOUR_VARIABLE
 from consul_docker_host.package.description import Format
 from tests.support.packages import NAME
 from tests.support.variants import build_variant
+from tools.runner.suites import FLAVOUR_VARIABLE
 
 DEFAULTS_PATH = f"/usr/lib/{NAME}/defaults.json"
 SITE = """

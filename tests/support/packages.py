@@ -7,12 +7,12 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import Result, run
-from consul_docker_host.maintainers.runner.suites import FLAVOUR_VARIABLE
 from consul_docker_host.repository.rpms import load_library
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
 from tests.support.tested import DIST
+from tools.runner.suites import FLAVOUR_VARIABLE
 
 NAME = "consul-docker-host"
 ADDRESS = "169.254.1.1"

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, built_once, cache_folder
-from consul_docker_host.maintainers.release.version import current_version
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.tools import LAST_RELEASE
 from tests.support.needs import need
+from tools.release.version import current_version
 
 LAST_VERSION = "0.8.0"
 # Its README.md describes each file.

@@ -13,8 +13,8 @@ import pytest
 from xdist.scheduler import LoadScopeScheduling  # type: ignore[import-untyped]
 
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.maintainers.runner.shards import file_of, group_of
-from consul_docker_host.maintainers.runner.times import read_times, times_file
+from tools.runner.shards import file_of, group_of
+from tools.runner.times import read_times, times_file
 
 # These files fill two cores by themselves. They come last, and wait until no other worker runs a test.
 ALONE = frozenset({"tests/install/test_outage_of_many.py"})

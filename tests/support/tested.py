@@ -4,6 +4,6 @@ import os
 from pathlib import Path
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.maintainers.runner.suites import TESTED_VARIABLE
+from tools.runner.suites import TESTED_VARIABLE
 
 DIST = Path(os.environ.get(TESTED_VARIABLE) or ROOT / "dist")

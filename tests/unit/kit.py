@@ -13,12 +13,12 @@ from pydantic import BaseModel
 
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT, Workspace, file_digest
-from consul_docker_host.maintainers.docs.site import build_site
-from consul_docker_host.maintainers.release.version import write_version
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.settings.model import Table
+from tools.docs.site import build_site
+from tools.release.version import write_version
 
 DEFAULTS = ROOT / "packaging" / "settings.toml"
 GOLDEN = ROOT / "tests" / "golden"

@@ -98,7 +98,7 @@ SHELL_IN_PYTHON = {
     "packaging/consul_docker_host/compose/variables.py": "the variables of Compose look like those of a shell",
     "packaging/consul_docker_host/core/incomplete.py": "its errors name the commands that a user runs",
     "packaging/consul_docker_host/fleet/executing/admission.py": "a remedy that it only prints",
-    "packaging/consul_docker_host/maintainers/release/status.py": "remedies that it only prints",
+    "tools/release/status.py": "remedies that it only prints",
     "packaging/consul_docker_host/snippets/cloudinit.py": "runcmd's lines are part of a snippet, which is YAML",
     "packaging/consul_docker_host/testbed/images.py": "mmdebstrap's hooks are arguments, and the key of its image",
     "packaging/consul_docker_host/testbed/rpm.py": "mmdebstrap's hooks are arguments, and the key of its image",

@@ -4,12 +4,12 @@ import pytest
 
 from consul_docker_host.core import run
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.maintainers.runner.results import needs_in
 from consul_docker_host.testbed import tools
 from tests.support import needs
 from tests.support.cache import sections
 from tests.support.programs import conda
 from tests.unit.kit import fake_program, path_with
+from tools.runner.results import needs_in
 
 PROGRAM = conda.Program(name="thing", version="1.2.3", sha256="ab12")
 MICROMAMBA = """

@@ -10,9 +10,9 @@ import yaml
 
 import tasks
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.maintainers.release.status import KEY_FILE
 from host_program.cli.commands import COMMANDS
 from tests.unit.kit import walk
+from tools.release.status import KEY_FILE
 
 DOCUMENTS = ("CONTRIBUTING.md", "SECURITY.md", "CODE_OF_CONDUCT.md", ".github/pull_request_template.md")
 FORMS = sorted((ROOT / ".github/ISSUE_TEMPLATE").glob("[0-9]*.yml"))

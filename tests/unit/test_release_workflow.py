@@ -6,8 +6,8 @@ import yaml
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.maintainers.runner.goals import LONG_SHARDS
 from tests.support.pipelines.expressions import filled
+from tools.runner.goals import LONG_SHARDS
 
 WORKFLOW = ROOT / ".github/workflows/50-release.yml"
 

@@ -15,9 +15,9 @@ from consul_docker_host.commands.program import WITHOUT_EFFECT, Inv
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.maintainers.commands import bench, release, test
 from consul_docker_host.settings.load import project_settings
 from tests.unit.kit import copy_checkout, inv
+from tools.commands import bench, release, test
 
 
 @pytest.fixture(scope="module")

@@ -5,12 +5,12 @@ import shlex
 
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image import SCRATCH
-from consul_docker_host.maintainers.runner.consul import named_tests
-from consul_docker_host.maintainers.runner.suites import ALL
-from consul_docker_host.maintainers.runner.summary import NOTHING_RAN
 from consul_docker_host.testbed.consul_binary import VARIABLE, architecture
 from tests.support.pipelines.runner import WORKSPACE
 from tests.support.pipelines.services import CONSUL
+from tools.runner.consul import named_tests
+from tools.runner.suites import ALL
+from tools.runner.summary import NOTHING_RAN
 
 PAGE = ROOT / "docs/reference/limits.md"
 # By then `cdh image` has checked its tools, and has the container images, Consul and the package.

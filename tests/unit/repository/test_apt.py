@@ -11,12 +11,12 @@ import pytest
 from debian.deb822 import Deb822, Packages, Release
 
 from consul_docker_host.core.run import run
-from consul_docker_host.maintainers.bench.bench_repository import write_deb
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository import apt
 from consul_docker_host.repository.catalogue import Item
 from consul_docker_host.repository.debs import read_deb
 from consul_docker_host.repository.signing import GPG, signer
+from tools.bench.bench_repository import write_deb
 
 NOW = datetime(2026, 11, 26, 12, tzinfo=UTC)
 

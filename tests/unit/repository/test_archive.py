@@ -16,13 +16,13 @@ import pytest
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.maintainers.bench.bench_repository import write_deb
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.repository import archive
 from consul_docker_host.repository.archive import Published, current_names, named_files, publish
 from consul_docker_host.repository.signing import Signer, signer
 from tests.unit.kit import snapshot
+from tools.bench.bench_repository import write_deb
 
 # Publishes, and is killed at its step number N: at each of its ways to change a disk, and each start of a program.
 KILLED = """

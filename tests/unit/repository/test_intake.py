@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.maintainers.bench.bench_repository import write_deb
 from consul_docker_host.package.archive_sources import CHANNELS
 from consul_docker_host.repository.catalogue import Catalogue
 from consul_docker_host.repository.intake import Intake, Pool, packages_in
 from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import Signer
+from tools.bench.bench_repository import write_deb
 
 
 class Signing(Signer):

@@ -11,9 +11,9 @@ from consul_docker_host.acceptance.published import fetch_published
 from consul_docker_host.commands import repository
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
-from consul_docker_host.maintainers.bench.bench_repository import write_deb
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.settings.sources import Given
+from tools.bench.bench_repository import write_deb
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("gpg", "gpg-agent", "rsync")]
 

@@ -7,10 +7,10 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.maintainers.runner.suites import SUITES, needs_of
 from consul_docker_host.testbed import tools
 from consul_docker_host.testbed.system_packages import SystemPackage, ensure_packages, read_packages
 from tests.unit.kit import DEFAULTS, fake_program, path_with
+from tools.runner.suites import SUITES, needs_of
 
 THERE = SystemPackage(name="coreutils", probe="ls", purpose="lists", suites=("unit",))
 FILE = SystemPackage(name="base-files", probe="/etc/os-release", purpose="names the system", suites=("unit",))

@@ -8,17 +8,17 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, cache_folder, cache_path
-from consul_docker_host.maintainers.commands import test as commands
-from consul_docker_host.maintainers.runner import suites
-from consul_docker_host.maintainers.runner.choices import Choice
-from consul_docker_host.maintainers.runner.results import Case, SuiteResult
-from consul_docker_host.maintainers.runner.summary import conclude
 from consul_docker_host.testbed import tools
 from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_folder
 from consul_docker_host.verify.parsers import PARSERS
 from tests.host.conftest import FakeHost
 from tests.support.tested_consul import assert_version
 from tests.unit.kit import fake_program, path_with
+from tools.commands import test as commands
+from tools.runner import suites
+from tools.runner.choices import Choice
+from tools.runner.results import Case, SuiteResult
+from tools.runner.summary import conclude
 
 OTHER = "9.8.7"
 SAMPLE = """

@@ -7,9 +7,9 @@ import pytest
 from consul_docker_host.core import programs
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.maintainers.runner import suites
-from consul_docker_host.maintainers.runner.choices import DEFAULT
 from consul_docker_host.testbed import system_packages, tools
+from tools.runner import suites
+from tools.runner.choices import DEFAULT
 
 
 @pytest.fixture

@@ -1,0 +1,67 @@
+"""The reference of settings and keys: every key is there, with its default, its valid values and its comment."""
+
+import re
+import tomllib
+
+from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.settings.host_keys import read_host_keys
+from consul_docker_host.settings.load import project_settings
+from consul_docker_host.settings.model import Settings
+from tests.unit.kit import DEFAULTS, model_keys
+from tools.docs.settings_page import host_keys_page, read_comments, settings_page
+
+WORK = Workspace()
+COMMENTED = """
+[a]                             # about a
+one = "x # no comment"          # the first
+                                # and its rest
+# Above two keys.
+two = 2
+three = ["#"]
+
+# About b.
+[b]
+four = 4                        # the last
+"""
+
+
+def test_a_comment_belongs_to_its_keys() -> None:
+    comments = read_comments(COMMENTED)
+    assert comments.tables == {"a": "about a", "b": "About b."}
+    assert comments.keys == {
+        "a.one": "the first and its rest",
+        "a.two": "Above two keys.",
+        "a.three": "Above two keys.",
+        "b.four": "the last",
+    }
+
+
+def test_every_key_has_its_row_with_a_meaning() -> None:
+    text = settings_page(WORK)
+    for dotted in model_keys(Settings):
+        table, _, name = dotted.rpartition(".")
+        part = text.partition(f"## [{table}]\n")[2].partition("\n## ")[0]
+        rows = [line for line in part.splitlines() if line.startswith(f"| `{name}`")]
+        assert dotted == "consul.extra" or (len(rows) == 1 and not rows[0].endswith("|  |")), dotted
+
+
+def test_limits_and_choices_are_the_model_s() -> None:
+    text = settings_page(WORK)
+    assert '| `access`<br>`CONSUL_ACCESS` | `""` | what containers may do' in text
+    assert '<br>Values: `""`, `"full"`, `"open"`, `"keys"`, `"read"`, `"dns"` |' in text
+    assert "(0 to 2)<br>Values: 0 to 2 |" in text
+
+
+def test_every_key_of_a_host_has_its_row() -> None:
+    names = {key.name: f"cdh_{key.name.lower()}" for key in read_host_keys()}
+    text = host_keys_page(project_settings(WORK), names)
+    for key, name in names.items():
+        (row,) = [line for line in text.splitlines() if line.startswith(f"| `{key}`<br>`{name}` |")]
+        # A row explains its own key, and not by the one above it.
+        assert re.search(r"\| [A-Za-z][^|]*<br>Values: [^|]+ \|$", row), row
+
+
+def test_the_example_of_a_service_is_that_of_the_settings() -> None:
+    example = settings_page(WORK).partition("## [[services]]")[2].partition("```toml\n")[2].partition("```")[0]
+    assert tomllib.loads(example)["services"][0]["checks"]
+    assert 'name = "redis"' in DEFAULTS.read_text()

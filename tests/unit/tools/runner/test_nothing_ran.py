@@ -1,0 +1,80 @@
+"""A run of the real pytest in which no test ran neither passes nor is recorded, and still names what is missing."""
+
+import pytest
+
+from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.workspace import ROOT, Workspace
+from tools.runner import repeat, suites, times
+from tools.runner.choices import Choice
+from tools.runner.summary import NOTHING_RAN
+
+GOOD = "def test_good(): pass\n"
+LACKING = "import pytest\n@pytest.mark.needs('actionlint')\ndef test_lacking(): pass\n"
+SKIPPED = "import pytest\n@pytest.mark.skip(reason='not today')\ndef test_skipped(): pass\n"
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    """Give a checkout whose unit suite has one passing test, on a machine with an empty cache."""
+    work = Workspace(root=tmp_path)
+    (tmp_path / "tests/sample").mkdir(parents=True)
+    write_tests(work, GOOD)
+    monkeypatch.setattr(suites, "Workspace", lambda: work)
+    monkeypatch.setitem(suites.SUITES, "unit", suites.Suite(name="unit", folders=("sample",)))
+    environment = {**Workspace().bytecode, "XDG_CACHE_HOME": str(tmp_path / "cache")}
+    monkeypatch.setattr(suites, "environment_of", lambda *_: environment)
+    monkeypatch.setenv("PYTHONPATH", f"{ROOT}/packaging:{ROOT}")
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setenv("PYTEST_PLUGINS", "pytest_reportlog.plugin,tests.support.needs")
+    return work
+
+
+def write_tests(work, text):
+    (work.root / "tests/sample/test_a.py").write_text(text)
+
+
+@pytest.mark.parametrize(
+    "option",
+    ["--setup-only", *(pytest.param(each, marks=pytest.mark.slow) for each in ("--setup-plan", "--co", "--fixtures"))],
+)
+def test_an_option_that_runs_no_test_fails_the_run_although_lint_has_passed(project, option):
+    (project.root / "pytest.ini").write_text(f"[pytest]\naddopts = {option}\n")
+    choice = Choice(junit=project.root)
+    with pytest.raises(BuildError, match=NOTHING_RAN):
+        suites.run_suites(["lint", "unit"], steps={"lint": lambda: {"mypy": ""}}, choice=choice)
+    assert times.read_run(project, "unit") is None
+    assert 'skipped="1"' in (project.root / "TEST-unit.xml").read_text()
+
+
+def test_a_collection_names_what_its_tests_would_lack(project, monkeypatch, capsys):
+    write_tests(project, LACKING + GOOD)
+    monkeypatch.setenv("PYTEST_ADDOPTS", "--collect-only")
+    with pytest.raises(BuildError, match="--strict requires"):
+        suites.run_suites(["unit"], choice=Choice(is_strict=True))
+    assert "test_lacking (needs actionlint)" in capsys.readouterr().out
+
+
+@pytest.mark.slow
+def test_a_run_of_skipped_tests_fails_and_is_not_recorded(project):
+    write_tests(project, SKIPPED)
+    with pytest.raises(BuildError, match="no test could run"):
+        suites.run_suites(["unit"])
+    assert times.read_run(project, "unit") is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("options", "is_recorded"), [("", True), ("-k good", False)])
+def test_times_are_recorded_unless_the_environment_may_select_tests(project, monkeypatch, options, is_recorded):
+    monkeypatch.setenv("PYTEST_ADDOPTS", options)
+    suites.run_suites(["unit"])
+    assert bool(times.read_run(project, "unit")) is is_recorded
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("text", "options"), [(GOOD, ["--setup-only"]), (SKIPPED, [])], ids=["set up", "skipped"])
+def test_a_repetition_passes_only_if_its_test_ran(project, text, options):
+    wanted = repeat.Wanted(case="tests/sample/test_a.py", suite="unit", times=1, load=0)
+    assert repeat.run_once(project, wanted).text == ""
+    write_tests(project, text)
+    with pytest.raises(BuildError, match="no test ran"):
+        repeat.run_once(project, wanted, options=options)

@@ -1,0 +1,76 @@
+"""Run test suites side by side, because most of their time is waiting for a boot or a network.
+
+The output of a suite is printed as a whole when the suite ends, so that outputs do not mix. Until then a line a minute
+shows how many tests have ended.
+"""
+
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from dataclasses import dataclass
+from pathlib import Path
+
+from consul_docker_host.core.report import say
+from consul_docker_host.core.run import interrupt
+from tools.runner.results import SuiteResult, read_record
+
+# Pipelines end a job that prints nothing for some minutes.
+PROGRESS_SECONDS = 60.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Run:
+    """A suite to be run: ``start`` runs it to its end, its output in ``log`` and its record in ``record``.
+
+    Two suites that are ``emulating`` never run side by side.
+    """
+
+    suite: str
+    start: Callable[[], SuiteResult]
+    log: Path
+    record: Path
+    emulating: bool = False
+
+    def progress(self) -> str:
+        """Return how many tests have ended so far."""
+        cases = [case for case in read_record(self.record, self.suite) if not case.reason.startswith("did not")]
+        failed = sum(case.outcome.is_bad for case in cases)
+        return f"{self.suite} {len(cases)}" + (f" ({failed} failed)" if failed else "")
+
+
+def longest_first(
+    names: Sequence[str], times: Mapping[str, Mapping[str, float]], workers: Mapping[str, int]
+) -> list[str]:
+    """Return the suites in the order in which they start: a long one that started last would run alone at the end."""
+    return sorted(names, key=lambda name: -sum(times.get(name, {}).values()) / max(workers.get(name, 1), 1))
+
+
+def next_run(waiting: Sequence[Run], running: Collection[Run]) -> Run | None:
+    """Return the first suite that may start beside the running ones."""
+    is_emulated = any(run.emulating for run in running)
+    return next((run for run in waiting if not (run.emulating and is_emulated)), None)
+
+
+def run_together(runs: Sequence[Run], *, at_once: int) -> Iterator[SuiteResult]:
+    """Run the suites, ``at_once`` at a time, and yield their results as they end; an interrupt ends them all."""
+    begin = time.monotonic()
+    waiting, running = list(runs), dict[Future[SuiteResult], Run]()
+    with ThreadPoolExecutor(max_workers=at_once) as pool:
+        try:
+            while waiting or running:
+                while len(running) < at_once and (run := next_run(waiting, running.values())):
+                    waiting.remove(run)
+                    run.log.write_text("")
+                    run.record.unlink(missing_ok=True)
+                    running[pool.submit(run.start)] = run
+                ended, _ = wait(running, timeout=PROGRESS_SECONDS, return_when=FIRST_COMPLETED)
+                if not ended:
+                    under_way = ", ".join(run.progress() for run in running.values())
+                    say(f"== after {time.monotonic() - begin:.0f} s, tests that have ended: {under_way}")
+                for future in ended:
+                    say(running.pop(future).log.read_text(errors="replace").rstrip("\n"))
+                    yield future.result()
+        except BaseException:
+            interrupt(running)
+            say(f"== ended; what these suites have printed: {', '.join(str(run.log) for run in running.values())}")
+            raise
