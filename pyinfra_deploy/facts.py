@@ -6,9 +6,9 @@ from typing import Any
 
 from pyinfra.api.facts import FactBase
 
-from pyinfra_deploy import script
-from pyinfra_deploy.repository import NAME
-from pyinfra_deploy.unknown import ForeignOutputError
+from pyinfra_deploy.remote import script
+from pyinfra_deploy.remote.repository import NAME
+from pyinfra_deploy.remote.unknown import ForeignOutputError
 
 SETTINGS_FILE = f"/etc/default/{NAME}"
 # The host's own command touches this file when it has rendered Consul's configuration completely.

@@ -9,21 +9,25 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
-from pyinfra_deploy import (
-    application_secrets,
-    applications,
-    cluster,
-    consul,
-    consul_key,
-    operations,
-    programs,
-    secret_data,
-    spared,
+from pyinfra_deploy import operations
+from pyinfra_deploy.facts import (
+    SETTINGS_FILE,
+    Check,
+    ConsulPin,
+    ConsulProgram,
+    Content,
+    HostSettings,
+    InstalledPackage,
+    IsApplied,
+    LacksCompose,
+    ListedSources,
+    PlacedFiles,
+    RunsServer,
 )
-from pyinfra_deploy.additions import COMPOSE, CONSUL
-from pyinfra_deploy.comparison import Question, ask_at_once, known
-from pyinfra_deploy.content import package_files
-from pyinfra_deploy.data import (
+from pyinfra_deploy.inventory import secret_data
+from pyinfra_deploy.inventory.additions import COMPOSE, CONSUL
+from pyinfra_deploy.inventory.content import package_files
+from pyinfra_deploy.inventory.data import (
     CONSUL_LATER,
     DEFAULTS,
     OPEN_GOSSIP,
@@ -41,26 +45,11 @@ from pyinfra_deploy.data import (
     settings_lines,
     with_defaults,
 )
-from pyinfra_deploy.facts import (
-    SETTINGS_FILE,
-    Check,
-    ConsulPin,
-    ConsulProgram,
-    Content,
-    HostSettings,
-    InstalledPackage,
-    IsApplied,
-    LacksCompose,
-    ListedSources,
-    PlacedFiles,
-    RunsServer,
-)
-from pyinfra_deploy.index import package_version
-from pyinfra_deploy.instructions import Instructions, instructions_in, with_instructions
-from pyinfra_deploy.old_package import HasOldPackage, refuse_old_package
-from pyinfra_deploy.program_facts import FoundPrograms, installs_missing, needs_of, spares_compose
-from pyinfra_deploy.project import ProjectError, read_project
-from pyinfra_deploy.repository import (
+from pyinfra_deploy.inventory.index import package_version
+from pyinfra_deploy.inventory.instructions import Instructions, instructions_in, with_instructions
+from pyinfra_deploy.inventory.project import ProjectError, read_project
+from pyinfra_deploy.remote.comparison import Question, ask_at_once, known
+from pyinfra_deploy.remote.repository import (
     CHANNELS,
     KEY_FILES,
     channels,
@@ -69,7 +58,10 @@ from pyinfra_deploy.repository import (
     source_files,
     source_text,
 )
-from pyinfra_deploy.steps import APPLY, INSTALL, SET, WAIT
+from pyinfra_deploy.steps import application_secrets, applications, cluster, consul, consul_key, programs, spared
+from pyinfra_deploy.steps.names import APPLY, INSTALL, SET, WAIT
+from pyinfra_deploy.steps.old_package import HasOldPackage, refuse_old_package
+from pyinfra_deploy.steps.program_facts import FoundPrograms, installs_missing, needs_of, spares_compose
 
 
 class InvalidDataError(DeployError):

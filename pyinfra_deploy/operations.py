@@ -17,21 +17,8 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta, operation
 from pyinfra.context import host
 
-from pyinfra_deploy import drift, script
-from pyinfra_deploy.additions import SUBJECTS, Kind
-from pyinfra_deploy.check_report import FINE, lines_of
-from pyinfra_deploy.comparison import known
-from pyinfra_deploy.content import content_digest
-from pyinfra_deploy.data import (
-    CONSUL_LATER,
-    SECRETS,
-    SECRETS_FOLDER,
-    SETTINGS,
-    in_order,
-    key_of,
-    secret_target,
-    secret_text,
-)
+from consul_docker_host.core.invocation import command
+from consul_docker_host.core.versions import is_within, newest_within
 from pyinfra_deploy.facts import (
     APPLIED,
     SETTINGS_FILE,
@@ -48,11 +35,24 @@ from pyinfra_deploy.facts import (
     PackagedFiles,
     PlacedFiles,
 )
-from pyinfra_deploy.index import file_pattern, local_packages
-from pyinfra_deploy.instructions import instructions_in
-from pyinfra_deploy.repository import KEY_FILES, NAME, source_files
-from pyinfra_deploy.sources import command
-from pyinfra_deploy.versions import is_within, newest_within
+from pyinfra_deploy.inventory.additions import SUBJECTS, Kind
+from pyinfra_deploy.inventory.content import content_digest
+from pyinfra_deploy.inventory.data import (
+    CONSUL_LATER,
+    SECRETS,
+    SECRETS_FOLDER,
+    SETTINGS,
+    in_order,
+    key_of,
+    secret_target,
+    secret_text,
+)
+from pyinfra_deploy.inventory.index import file_pattern, local_packages
+from pyinfra_deploy.inventory.instructions import instructions_in
+from pyinfra_deploy.remote import drift, script
+from pyinfra_deploy.remote.check_report import FINE, lines_of
+from pyinfra_deploy.remote.comparison import known
+from pyinfra_deploy.remote.repository import KEY_FILES, NAME, source_files
 lazy from host_program.consul.config import redact
 lazy from host_program.health import codes
 

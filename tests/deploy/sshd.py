@@ -27,7 +27,7 @@ from consul_docker_host.testbed.images import (
     system_recipe,
 )
 from consul_docker_host.testbed.lab import Lab
-from pyinfra_deploy.data import LINKS
+from pyinfra_deploy.inventory.data import LINKS
 from tests.support.tested import DIST
 
 SSHD_LABEL = f"{LABEL}.sshd"

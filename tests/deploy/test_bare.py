@@ -10,7 +10,7 @@ from consul_docker_host.testbed.distributions import read_distributions
 from consul_docker_host.testbed.images import SSHD, derived_image, prepare
 from consul_docker_host.testbed.rpm import rpm_image
 from consul_docker_host.testbed.with_docker import with_engine
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.deploy.kit import NO_ANSWER, changes, fleet_of, of, trouble
 from tests.repository.site import fingerprints
 from tests.support.containers.application import DEBIAN

@@ -10,7 +10,7 @@ from consul_docker_host.testbed.consul import package_tree
 from consul_docker_host.testbed.consul_binary import consul_binary
 from consul_docker_host.testbed.images import put_file
 from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY, TARGET
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.deploy.kit import changes, fleet_of, pids, ready_ssh_image, trouble, waves
 
 pytestmark = [pytest.mark.long, pytest.mark.sequence]

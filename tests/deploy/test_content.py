@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.deploy.kit import changes, fleet_of, install_by_hand, ready_ssh_image, rebuilt
 from tests.support.tested import DIST
 

@@ -14,7 +14,7 @@ from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.lab import power_on, shut_down
 from consul_docker_host.testbed.speed import scaled
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.deploy.kit import fleet_of, pids, waves
 from tests.install import compose_kit
 from tests.support.containers.application import load_application, ready_with_ssh

@@ -5,8 +5,8 @@ import pytest
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import temporary_container
-from pyinfra_deploy import script
-from pyinfra_deploy.repository import KEY_FILES
+from pyinfra_deploy.remote import script
+from pyinfra_deploy.remote.repository import KEY_FILES
 from tests.deploy.kit import changes, fleet_of, ssh_image, trouble
 from tests.repository.client import Client
 from tests.repository.site import NEW_VERSION, OLD_VERSION, URL, make_keys, published_site

@@ -8,7 +8,7 @@ import pytest
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
-from pyinfra_deploy.repository import KEY_FILES, source_file
+from pyinfra_deploy.remote.repository import KEY_FILES, source_file
 from tests.deploy.kit import Fleet, changes, fleet_of, install_by_hand, of, ready_ssh_image, rebuilt, trouble
 from tests.repository.client import Client
 from tests.repository.site import NEW_VERSION, OLD_VERSION, URL, Site, make_keys, published_site

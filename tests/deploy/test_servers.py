@@ -14,16 +14,15 @@ from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
-from host_program.consul import releases as host_releases
+from host_program.consul import releases
 from pyinfra_deploy.facts import APPLIED
-from pyinfra_deploy.lock import KEY, SECONDS
+from pyinfra_deploy.steps.lock import KEY, SECONDS
 from tests.deploy.kit import NO_ANSWER, USER, Fleet, fleet_of, keyring, of, pids, ready_ssh_image, waves
 from tests.support.cluster import API
 from tests.support.packages import ADDRESS, NAME
 
 pytestmark = [pytest.mark.long, pytest.mark.sequence]
 
-releases = host_releases
 NAMES = ("server-a", "server-b", "server-c", "client")
 SUDO = {"ssh_user": USER, "_sudo": True}
 POLICIES = f"/usr/share/{NAME}/policies"

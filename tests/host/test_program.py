@@ -15,7 +15,7 @@ from tests.host.conftest import REPOSITORY
 PROGRAM = REPOSITORY / "host_program"
 MODULES = sorted(PROGRAM.rglob("*.py"))
 # The deploy and the images bring these to a host.
-SCRIPTS = sorted([*REPOSITORY.glob("pyinfra_deploy/scripts/*.py"), *REPOSITORY.glob("packaging/images/**/*.py")])
+SCRIPTS = sorted([*REPOSITORY.glob("pyinfra_deploy/remote/scripts/*.py"), *REPOSITORY.glob("packaging/images/**/*.py")])
 # The oldest Python among the systems that the package supports.
 OLDEST = (3, 9)
 # What takes longest to import among all that a command might use, and what brings it along.

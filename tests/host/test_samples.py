@@ -13,9 +13,6 @@ from debian.deb822 import Packages
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.fleet.planning import former_release
-from consul_docker_host.fleet.planning.rollback_goal import goals_of
-from consul_docker_host.fleet.reports.running import deploys_as_json
 from consul_docker_host.image.manifest import read_manifest
 from consul_docker_host.repository.publish import Access, publish_dist
 from consul_docker_host.settings.load import load_settings
@@ -26,11 +23,15 @@ from host_program.cluster import acl, archive, join_token, manage, rotation_reco
 from host_program.consul.rendering import storage
 from host_program.consul.stored import identity
 from host_program.settings import load_host, membership
-from pyinfra_deploy import data, releases
-from pyinfra_deploy.content import content_digest, package_files
-from pyinfra_deploy.history import History
-from pyinfra_deploy.past_secrets import past_in
-from pyinfra_deploy.revision import record_in
+from pyinfra_deploy.inventory import data
+from pyinfra_deploy.inventory.content import content_digest, package_files
+from pyinfra_deploy.planning import former_release
+from pyinfra_deploy.planning.rollback_goal import goals_of
+from pyinfra_deploy.record.history import History
+from pyinfra_deploy.record.past_secrets import past_in
+from pyinfra_deploy.record.revision import record_in
+from pyinfra_deploy.reports.running import deploys_as_json
+from pyinfra_deploy.steps import releases
 from tests.host.conftest import SCRIPTS
 from tests.host.consul.test_internals import agent, wait_for
 from tests.unit.kit import DEFAULTS

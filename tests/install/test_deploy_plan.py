@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from pyinfra_deploy import releases
+from pyinfra_deploy.steps import releases
 from tests.deploy.kit import CDH, pids
 from tests.install.shop_site import DEPLOY, GUIDE, site
 from tests.support.containers.database import REGISTRY

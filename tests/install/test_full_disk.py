@@ -47,7 +47,7 @@ def test_an_update_removes_what_the_deploy_has_pulled_in_vain(site):
     files = {"compose.yaml": base64.b64encode(SHOP.encode()).decode()}
     project = {"files": files, "compose_files": list(files), "variables": "TAG=failed\n", "secrets": ""}
     site.host.put("/root/projects", json.dumps({"shop": project}))
-    site.host.put("/root/pull.py", (ROOT / "pyinfra_deploy/scripts/pull.py").read_bytes())
+    site.host.put("/root/pull.py", (ROOT / "pyinfra_deploy/remote/scripts/pull.py").read_bytes())
     site.host.run(f"python3 /root/pull.py 60 </root/projects && docker pull {IMAGE}:own")
     assert tags(site.host) == ["1", "failed", "own"]
     update(site.host, "2")

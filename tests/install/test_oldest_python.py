@@ -6,7 +6,7 @@ import re
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.install import compose_kit
 from tests.support.containers.application import PROGRAM
 from tests.support.packages import DIG, NAME

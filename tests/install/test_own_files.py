@@ -7,8 +7,8 @@ import pytest
 
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.images import execute, put_bytes, put_file, temporary_container
-from pyinfra_deploy import script
 from pyinfra_deploy.facts import InstalledPackage
+from pyinfra_deploy.remote import script
 from tests.support.overlay import write_overlay
 from tests.support.packages import NAME
 from tests.support.releases import STORED

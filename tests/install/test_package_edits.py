@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from consul_docker_host.testbed.images import put_file
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.install.package_edits import QUERIES, write_version
 from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
 from tests.support.releases import export_last_release, run_task

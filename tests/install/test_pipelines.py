@@ -12,8 +12,8 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.project.pipelines import SERVERS
-from pyinfra_deploy import script
-from pyinfra_deploy.content import content_digest
+from pyinfra_deploy.inventory.content import content_digest
+from pyinfra_deploy.remote import script
 from tests.support.packages import NAME
 from tests.support.pipelines import shop
 from tests.support.pipelines.cuts import rehearse

@@ -6,10 +6,10 @@ from dataclasses import astuple, dataclass
 import pytest
 
 from consul_docker_host.core.run import run
-from consul_docker_host.fleet.observing import closed_ports
 from consul_docker_host.testbed import lab as testbed
 from host_program.firewall.private_ports import Port
-from pyinfra_deploy.plan_facts import StoredApplications
+from pyinfra_deploy.observing import closed_ports
+from pyinfra_deploy.remote.plan_facts import StoredApplications
 from tests.install import compose_kit
 from tests.install.compose_kit import SECRETS
 from tests.support.packages import NAME, wait_for_consul

@@ -1,7 +1,7 @@
 """The digest by which a deploy compares packages covers every file, with either backend."""
 
 from consul_docker_host.core.run import run
-from pyinfra_deploy.content import content_digest
+from pyinfra_deploy.inventory.content import content_digest
 
 
 def test_a_deb_has_the_checksums_of_its_conffiles(default_builds):

@@ -9,8 +9,8 @@ from consul_docker_host.package.archive_sources import APT_KEY, PACKAGE, apt_sou
 from consul_docker_host.package.plans import make_keyring_plan, make_plan
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.snippets.cloudinit import repository_snippet
-from pyinfra_deploy import script
-from pyinfra_deploy.repository import find_other_channels
+from pyinfra_deploy.remote import script
+from pyinfra_deploy.remote.repository import find_other_channels
 from tests.support.private_root import PrivateRoot
 from tests.support.programs.cloud_init import read_yaml
 from tests.unit.kit import ARCHIVE_KEY

@@ -5,7 +5,7 @@ from pathlib import PurePath
 
 import pytest
 
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.support.packages import NAME
 from tests.support.private_root import PrivateRoot, build_package
 from tests.support.releases import STORED

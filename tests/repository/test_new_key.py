@@ -16,7 +16,7 @@ from consul_docker_host.snippets.programs import SCRIPTS
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.images import base_image, derived_image, prepare, system_recipe
 from consul_docker_host.testbed.rpm import rpm_image
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.repository.site import fingerprints
 from tests.support.documented import block_with
 from tests.support.first_boot.archives import NAME, write_certificate

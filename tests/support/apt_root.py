@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 from consul_docker_host.core.run import run
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.unit.kit import fake_program, path_with
 
 DIRECTORIES = (

@@ -11,11 +11,10 @@ import pytest
 
 from consul_docker_host.testbed import NeedsRootError, tools
 from consul_docker_host.testbed.consul_binary import VERSION
-from host_program.consul import releases as host_releases
+from host_program.consul import releases
 from tests.support.tested_consul import pin_program
 from tools.runner.results import NEEDS_CONSUL, NOT_CALLED, needs_in, needs_reason
 
-releases = host_releases
 is_present = functools.cache(tools.is_present)
 
 

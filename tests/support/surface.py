@@ -16,11 +16,11 @@ from typing import Any
 
 import tasks
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.fleet import outcome
 from consul_docker_host.settings.model import Settings
 from host_program.cli import check, commands
 from host_program.containers.registrar import metrics
-from pyinfra_deploy.data import DEFAULTS
+from pyinfra_deploy import outcome
+from pyinfra_deploy.inventory.data import DEFAULTS
 
 Section = dict[str, list[str]]
 # These reports have no schema, and running them takes a build or a host: their fields are read from the functions
@@ -28,7 +28,7 @@ Section = dict[str, list[str]]
 REPORTS = {
     "services": ("host_program.containers.registrar.services", "main"),
     "inv build": ("consul_docker_host.build.artefacts", "as_report"),
-    "inv deploy.status": ("consul_docker_host.fleet.reports.status", "report_status", "described"),
+    "inv deploy.status": ("pyinfra_deploy.reports.status", "report_status", "described"),
     "inv image": ("consul_docker_host.commands.image", "make_image"),
     "inv repo": ("consul_docker_host.repository.publish", "publish_dist"),
     "manifest of an image": ("consul_docker_host.image.manifest", "Manifest"),

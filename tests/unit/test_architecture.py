@@ -84,7 +84,7 @@ def test_one_module_alone_starts_programs(path: Path) -> None:
     allowed = {BUILDER / "core" / "run.py": {"subprocess"}, BUILDER / "testbed" / "speed.py": {"os.posix_spawn"}}
     # These run on hosts of every release, whose own module for it has different names.
     scripts = ("applications.py", "healthy.py", "pull.py")
-    allowed |= {ROOT / "pyinfra_deploy/scripts" / name: {"subprocess"} for name in scripts}
+    allowed |= {ROOT / "pyinfra_deploy/remote/scripts" / name: {"subprocess"} for name in scripts}
     assert found == allowed.get(path, set())
     assert "shell=" not in used
 
@@ -97,12 +97,12 @@ SHELL = re.compile(
 SHELL_IN_PYTHON = {
     "packaging/consul_docker_host/compose/variables.py": "the variables of Compose look like those of a shell",
     "packaging/consul_docker_host/core/incomplete.py": "its errors name the commands that a user runs",
-    "packaging/consul_docker_host/fleet/executing/admission.py": "a remedy that it only prints",
+    "pyinfra_deploy/executing/admission.py": "a remedy that it only prints",
     "tools/release/status.py": "remedies that it only prints",
     "packaging/consul_docker_host/snippets/cloudinit.py": "runcmd's lines are part of a snippet, which is YAML",
     "packaging/consul_docker_host/testbed/images.py": "mmdebstrap's hooks are arguments, and the key of its image",
     "packaging/consul_docker_host/testbed/rpm.py": "mmdebstrap's hooks are arguments, and the key of its image",
-    "pyinfra_deploy/old_package.py": "a remedy that it only prints",
+    "pyinfra_deploy/steps/old_package.py": "a remedy that it only prints",
 }
 
 

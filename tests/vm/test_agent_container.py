@@ -11,7 +11,7 @@ import pytest
 
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.speed import scaled
-from host_program.consul import releases as host_releases
+from host_program.consul import releases
 from tests.support.machines.guest import Guest
 from tests.support.machines.hosts import (
     DIG,
@@ -134,7 +134,6 @@ def test_tokens_open_a_cluster_that_denies(pair: Pair) -> None:
     for kind in KINDS:
         call(a, "acl/policy", json.dumps({"Name": kind, "Rules": a.output(f"cat {POLICIES}/{kind}.hcl")}))
         give_token(pair, kind)
-    releases = host_releases
     if not releases.has(VERSION, releases.DNS_TOKEN):
         # The remedy of `check` for a Consul that answers DNS queries without that token.
         call(a, f"acl/token/{ANONYMOUS}", json.dumps({"Policies": [{"Name": "dns"}]}))

@@ -20,7 +20,7 @@ lazy from consul_docker_host.testbed.distributions import platform_rows, read_di
 lazy from host_program.cli import commands
 lazy from host_program.health import checks as host_checks
 lazy from host_program.health import items as host_items
-lazy from pyinfra_deploy.data import KEYS, name_in_inventory
+lazy from pyinfra_deploy.inventory.data import KEYS, name_in_inventory
 lazy from tools.docs.commands_page import TaskHelp, check_page, host_commands_page, tasks_page
 lazy from tools.docs.figures import read_benchmarks
 lazy from tools.docs.markdown import table

@@ -15,7 +15,7 @@ from consul_docker_host.settings.comments import Commented, read_comments
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys, read_kinds
 from consul_docker_host.settings.model import Check, Service, Settings
 from consul_docker_host.settings.names import table_of
-from pyinfra_deploy.data import DEPLOY_KEYS
+from pyinfra_deploy.inventory.data import DEPLOY_KEYS
 from tools.docs.markdown import block, code, page, plain, table
 
 # This table takes any key of Consul.
@@ -123,7 +123,7 @@ def host_keys_page(defaults: Settings, names: Mapping[str, str]) -> str:
     ]
     return page(
         "Host settings and inventory keys",
-        "packaging/host-keys.toml and pyinfra_deploy/data.py",
+        "packaging/host-keys.toml and pyinfra_deploy/inventory/data.py",
         HOST_INTRODUCTION,
         table(["key, and its name in an inventory", "built in", "meaning"], rows),
         "## Keys of the deploy",

@@ -12,13 +12,13 @@ from consul_docker_host.core.checkout import clean_commit, project_files
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import stage, table
 from consul_docker_host.core.run import network_environment, run
+from consul_docker_host.core.versions import version_key
 from consul_docker_host.core.workspace import Workspace, file_digest
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.package.changelog import UNRELEASED, read_changelog
 from consul_docker_host.repository.publish import warnings
 from consul_docker_host.repository.signing import read_keys, usable
 from consul_docker_host.settings.files import archive_key
-from pyinfra_deploy.versions import version_key
 from tools.release.addresses import check_addresses
 from tools.release.image_digests import FILES, IMAGE
 from tools.release.notes import count_notes, find_section

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from consul_docker_host.core.run import start
+from consul_docker_host.core.workspace import ROOT
 
 MOST = 64
 LONGEST = 6 * 3600.0
@@ -25,10 +26,9 @@ END_SECONDS = 10.0
 @contextlib.contextmanager
 def running_load(processes: int) -> Iterator[tuple[int, ...]]:
     """Keep that many processes busy while the block runs, and give their ids; at its end none of them runs."""
-    packages = Path(__file__).resolve().parents[2]
     argv = [sys.executable, "-m", "tools.runner.load", str(os.getpid())]
     with tempfile.TemporaryDirectory(prefix="load-") as folder:
-        log, paths = Path(folder, "log"), {"PYTHONPATH": str(packages)}
+        log, paths = Path(folder, "log"), {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}"}
         started = [start(argv, log=log, env=paths) for _ in range(processes)]
         try:
             yield tuple(process.pid for process in started)

@@ -12,7 +12,7 @@ from consul_docker_host.acceptance.host import WORK, InstalledHost, findings, in
 from consul_docker_host.acceptance.subject import Application
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.testbed import speed
-lazy from host_program.health import codes as host_codes
+lazy from host_program.health import codes
 
 Container = dict[str, Any]
 # Why an application does not run, by its name: the outcome of its checks ("fail" or "skip"), and the reason.
@@ -90,12 +90,11 @@ def containers(host: InstalledHost, name: str) -> list[Container]:
 
 def _is_at_work(item: dict[str, str]) -> bool:
     """Return whether an item of `check` is an application whose unit has not started all containers yet."""
-    return bool(item["code"] == host_codes.APPLICATION_WORKING)
+    return bool(item["code"] == codes.APPLICATION_WORKING)
 
 
 def _is_of_busy_host(item: dict[str, str]) -> bool:
     """Return whether an item of `check` says no more than that Docker, systemd or the application's unit is slow."""
-    codes = host_codes
     slow = (codes.APPLICATION_UNANSWERED, codes.APPLICATION_NOT_STARTED, codes.APPLICATION_FINISHING)
     return item["code"] in slow
 

@@ -4,7 +4,7 @@ from consul_docker_host.acceptance import provision
 from consul_docker_host.acceptance.host import TOKEN_HEADER, WORK, InstalledHost, members, on_each
 from consul_docker_host.acceptance.provision import eventually
 from consul_docker_host.core.workspace import PROJECT
-lazy from host_program.settings import membership as host_membership
+lazy from host_program.settings import membership
 
 # `init` and `join` wait longer for a host that does not work, and `check` then has the cause.
 COMMAND_SECONDS = 30.0
@@ -22,7 +22,6 @@ def form(server: InstalledHost) -> None:
             _join_by_address(server, client)
             provision.await_server_name(client)
         return
-    membership = host_membership
     provision.start_name_server(server)
     on_each(server, provision.use_daemon_dns)
     # The client joins while `init` still checks the server.
@@ -42,7 +41,6 @@ def form(server: InstalledHost) -> None:
 
 def use_management_token(server: InstalledHost) -> None:
     """Let `api` on each host use the present management token of a cluster of `init`."""
-    membership = host_membership
     token = server.file(membership.path(membership.MANAGEMENT_TOKEN)).text.strip()
     on_each(server, lambda host: host.put(TOKEN_HEADER, f"X-Consul-Token: {token}\n", mode=0o600))
 

@@ -18,8 +18,7 @@ from consul_docker_host.core.report import stage, warn
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import file_digest
 from consul_docker_host.testbed import consul_binary as binaries
-lazy from host_program.consul import access
-lazy from host_program.consul import releases as host_releases
+lazy from host_program.consul import access, releases
 
 DEB = b"!<arch>\n"
 FORMS = "the program consul, HashiCorp's zip or Consul's deb"
@@ -63,7 +62,7 @@ class Wanted:
 
 def wanted_by(table: Mapping[str, Any]) -> Wanted:
     """Return the Consul that hosts run with this table [consul] of the settings."""
-    releases, tag = host_releases, download.TAG.search(table["image"])
+    tag = download.TAG.search(table["image"])
     # A company's own image may have a version of its own.
     of_image = tag[1] if tag and releases.is_usable(releases.series_of(tag[1])) else ""
     if table["run"] == "container" and of_image:
@@ -94,7 +93,7 @@ def choose(table: Mapping[str, Any], *, file: str, is_strict: bool, folder: Path
 
 def limits_of(settings: Mapping[str, Any], version: str, *, is_init: bool = False) -> ConsulLimits:
     """Return what a Consul of this version cannot do with these settings."""
-    releases, table = host_releases, settings["consul"]
+    table = settings["consul"]
     key = releases.SERVICES_TOKEN
     # In a cluster of `init`, the default token registers them if the level lets it register services.
     level = (table["access"] or "keys") if is_init else ""
@@ -154,7 +153,7 @@ def _of_file(path: Path, folder: Path) -> Consul:
 
 
 def _supported_version(program: Path) -> str:
-    machine, releases = binaries.architecture(), host_releases
+    machine = binaries.architecture()
     if not is_program(program):
         raise BuildError("has no program for Linux", hint=f"give {FORMS}, for linux_{machine}")
     if (found := architecture_of(program)) != machine:

@@ -13,7 +13,7 @@ from consul_docker_host.acceptance.host import CURL, TOKEN_HEADER, WORK, Install
 from consul_docker_host.acceptance.provision import APPLY_SECONDS, eventually
 from consul_docker_host.core.workspace import PROJECT
 lazy from host_program import state
-lazy from host_program.settings import membership as host_membership
+lazy from host_program.settings import membership
 
 UPKEEP = f"{PROJECT}-upkeep.service"
 # The container and the unit of consul.run = "container".
@@ -171,7 +171,6 @@ def test_drill_outage(server: InstalledHost, request: pytest.FixtureRequest) -> 
 def test_drill_rotation(server: InstalledHost, request: pytest.FixtureRequest) -> None:
     """A rotation gives each host a new gossip key, and the former management token is refused."""
     _require_init(server)
-    membership = host_membership
 
     def gossip_keys() -> set[str]:
         return set(on_each(server, lambda host: host.file(membership.path(membership.GOSSIP_KEY)).text))

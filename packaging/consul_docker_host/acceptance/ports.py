@@ -7,8 +7,7 @@ from typing import Any, NamedTuple
 from consul_docker_host.acceptance import applications, provision
 from consul_docker_host.acceptance.host import DIG, InstalledHost, members, records
 from consul_docker_host.core.workspace import PROJECT
-lazy from host_program.containers.registrar import contract
-lazy from host_program.containers.registrar import keys as host_keys
+lazy from host_program.containers.registrar import contract, keys
 
 CONNECT = """
 import socket, sys
@@ -29,7 +28,7 @@ class Verdict(NamedTuple):
 
 def verdicts(host: InstalledHost, name: str) -> Iterator[Verdict]:
     """Yield a verdict for each TCP port that an application publishes on this host."""
-    keys, is_enabled = host_keys, host.settings["registrator"]["enabled"]
+    is_enabled = host.settings["registrator"]["enabled"]
     listed = json.loads(host.output([PROJECT, "services", "--json"])) if is_enabled else {}
     for container in applications.containers(host, name):
         own = container["Name"][1:]

@@ -8,9 +8,9 @@ from pathlib import Path
 from consul_docker_host.core.download import fetch
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
+from consul_docker_host.core.versions import version_key
 from consul_docker_host.core.workspace import file_digest
 from consul_docker_host.package.archive_sources import DEFAULT_CHANNEL
-from pyinfra_deploy.versions import version_key
 
 INDEX = f"dists/{DEFAULT_CHANNEL}/main/binary-all/Packages"
 

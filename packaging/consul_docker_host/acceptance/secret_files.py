@@ -8,9 +8,9 @@ from typing import Any
 
 from consul_docker_host.acceptance.host import WORK, InstalledHost
 from consul_docker_host.acceptance.subject import Subject
-from pyinfra_deploy import script
-from pyinfra_deploy.data import is_text, secret_text
-from pyinfra_deploy.secret_owners import ENV_FILE, PATH
+from consul_docker_host.settings.secret_owners import ENV_FILE, PATH
+from pyinfra_deploy.inventory.data import is_text, secret_text
+from pyinfra_deploy.remote import script
 lazy from host_program.applications import env_file
 
 INPUT = f"{WORK}/secret"

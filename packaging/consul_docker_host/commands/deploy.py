@@ -8,12 +8,12 @@ from consul_docker_host.commands.options import repeated
 from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import Given, project_file
-lazy from consul_docker_host import fleet
 lazy from consul_docker_host.commands.inventory_keys import lines
-lazy from consul_docker_host.fleet.new_inventory import make_inventory
 lazy from consul_docker_host.package.applications import needs_of
 lazy from consul_docker_host.project.secret_files import ignore_secrets
 lazy from consul_docker_host.settings.load import load_settings
+lazy from pyinfra_deploy import launch
+lazy from pyinfra_deploy.new_inventory import make_inventory
 
 
 def deploy(
@@ -31,7 +31,7 @@ def deploy(
     """
     work = _project()
     allowed = _names(allow)
-    fleet.start(work, "deploy", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, allow=allowed)
+    launch.start(work, "deploy", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, allow=allowed)
 
 
 def deploy_rollback(
@@ -49,7 +49,7 @@ def deploy_rollback(
     Each host installs the copy that it has kept. Data, migrations, secrets and host settings stay.
     """
     more = {"to": to, "allow": _names(allow)}
-    fleet.start(_project(), "rollback", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, **more)
+    launch.start(_project(), "rollback", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, **more)
 
 
 def deploy_remove(
@@ -64,7 +64,7 @@ def deploy_remove(
     """Remove the package from the hosts of an inventory; keep Consul, Docker and their data."""
     work = _project()
     allowed = _names(allow)
-    fleet.start(work, "remove", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, allow=allowed)
+    launch.start(work, "remove", inventory=inventory, limit=limit, waves=waves, dry=dry, as_json=json, allow=allowed)
 
 
 def deploy_rotate(*, inventory: str = "", expel: str = "", force: bool = False) -> None:
@@ -72,7 +72,7 @@ def deploy_rotate(*, inventory: str = "", expel: str = "", force: bool = False) 
 
     It works on clusters of init and join, ends with a backup, and resumes when it is run again.
     """
-    fleet.start(
+    launch.start(
         _project(),
         "rotate",
         inventory=inventory,
@@ -90,7 +90,7 @@ def deploy_status(*, inventory: str = "", limit: str = "", json: bool = False) -
     work = _project()
     if reason := last.outdated(work):
         warn(reason)
-    fleet.start(work, "status", inventory=inventory, limit=limit, waves="1", dry=True, as_json=json)
+    launch.start(work, "status", inventory=inventory, limit=limit, waves="1", dry=True, as_json=json)
 
 
 def deploy_init(*, inventory: str = "fleet.py", servers: str = "", clients: str = "", user: str = "") -> None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from pyinfra_deploy.data import DEPLOY_KEYS, KEYS, SECRETS, name_in_inventory
+from pyinfra_deploy.inventory.data import DEPLOY_KEYS, KEYS, SECRETS, name_in_inventory
 
 INTRODUCTION = (
     "Set these keys in an inventory's host or group data. Paths are relative to the working directory. "

@@ -11,8 +11,7 @@ from consul_docker_host.compose.document import LARGEST_MIB, Reader, Value
 from consul_docker_host.compose.shapes import nearest, without_resets
 from consul_docker_host.core.content import Content, read_content
 from consul_docker_host.core.errors import BuildError
-lazy from host_program.applications import compose_files as host_compose_files
-lazy from host_program.applications import data_files
+lazy from host_program.applications import compose_files, data_files
 
 # A later file replaces these lists, and adds to all others.
 REPLACED = frozenset({"command", "entrypoint", "test"})
@@ -51,7 +50,6 @@ class Project:
 
     def load(self) -> Project:
         """Read the files that Compose finds by itself, and return the project."""
-        compose_files = host_compose_files
         if names := compose_files.choose(self.files):
             self.top = self._combined(names, "", ())
         else:

@@ -22,6 +22,7 @@ from consul_docker_host.core.invocation import command
 from consul_docker_host.core.moving import move_file
 from consul_docker_host.core.report import say, stage, table, warn
 from consul_docker_host.core.run import run
+from consul_docker_host.core.versions import is_within
 from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one
 from consul_docker_host.package import control
 from consul_docker_host.package.changelog import Release, read_changelog
@@ -29,7 +30,6 @@ from consul_docker_host.package.description import FORMATS
 from consul_docker_host.package.plans import make_consul_plan
 from consul_docker_host.repository.signing import verify_signature
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy.versions import is_within
 
 VERSION = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+")
 SERIES = re.compile(r"[0-9]+\.[0-9]+")

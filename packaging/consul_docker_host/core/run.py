@@ -18,6 +18,8 @@ lazy from concurrent.futures import Future, wait
 from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError
 
+# A process that `follow` starts has no standard input, so this variable names the terminal at which a person answers.
+TERMINAL = "CONSUL_DOCKER_HOST_TERMINAL"
 TAIL_LINES = 20
 DEFAULT_TIMEOUT = 600.0
 # Debian keeps dnsmasq, nft and dockerd in sbin, which is not on an ordinary user's PATH.

@@ -25,11 +25,11 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.run import find_program, run
+from consul_docker_host.core.versions import is_within
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.image.trial import Trial
 from consul_docker_host.package.description import Dependency
 from consul_docker_host.package.plan import Rendered
-from pyinfra_deploy.versions import is_within
 
 SIZE = re.compile(r"([1-9][0-9]{0,3})G")
 SUITE = "trixie"

@@ -18,8 +18,7 @@ from consul_docker_host.package.plan import Plan, Rendered
 from consul_docker_host.package.standalone_settings import host_lines, obstacles, with_host_keys
 from consul_docker_host.package.templates import render_template, template_environment, template_variables
 from consul_docker_host.settings.model import Settings
-lazy from host_program.consul import access as host_access
-lazy from host_program.consul import releases as host_releases
+lazy from host_program.consul import access, releases
 lazy from host_program.dns import options
 lazy from host_program.firewall import rules
 
@@ -141,7 +140,6 @@ def _token_files(settings: Settings) -> dict[str, str]:
 
 def newer_tokens(settings: Settings) -> dict[str, tuple[tuple[int, int], str]]:
     """Return the tokens whose key an older Consul refuses: the first series that has it, and what is lost before."""
-    releases = host_releases
     found = {}
     for purpose in _token_files(settings):
         key = f"acl.tokens.{purpose}"
@@ -191,7 +189,6 @@ def _host_settings(settings: Settings) -> Iterator[tuple[str, object]]:
         return
     # The gRPC ports give private keys to whoever asks.
     yield "addresses", {"grpc": "127.0.0.1", "grpc_tls": "127.0.0.1"}
-    access = host_access
     http = {"block_endpoints": list(access.BLOCKED_UNDER_ACLS if consul.acl == "deny" else access.BLOCKED)}
     # The level "keys" needs the ACLs of a cluster of `init`.
     if consul.access in {"keys", "read"}:

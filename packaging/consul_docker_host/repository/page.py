@@ -6,6 +6,7 @@ from functools import cached_property
 
 import jinja2
 
+from consul_docker_host.core.versions import version_key
 from consul_docker_host.core.workspace import PROJECT, ROOT
 from consul_docker_host.package.archive_sources import (
     APT_KEY,
@@ -20,7 +21,6 @@ from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.repository.catalogue import Item, is_consul
 from consul_docker_host.repository.signing import Key
 from consul_docker_host.snippets.installer import PIN
-from pyinfra_deploy.versions import version_key
 
 TEMPLATE = ROOT / "packaging" / "repository" / "index.html.j2"
 # A page with thousands of packages helps nobody; the indices list the older ones.

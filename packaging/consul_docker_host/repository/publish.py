@@ -12,6 +12,7 @@ from typing import Any
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say, stage, table
+from consul_docker_host.core.versions import version_key
 from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one
 from consul_docker_host.package.archive_sources import CHANNELS, DEFAULT_CHANNEL, KEY_NAME, TESTING
 from consul_docker_host.package.plan import RepositoryPlan
@@ -22,7 +23,6 @@ from consul_docker_host.repository.intake import packages_in
 from consul_docker_host.repository.signing import Key, Signer, find_secret, make_key, new_key_hint, signer
 from consul_docker_host.repository.site import changing_site
 from consul_docker_host.settings.model import Settings
-from pyinfra_deploy.versions import version_key
 
 SOON = timedelta(days=180)
 WARNING = """

@@ -3,11 +3,11 @@
 from collections.abc import Collection
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.versions import version_key
 from consul_docker_host.package.archive_sources import CHANNELS, DEFAULT_CHANNEL, PACKAGE, TESTING
 from consul_docker_host.repository.catalogue import Item
 from consul_docker_host.repository.intake import READERS, Pool
 from consul_docker_host.repository.swap import link_file
-from pyinfra_deploy.versions import version_key
 
 type Place = tuple[str, str, Item]
 # So many of the published versions are named in an error.

@@ -8,9 +8,8 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.settings import join_tokens, values
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys
 from consul_docker_host.settings.model import SELECTIONS, Settings
-lazy from host_program.settings import parser as host_parser
-lazy from host_program.settings import protections
-lazy from host_program.settings import values as host_values
+lazy from host_program.settings import parser, protections
+lazy from host_program.settings import values as rules
 
 
 def host_values(pairs: Sequence[str], address: str) -> dict[str, str]:
@@ -82,7 +81,7 @@ def refuse_unknown_applications(found: Mapping[str, str], settings: Settings) ->
 
 def settings_text(found: Mapping[str, str]) -> str:
     """Return the lines of /etc/default/consul-docker-host."""
-    format_line = host_parser.format_line
+    format_line = parser.format_line
     return "".join(f"{format_line(name, value)}\n" for name, value in found.items())
 
 
@@ -98,13 +97,11 @@ def _key(name: str) -> HostKey:
 
 
 def _normalised(key: HostKey, value: str, address: str) -> str:
-    rules = host_values
     value = str(rules.normalise(rules.Key(key.kind, key.required, key.choices), value, [address, "127.0.0.1", "::1"]))
     # User data is not secret, so it must not have a cloud's password.
     for entry in value.split(";") if key.kind == "join" else ():
         if "provider=" in entry:
             values.join_address(entry)
-    parser = host_parser
     line = parser.format_line(key.name, value)
     names = [each.name for each in read_host_keys()]
     if parser.parse_line(line).value != value or protections.embedded_key(line, names):

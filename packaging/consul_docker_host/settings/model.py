@@ -23,15 +23,15 @@ from pydantic import (
 )
 from pydantic_core import InitErrorDetails, PydanticCustomError
 
+from consul_docker_host.core.versions import is_within
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.settings import join_tokens, own_package
 from consul_docker_host.settings import values as v
 from consul_docker_host.settings.host_fields import defaults, with_host_fields
+from consul_docker_host.settings.secret_owners import owned_path, user_id
 from consul_docker_host.settings.spelling import as_text, as_type
 from consul_docker_host.settings.translations import NEVER, decided_keys
-from pyinfra_deploy.secret_owners import owned_path, user_id
-from pyinfra_deploy.versions import is_within
-lazy from host_program.consul import releases as host_releases
+lazy from host_program.consul import releases
 
 # Validation context: the caller checks the rules between keys itself, once it knows which values are wrong.
 WITHOUT_RULES = {"with_rules": False}
@@ -233,7 +233,6 @@ class Consul(Table):
         tag = re.fullmatch(r"(.*):v?([0-9]+(?:\.[0-9]+)+)[^:/]*", self.image.partition("@")[0])
         if self.run != "container" or not self.version or not tag or is_within(tag[2], self.version):
             return
-        releases = host_releases
         series = releases.series_of(tag[2])
         # A company's own image may have a version of its own.
         if tag[1].endswith("hashicorp/consul") or releases.is_usable(series):

@@ -12,9 +12,8 @@ from pydantic import AfterValidator, Field, PlainSerializer, StrictInt, StrictSt
 
 from consul_docker_host.settings import metadata
 from consul_docker_host.settings.spelling import as_text
-lazy from host_program.consul import releases as host_releases
-lazy from host_program.settings import parser as host_parser
-lazy from host_program.settings import values
+lazy from host_program.consul import releases
+lazy from host_program.settings import parser, values
 
 LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 METADATA_ADDRESS = "169.254.169.254"
@@ -224,7 +223,6 @@ def shell_command(value: str) -> str:
     """Accept a command that a host's settings file could hold as well."""
     if not value:
         return value
-    parser = host_parser
     is_kept = parser.parse_line(parser.format_line("KEY", value)).value == value
     if not (is_kept and printable(value).isascii() and value == value.strip()):
         raise ValueError(f"{value!r} is not ASCII with plain quotes and no spaces around it; put it into a script")
@@ -260,7 +258,6 @@ def consul_version(value: str) -> str:
     version = value.strip().removeprefix("v").removesuffix(".x")
     if value and not re.fullmatch(r"[1-9][0-9]?(\.(0|[1-9][0-9]?)){1,2}", version):
         raise ValueError(f'{value!r} is neither a series such as "2.0" nor a release such as "2.0.3"')
-    releases = host_releases
     if value and not releases.is_usable(releases.series_of(version)):
         known = ", ".join(map(releases.shown, releases.SERIES))
         raise ValueError(f"{value!r} is not a supported Consul; choose one of the series {known}")

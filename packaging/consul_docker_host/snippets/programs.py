@@ -8,8 +8,8 @@ from pathlib import Path
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import Plan
-from pyinfra_deploy.project import HASHICORP as HASHICORP  # noqa: PLC0414 - exported
 
+HASHICORP = {"deb": "https://apt.releases.hashicorp.com", "rpm": "https://rpm.releases.hashicorp.com"}
 SCRIPTS = ROOT / "packaging" / "cloud-init"
 INCLUDE = re.compile(r"(?P<indent> *)\. \./(?P<name>[a-z0-9-]+)\.sh")
 _CONTINUATION = re.compile(r"(?: \\|(?<=\|)|(?<=&&))\n *")

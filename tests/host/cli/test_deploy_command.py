@@ -1,4 +1,4 @@
-"""The command that answers the deploy; tests/unit/pyinfra_deploy/test_agent.py runs it as the deploy sends it."""
+"""The command that answers the deploy; test_agent.py of the deploy runs it as that sends it."""
 
 from unittest.mock import Mock
 

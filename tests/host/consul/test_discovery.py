@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.host.existing import DATA, EXTENDED, LIBRARY, OWN, SITE, UPLINK, existing_host
 from tests.host.healthy import ADDRESS
 

@@ -5,10 +5,10 @@ import os
 
 import pytest
 
-from consul_docker_host.fleet.outcome import warnings_of
 from host_program.containers import large_logs
 from host_program.system import disks
 from host_program.system.disks import Disk
+from pyinfra_deploy.outcome import warnings_of
 from tests.host.healthy import in_process
 
 MIB, GIB = 2**20, 2**30

@@ -1,4 +1,4 @@
-"""What the scripts of pyinfra_deploy/scripts/ do and print on a fake host."""
+"""What the scripts of pyinfra_deploy/remote/scripts/ do and print on a fake host."""
 
 import base64
 import json

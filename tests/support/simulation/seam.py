@@ -26,28 +26,28 @@ from tests.support.simulation.events import Command, Result
 from tests.support.simulation.scripts import ScriptError, Scripts
 from tests.support.simulation.world import World
 
-DEPLOY_PACKAGES = ("consul_docker_host.fleet", "pyinfra_deploy")
+DEPLOY_PACKAGES = ("pyinfra_deploy",)
 # The module of each name. Change it here when a name moves.
 MODULES = {
-    "drive": "consul_docker_host.fleet.drive",
-    "Asked": "consul_docker_host.fleet.inventory",
-    "Connector": "consul_docker_host.fleet.ssh.connector",
-    "Reply": "consul_docker_host.fleet.ssh.shell",
-    "DEFAULT": "consul_docker_host.fleet.planning.waves",
+    "drive": "pyinfra_deploy.drive",
+    "Asked": "pyinfra_deploy.request",
+    "Connector": "pyinfra_deploy.ssh.connector",
+    "Reply": "pyinfra_deploy.ssh.shell",
+    "DEFAULT": "pyinfra_deploy.planning.waves",
     "BuildError": "consul_docker_host.core.errors",
     "Invocation": "consul_docker_host.core.invocation",
     "started_as": "consul_docker_host.core.invocation",
-    "read_project": "pyinfra_deploy.project",
-    "command": "pyinfra_deploy.script",
-    "agent_command": "pyinfra_deploy.script",
-    "text_of": "pyinfra_deploy.script",
-    "one_line": "pyinfra_deploy.script",
-    "printable": "pyinfra_deploy.script",
-    "secret_text": "pyinfra_deploy.data",
-    "key_of": "pyinfra_deploy.data",
-    "setting_fault": "pyinfra_deploy.data",
-    "content_digest": "pyinfra_deploy.content",
-    "local_packages": "pyinfra_deploy.index",
+    "read_project": "pyinfra_deploy.inventory.project",
+    "command": "pyinfra_deploy.remote.script",
+    "agent_command": "pyinfra_deploy.remote.script",
+    "text_of": "pyinfra_deploy.remote.script",
+    "one_line": "pyinfra_deploy.remote.script",
+    "printable": "pyinfra_deploy.remote.script",
+    "secret_text": "pyinfra_deploy.inventory.data",
+    "key_of": "pyinfra_deploy.inventory.data",
+    "setting_fault": "pyinfra_deploy.inventory.data",
+    "content_digest": "pyinfra_deploy.inventory.content",
+    "local_packages": "pyinfra_deploy.inventory.index",
 }
 # The results of these are cached for speed; those of the readers of local files only during one command.
 PURE = ("one_line", "printable", "key_of", "setting_fault")

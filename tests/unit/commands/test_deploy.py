@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
-from consul_docker_host import fleet
 from consul_docker_host.commands import deploy
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
+from pyinfra_deploy import launch
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from consul_docker_host.core.invocation import Invocation, started_as
 )
 def test_every_option_reaches_the_fleet(monkeypatch: pytest.MonkeyPatch, task: Any, action: str, given, passed) -> None:
     calls: list[tuple[str, dict[str, object]]] = []
-    monkeypatch.setattr(fleet, "start", lambda _, action, **options: calls.append((action, options)))
+    monkeypatch.setattr(launch, "start", lambda _, action, **options: calls.append((action, options)))
     task(inventory="a.py", limit="b", waves="2", dry=True, json=True, **given)
     options = {"inventory": "a.py", "limit": "b", "waves": "2", "dry": True, "as_json": True}
     assert calls == [(action, options | passed)]

@@ -1,7 +1,7 @@
 """The list of inventory keys."""
 
 from consul_docker_host.commands.inventory_keys import lines, rows
-from pyinfra_deploy.data import DEFAULTS
+from pyinfra_deploy.inventory.data import DEFAULTS
 
 
 def test_every_key_is_listed_with_its_default():

@@ -2,9 +2,7 @@
 
 import pytest
 
-from host_program.applications import data_files as host_data_files
-
-data_files = host_data_files
+from host_program.applications import data_files
 
 
 @pytest.mark.parametrize(

@@ -2,11 +2,11 @@
 
 import pytest
 
-from pyinfra_deploy import index
-from pyinfra_deploy.application_secrets import owners_of
-from pyinfra_deploy.data import with_defaults
-from pyinfra_deploy.instructions import KEY, Instructions
-from pyinfra_deploy.project import ProjectError, read_project
+from pyinfra_deploy.inventory import index
+from pyinfra_deploy.inventory.data import with_defaults
+from pyinfra_deploy.inventory.instructions import KEY, Instructions
+from pyinfra_deploy.inventory.project import ProjectError, read_project
+from pyinfra_deploy.steps.application_secrets import owners_of
 from tests.unit.package.test_application_variables import BLOG, shipped
 from tests.unit.package.test_applications import SHOP, project, refusal
 

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from pyinfra_deploy.facts import Installed
-from pyinfra_deploy.index import package_version
+from pyinfra_deploy.inventory.index import package_version
 from pyinfra_deploy.operations import (
     BEGIN,
     END,

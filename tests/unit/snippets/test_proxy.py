@@ -11,7 +11,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.snippets.programs import SCRIPTS, parts
-from pyinfra_deploy import script
+from pyinfra_deploy.remote import script
 from tests.support.apt_root import AptRoot
 from tests.support.first_boot.web import Handler
 from tests.support.proxy import proxy_to

@@ -1,0 +1,1 @@
+"""What the user wants: the keys of an inventory, the project, and its packages. No host is asked here."""

@@ -1,0 +1,124 @@
+"""Choose the build to which a rollback returns the hosts of each package. No host is asked here."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from consul_docker_host.core.versions import version_key
+from pyinfra_deploy.planning import former_release, revisions
+from pyinfra_deploy.planning.former_release import Histories
+from pyinfra_deploy.planning.plan import Refusal
+from pyinfra_deploy.planning.risks import listed
+from pyinfra_deploy.record.history import Release, Result
+from pyinfra_deploy.record.numbers import revision_of
+from pyinfra_deploy.record.revision import Accepted, Build, Revision
+
+REBUILD = "build the former version from its commit, and deploy it with --allow {}:downgrade"
+
+
+class NoWayBackError(Exception):
+    """A rollback is refused before its first change."""
+
+    def __init__(self, reason: str, remedy: str) -> None:
+        super().__init__(reason)
+        self.refusal = Refusal(f"stopped before the first host: {reason}", remedy)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Goal:
+    """The build to which a rollback returns the hosts of one package, with the record that has led to it."""
+
+    build: Build
+    revision: Revision
+    histories: Histories
+    is_guessed: bool
+
+    @property
+    def entry(self) -> Accepted:
+        """What the record knows of the build."""
+        return revisions.entry_of(self.revision, self.build) or Accepted(build=self.build)
+
+    def release(self, family: str = "") -> Release:
+        """Return the build as an entry of history.json, for hosts of this family or of any."""
+        entries = (each for each in former_release.entries_of(self.histories) if family in {"", each.family})
+        unknown = Release(
+            name=self.build.name,
+            version=self.build.number,
+            family=family,
+            time="",
+            result=Result.FOUND,
+            digest=self.build.digests.get(family, ""),
+        )
+        return former_release.newest(each for each in entries if self.build.is_same(each.build)) or unknown
+
+
+def goals_of(packages: Sequence[Histories], version: str) -> list[Goal]:
+    """Return a goal for each package that is to be rolled back; raise NoWayBackError if there is none.
+
+    With the ``version`` of --to, these are the packages that have had it. Otherwise they are the packages whose last
+    deploy is the latest one, or has not succeeded.
+    """
+    everyone = {name: history for histories in packages for name, history in histories.items()}
+    if not everyone:
+        raise NoWayBackError("no host answers", "correct the cause, and try again")
+    if goals := list(_named(packages, version) if version else _former(packages)):
+        return goals
+    last = former_release.last_deploy(everyone)
+    what = f"version {version}" if version else "an earlier version that has served"
+    remedy = REBUILD.format(last.name) if last else "deploy first"
+    raise NoWayBackError(f"{what} is not in the record of {listed(list(everyone))}", remedy)
+
+
+def _named(packages: Sequence[Histories], version: str) -> Iterator[Goal]:
+    for histories in packages:
+        revision, is_guessed, _ = revisions.latest(histories)
+        release = former_release.named_release(histories, version)
+        if revision and release:
+            accepted = [each.build for each in revision.accepted if each.build.number == release.number]
+            if revision_of(version):
+                accepted = [each for each in accepted if each.is_same(release.build)]
+            build = accepted[-1] if accepted else release.build
+            yield Goal(build=build, revision=revision, histories=histories, is_guessed=is_guessed)
+
+
+def _former(packages: Sequence[Histories]) -> Iterator[Goal]:
+    found = [(histories, revisions.latest(histories)) for histories in packages]
+    last_time = max((latest.revision.since for _, latest in found if latest.revision), default="")
+    for histories, (revision, is_guessed, conflict) in found:
+        if conflict:
+            reason = f"the records of {' and '.join(conflict)} conflict, because each has missed a deploy to the other"
+            raise NoWayBackError(reason, REBUILD.format(revision.build.name) if revision else "deploy first")
+        if revision and (revision.since == last_time or not revision.is_accepted or _is_last(revision, found)):
+            _require_new_package(revision)
+            if build := revisions.goal_of(revision):
+                if is_guessed:
+                    _require_earlier(build, revision.build)
+                yield Goal(build=build, revision=revision, histories=histories, is_guessed=is_guessed)
+
+
+def _is_last(revision: Revision, found: Sequence[tuple[Histories, revisions.Latest]]) -> bool:
+    """Return whether this revision is a failed deploy without a new build, and no package has a newer build."""
+    others = (latest.revision for _, latest in found if latest.revision)
+    return bool(revisions.suspects_of(revision)) and all(each.since < revision.time for each in others)
+
+
+def _require_new_package(revision: Revision) -> None:
+    """Refuse a rollback if the last deploy has failed without a new build, because the build is not the cause."""
+    if suspects := revisions.suspects_of(revision):
+        reason = (
+            f"{revision.build.number} has served, and the last deploy, which has not succeeded, has brought no other"
+            f" version; a rollback does not undo what it has changed: {listed(suspects)}"
+        )
+        raise NoWayBackError(reason, "correct that, and deploy again")
+
+
+def _require_earlier(goal: Build, last: Build) -> None:
+    """Refuse to undo a downgrade that no deploy has recorded, because somebody may have begun to roll back by hand."""
+    if version_key(goal.number) > version_key(last.number):
+        reason = f"{last.number} was installed after {goal.number}, and the record does not say why"
+        raise NoWayBackError(reason, f"deploy again to give all hosts {goal.number}")
+
+
+def choice_among(histories: Histories) -> str:
+    """Return which versions --to accepts for all of these hosts; empty if there is none."""
+    versions = ", ".join(former_release.kept_versions(histories.values()))
+    return versions and f"choose with --to among the versions that all hosts have kept: {versions}"

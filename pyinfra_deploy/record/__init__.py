@@ -1,0 +1,1 @@
+"""The formats in which hosts remember their deploys. No host is asked here."""

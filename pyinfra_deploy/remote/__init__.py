@@ -1,0 +1,1 @@
+"""Run scripts on a host, and read their answers."""

@@ -1,0 +1,1 @@
+"""The steps and facts of one host, by subject; host.py puts them in order."""
