@@ -142,9 +142,10 @@ def test_another_packages_files_are_replaced_and_come_back(tmp_path_factory, bui
     for number in (1, 2):
         root.install(build(family, number, replaces=True))
         assert others(root) == {f"ours {number}\n"}
-    root.install(build(family, 3))
-    assert others(root) == {"theirs 1\n"}
-    root.install(build(family, 1, replaces=True))
+    for package in (build(family, 3), build_package(tmp_path_factory.mktemp("bare"), family, {}, "1.4")):
+        root.install(package)
+        assert others(root) == {"theirs 1\n"}
+        root.install(build(family, 1, replaces=True))
     root.remove()
     assert root.read("acme") == dict.fromkeys(OTHERS, "theirs 1\n")
     root.install(build_other(folder, family, 2))
